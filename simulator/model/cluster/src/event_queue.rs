@@ -31,9 +31,11 @@ pub(crate) enum Event {
     /// A ring that the simulation copies from a real cluster is due to form. The number is the
     /// ring's key in the cluster's `Recording`.
     Recorded(u64),
-    /// A timer of a node's votequorum expires. The number identifies the start of the timer.
+    /// A timer of a node's votequorum expires. Each start of the timer gets a new number, so that
+    /// the event is ignored if the timer has since been restarted or cancelled.
     Timer(Node, Timer, u64),
-    /// The timer with this number expires, which a service other than votequorum has started.
+    /// A timer expires that a service such as cfg has started on a node. The number is the timer's
+    /// id, as `Cluster::start_timer` returned it. votequorum's timers use `Timer` instead.
     ServiceTimer(Node, u64),
     /// A node's clean stop is complete, and its corosync exits. The number identifies the stop, so
     /// that the event is ignored if the node has been killed meanwhile.
@@ -44,7 +46,8 @@ pub(crate) enum Event {
     /// The connection between a node's quorum device and `corosync-qnetd` must be examined, because
     /// one end's timeout may have expired, or the device's next attempt to connect is due.
     Heartbeat(Node),
-    /// The programs that wait to register their own quorum devices try again.
+    /// The programs' postponed `votequorum_qdevice_register` requests are tried again. They have to
+    /// wait until the simulator's own quorum devices have unregistered on all nodes.
     Register,
     /// An empty event that gives the cluster's caller control at this time, for example to release
     /// a request that a fault has delayed. The cluster does not count as idle until it has run.

@@ -61,11 +61,12 @@ struct Pinger {
     side: Option<usize>,
     is_paused: bool,
     started_at: Duration,
-    /// The time at which the node last lost a peer, or stopped answering.
+    /// The virtual time at which this node's latest network outage began: it lost contact with
+    /// another node, or was paused. knet's ping timeouts are computed from it.
     lost_at: Duration,
-    /// The time of one of the node's pings, if known. All its other pings are whole ping intervals
-    /// away from that time. It is set when the node resumes from a pause, and until then the seed
-    /// chooses when the node pings.
+    /// The time of one ping that knet on this node has sent, which fixes when all others are sent:
+    /// whole ping intervals before and after. It is set when the node resumes from a pause. Until
+    /// then it is `None`, and the simulation's seed chooses when the node pings.
     pinged_at: Option<Duration>,
 }
 
@@ -74,8 +75,9 @@ struct Pinger {
 pub(crate) struct Outage {
     /// The time at which packets stopped passing.
     pub(crate) lost_at: Duration,
-    /// The end of the outage: pings that are sent from this time on get an answer. If the peer was
-    /// paused, this lies before its resumption, because it answers the pings that have waited.
+    /// The virtual time at which a network outage ends for knet: pings sent from then on get an
+    /// answer. If the outage was a pause of the other node, this lies before the end of the pause,
+    /// because that node then answers the pings that have waited in its socket.
     pub(crate) answered_from: Duration,
     /// When the link went down in an earlier outage, if known. For some seconds after that time,
     /// knet multiplies the link's ping timeout (backoff), and so notices this outage later.
@@ -90,7 +92,7 @@ pub(crate) struct Downtime {
 }
 
 impl Downtime {
-    /// Returns the period in which both links are down.
+    /// Returns the intersection of two links' downtimes: from the later `down` to the earlier `up`.
     fn overlap(self, other: Self) -> Self {
         Self {
             down: self.down.max(other.down),
@@ -117,9 +119,9 @@ struct Hold {
     until: Duration,
 }
 
-/// Describes the end of a network outage, when packets begin to pass between sets of nodes that
-/// were apart: its time, and whether the cause is that a node has started or resumed from a pause.
-/// When the links come up depends on that.
+/// The moment at which separated sets of nodes can exchange packets again, and its cause: a node
+/// has started, a node has resumed from a pause, or the network has healed. The model computes from
+/// it when knet marks the links between them up.
 #[derive(Clone, Copy)]
 struct SideMerge {
     now: Duration,
@@ -127,14 +129,14 @@ struct SideMerge {
     has_node_resumed: bool,
 }
 
-/// Identifies the set of connected nodes that a node belonged to just before a network outage
-/// ended. Nodes from the same set have kept their links to each other, and wait together for their
-/// links to the rest.
+/// A key that groups nodes by whom they were connected to during a network outage. When the outage
+/// ends, nodes with the same key still have links to each other. They wait together until knet has
+/// brought up their links to the other nodes.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Origin {
     Side(usize),
-    /// The node was connected to no other node, because it has just started or resumed from a
-    /// pause.
+    /// This node forms a group of its own, because it had links to no other node. It has just
+    /// started, or has resumed from a pause.
     Alone(Node),
 }
 
@@ -145,18 +147,21 @@ pub(crate) struct Knet {
     /// Whether links go down and come up at the very moment at which the network fails or recovers.
     /// Otherwise they do so only when knet's pings have noticed the change.
     pub(crate) is_instant: bool,
-    /// Whether separated sets of nodes may rejoin one after another when an outage ends, each as
-    /// soon as its own links are up. Otherwise all wait for the slowest set.
-    /// `Cluster::set_ring_races` sets this.
+    /// Whether the parts of a healed network may reconnect at different times, each as soon as knet
+    /// has marked its own links up. If false, all parts reconnect together, when the slowest is
+    /// ready. `Cluster::set_ring_races` sets this.
     pub(crate) has_ring_races: bool,
     pingers: BTreeMap<Node, Pinger>,
     /// The present and future periods in which some nodes exchange no data with the others, because
     /// they wait for knet's links. An ended period is kept for as long as knet lengthens the ping
     /// timeout of links that have recently been down.
     holds: Vec<Hold>,
-    /// The times at which links will change, until the cluster takes them and schedules events.
+    /// The virtual times at which knet will mark some link down or up, and for which no event has
+    /// been scheduled yet. The cluster fetches them with `take_changes`, and schedules those
+    /// events.
     changes: Vec<Duration>,
-    /// The latest time for which a change of a link has been scheduled.
+    /// The virtual time by which knet will have marked all links down or up to match the network.
+    /// It may lie in the future, and the cluster does not count as idle before it.
     last_change: Duration,
 }
 
@@ -182,8 +187,8 @@ impl Knet {
         now >= self.last_change
     }
 
-    /// Returns whether a link has changed within the last second, so that the cluster may only just
-    /// have become idle again.
+    /// Returns whether knet has marked a link down or up within the last second, or is about to. A
+    /// scenario's step does not count as late then, because it may have had to wait for that link.
     pub(crate) fn has_just_changed(&self, now: Duration) -> bool {
         !self.last_change.is_zero() && now <= self.last_change + Duration::from_secs(1)
     }
@@ -194,9 +199,11 @@ impl Knet {
         std::mem::take(&mut self.changes)
     }
 
-    /// Returns the indices in `holds` of the waits for knet's links that keep `node` apart from
-    /// other nodes at `now`. Two nodes can exchange data only if this list is equal for both, and
-    /// it is normally empty.
+    /// Returns which waits for knet's links to come up affect `node` at `now`, as indices into
+    /// `holds`. The list is normally empty.
+    ///
+    /// Such a wait cuts a set of nodes off from the rest although packets pass. So two nodes can
+    /// exchange data only if their lists are equal.
     pub(crate) fn holds_of(&self, node: Node, now: Duration) -> Vec<usize> {
         let applies =
             |hold: &Hold| (hold.from..hold.until).contains(&now) && hold.nodes.contains(&node);
@@ -260,9 +267,9 @@ impl Knet {
         destinations.into_keys().collect()
     }
 
-    /// Returns what the model must remember of a node after a change of the network: whom it
-    /// reaches, when it last lost a peer, and when it pings. `split` has the numbers of the sets of
-    /// connected nodes that have just fallen apart.
+    /// Returns the updated record of a node's knet pings after a change of the network. It says
+    /// whom the node reaches, when it last lost a peer, and when it sends pings. `split` has the
+    /// numbers of the sets of connected nodes that have just fallen apart.
     fn next_pinger(
         &self,
         now: Duration,
@@ -300,8 +307,9 @@ impl Knet {
         pinger
     }
 
-    /// Keeps `parts`, sets of nodes between which packets have just begun to pass, from exchanging
-    /// data until knet has marked their links up again.
+    /// Delays the reconnection of separated sets of nodes (`parts`) after a network outage has
+    /// ended. Packets pass again, but each set stays cut off until knet's pings have brought its
+    /// links up.
     fn hold_parts(&mut self, now: Duration, parts: &[BTreeSet<Node>], nodes: &RunningNodes<'_>) {
         let pingers = || parts.iter().flatten().map(|node| self.pingers.get(node));
         // Nodes that start together are the beginning of a test, which need not wait for links.

@@ -43,8 +43,8 @@ use crate::services::RunningConfig;
 struct Endpoint {
     state: DaemonState,
     partition: usize,
-    /// A number that is equal for two nodes if no operation `cut` drops the packets between them.
-    /// Each such set of nodes is called an island.
+    /// The number of the node's *island*. A scenario's `cut` operations drop the packets between
+    /// nodes on different islands, and none within an island.
     island: usize,
     /// A number that is equal for the nodes between which packets pass, even if knet has not yet
     /// marked their links up. Each such set of nodes is called a side.
@@ -85,10 +85,11 @@ impl Endpoint {
         parts(self) == parts(other)
     }
 
-    /// Returns whether nothing on this node blocks the link number `link` to the node `id`, whose
-    /// properties are `other`. This node must be neither down nor paused, have the link working,
-    /// and know the other node under the right address. No partition or cut may separate the two.
-    /// The link is up only if the same holds in the other direction.
+    /// Returns whether this node can send on knet link number `link` to the node `id`, whose
+    /// properties are `other`. The link is up only if this also holds in the other direction.
+    ///
+    /// This node must be running and not paused, have that link working, and know the other node
+    /// under the right address. No partition or cut may separate the two.
     fn reaches(&self, (id, other): (NodeId, &Endpoint), link: usize) -> bool {
         (self.partition, self.island) == (other.partition, other.island)
             && self.links_up() & 1 << link != 0
@@ -141,16 +142,18 @@ pub(crate) struct Network {
     /// the time at which that state began. How often a link has gone up and down is computed from
     /// this on request, because updating counters for every pair of nodes would take too long.
     history: PerNode<Vec<(Duration, Endpoint)>>,
-    /// The highest partition number in use. It belongs to the partition of all remaining nodes:
-    /// those that the last call of [`partition`](Self::partition) did not name, and those added
-    /// since.
+    /// The number of the default network partition, which is the highest number in use. It contains
+    /// every node that the last call of [`partition`](Self::partition) did not name, and every node
+    /// added since.
     last_partition: usize,
-    /// For each cut, the two sets of nodes that it separates.
+    /// The `cut` operations of the scenario that are in effect. Each is a pair of sets of nodes,
+    /// between which the network drops all packets.
     cuts: Vec<[BTreeSet<Node>; 2]>,
-    /// Whether failed links have left some node with working links to two nodes that share no
-    /// working link, if nodes that are down are counted too. If so, every start of a node is
-    /// checked, and refused if it creates that situation among running nodes, which the simulation
-    /// does not model.
+    /// Whether starting a node might create a *bridge*: a node with working links to two nodes that
+    /// share no working link. The simulation does not model that.
+    ///
+    /// This is set when failed links form a bridge among all nodes, including those that are down.
+    /// Each start is then checked, and refused if it would complete a bridge among running nodes.
     pub(crate) has_stopped_bridge: bool,
     /// The partition that contains `corosync-qnetd`, or `None` if all nodes reach that server.
     pub(crate) qnetd_partition: Option<usize>,
@@ -220,8 +223,10 @@ impl Network {
         }
     }
 
-    /// Separates the nodes `from` from the nodes `to`. If a running node would still reach both
-    /// ends of a cut, changes nothing and returns that node as the error.
+    /// Makes the network drop all packets between the nodes `from` and the nodes `to`.
+    ///
+    /// The simulation does not model a running node that still reaches two nodes which are cut off
+    /// from each other. If there would be such a node, nothing changes and it is the error.
     pub(crate) fn cut(&mut self, from: &[Node], to: &[Node]) -> Result<(), Node> {
         self.cuts
             .push([from, to].map(|end| end.iter().copied().collect()));
@@ -355,11 +360,12 @@ impl Network {
         *cut = *cut & !(1 << link) | u8::from(!up) << link;
     }
 
-    /// Returns a *bridge* among the nodes `all`: a node that shares a working link with each of two
-    /// nodes that have no working link in common.
+    /// Finds a node among `all` that has working links to two nodes which share no working link
+    /// with each other. The simulation does not model such a *bridge*. Returns `None` if there is
+    /// none.
     ///
-    /// `change` is a change that is assumed to have happened: a node, the number of one of its
-    /// links, and whether that link is up.
+    /// `change` lets the caller test a change of a link before making it. It consists of a node,
+    /// the number of one of its links, and whether that link will be up.
     pub(crate) fn bridge(&self, change: Option<(Node, u8, bool)>, all: &[Node]) -> Option<Node> {
         let links_of = |node: Node| {
             let own = &self.endpoints[node];
@@ -508,10 +514,12 @@ impl Network {
         self.hold_apart(now, first_unused)
     }
 
-    /// Divides each partition into sets of nodes between all of which packets pass (sides), and
-    /// stores the number of each node's set. A partition can have several, because cuts, failed
-    /// links and differing node lists separate nodes too. `partitions` has each partition's running
-    /// nodes, bundled by equal network settings. Returns the first unused number.
+    /// Works out which running nodes can exchange packets, and gives each such set a number, which
+    /// is stored as its nodes' `side`. Returns the first unused number.
+    ///
+    /// `partitions` has each network partition's running nodes, bundled by equal network settings.
+    /// One partition can contain several sets, because cuts, failed links and differing node lists
+    /// separate nodes too.
     fn assign_sides(&mut self, partitions: BTreeMap<usize, Vec<Class>>) -> usize {
         let mut unused = self.last_partition + 1;
         for (partition, classes) in partitions {
@@ -537,12 +545,12 @@ impl Network {
         unused
     }
 
-    /// Decides which running nodes can form a ring together, and gives each such set a group
-    /// number. Returns whether any node's number has changed.
+    /// Works out which running nodes can form a ring together, and gives each such set a number,
+    /// which is stored as its nodes' `group`. Returns whether any node's number has changed.
     ///
-    /// Nodes between which packets pass (a side) stay in separate groups while knet has yet to mark
-    /// their links up. A node that does not wait for links has its side's number as its group, and
-    /// further groups are numbered from `first`.
+    /// Nodes need more than passing packets for that: knet must also have marked their links up.
+    /// Nodes that still wait for their links get new numbers, starting at `first`. Any other node
+    /// gets its `side`, the number of the set of nodes that its packets reach.
     fn hold_apart(&mut self, now: Duration, first: usize) -> bool {
         let mut facts = BTreeMap::new();
         for node in self.running() {

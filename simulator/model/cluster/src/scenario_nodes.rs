@@ -100,9 +100,9 @@ impl Nodes for Cluster {
         })
     }
 
-    /// Takes a link down or brings it up, without checking that the simulation can model the
-    /// resulting network. This is for a change that another one follows at the same instant, so
-    /// that the state in between does not matter. Any other operation is applied as usual.
+    /// Applies a scenario's operation, but for `link_down` and `link_up` skips the check that the
+    /// simulation can model the resulting network. It is used when another change of a link follows
+    /// at the same instant, so that the state in between does not matter.
     fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         let (Operation::LinkDown(link) | Operation::LinkUp(link)) = operation else {
             return self.apply(operation);

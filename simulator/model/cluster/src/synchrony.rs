@@ -87,8 +87,9 @@ pub struct Checker {
 #[derive(Clone, Debug, Default)]
 struct NodeHistory {
     ring: Option<SortableRingId>,
-    /// For each sender, the number of its last message that this node has received, and whether the
-    /// sender has stayed in this node's rings since.
+    /// The last message that this node has received from each sender, by the sender's node id. The
+    /// value is the message's serial number, and whether the sender has been in all of this node's
+    /// rings since. If it has, its next message must follow without a gap.
     last: BTreeMap<u32, (u64, bool)>,
 }
 
@@ -98,17 +99,19 @@ struct NodeHistory {
 struct RingHistory {
     members: Vec<u32>,
     transitions: Vec<Transition>,
-    /// For each node that is reported to have entered this ring, the index in `transitions` of the
-    /// set of nodes with which it came from its previous ring.
+    /// Maps each node that has entered this ring to an index in `transitions`. That entry lists the
+    /// nodes that came with it from the same previous ring. The map reveals nodes whose reports on
+    /// this contradict each other.
     transition_of: BTreeMap<u32, usize>,
     /// The ring's messages, in the order in which they were first reported.
     order: Vec<MessageId>,
-    /// For each member that has entered the ring, how many of the messages in `order` it has
-    /// received, counted from the first. The count is not updated once the member has departed from
-    /// that order, and so is in `diverged`.
+    /// How many of this ring's messages each member has received, by node id. A count of n stands
+    /// for the first n messages in `order`. It stops rising once the member receives a message out
+    /// of that order, and `diverged` then holds the member's messages.
     counts: BTreeMap<u32, usize>,
-    /// The own list of received messages of each member that has skipped a message of `order` or
-    /// received another one instead, as can happen when the ring breaks.
+    /// The messages that a member has received, for each member whose sequence differs from the
+    /// ring's common `order`. Such a member has skipped a message or received another one instead,
+    /// as can happen when the ring breaks.
     diverged: BTreeMap<u32, Vec<MessageId>>,
     /// For each sender, the lowest and the highest number of its messages that were delivered in
     /// this ring. This reveals a message that is delivered in two rings.
@@ -250,10 +253,12 @@ impl Checker {
 }
 
 impl RingHistory {
-    /// Records the report of `node` that it has come into this ring from the ring `from`, together
-    /// with `nodes`. Returns the first node that made the same report, so that the caller can
-    /// compare their messages. Returns `None` if the report contradicts another one, or names a
-    /// node that is not in both rings.
+    /// Checks and records a node's report that it has moved from the ring `from` into this ring
+    /// together with `nodes`. `old_members` are the members of `from`.
+    ///
+    /// Returns the first node that made the same report, so that the caller can check that both
+    /// have received the same messages. Returns `None` if the report contradicts another one, or
+    /// names a node that is not in both rings.
     fn transition(
         &mut self,
         node: u32,
@@ -281,8 +286,8 @@ impl RingHistory {
         (contains(nodes, node) && nodes.iter().all(is_possible)).then_some(node)
     }
 
-    /// Returns the messages that a member has received in this ring, without the discarded prefix
-    /// that all members have in common.
+    /// Returns the messages that `node` has received in this ring, in order. Old messages that all
+    /// members have received may be missing, because `forget_common` discards them to save memory.
     fn received(&self, node: u32) -> &[MessageId] {
         match self.diverged.get(&node) {
             Some(messages) => messages,

@@ -54,9 +54,11 @@ impl Engine {
         }
     }
 
-    /// Tells all members to stop waiting for absent nodes. The configuration is reloaded first,
-    /// because corosync resets `quorum.cancel_wait_for_all` to 0, and that change of a key triggers
-    /// a reload.
+    /// Ends `wait_for_all`'s wait for absent nodes on all members, after an administrator has set
+    /// the cmap key `quorum.cancel_wait_for_all`.
+    ///
+    /// It first applies the configuration again. Real corosync does so too, because it resets that
+    /// key to 0, and a changed key triggers a reload.
     pub(crate) fn cancel_wait_for_all(&mut self) {
         self.reload(self.config.clone());
         self.reconfigure_or_log(Reconfigure::CancelWaitForAll {
@@ -198,9 +200,12 @@ impl Engine {
         }
     }
 
-    /// Resolves the conflicts of `auto_tie_breaker` with other options. The tie breaker disables
-    /// `two_node`. If the node list's votes (`listed`) have an odd sum and `wait_for_all` is off,
-    /// the tie breaker itself is disabled, or is an error if `last_man_standing` is on.
+    /// Turns off options that conflict with `auto_tie_breaker`, or the tie breaker itself, and logs
+    /// a warning.
+    ///
+    /// `two_node` gives way to the tie breaker. The tie breaker is turned off if the node list's
+    /// votes (`listed`) have an odd sum and `wait_for_all` is off. With `last_man_standing`, that
+    /// case is an error instead.
     fn check_tie_breaker(&mut self, listed: Option<NodelistVotes>) -> Result<(), ConfigError> {
         if !self.tie_breaker.is_on() {
             return Ok(());
@@ -293,13 +298,15 @@ impl Engine {
         self.set_key("two_node", KeyValue::U8(self.two_node.into()));
     }
 
-    /// Returns the expected votes that follow from `quorum.expected_votes` (`explicit`), the node
-    /// list's `sum`, and the tracking barrier, which is the highest value that
-    /// `expected_votes_tracking` has seen.
+    /// Returns the node's expected votes, taking `expected_votes_tracking` into account.
     ///
-    /// votequorum(5) calls the barrier a minimum. In corosync, and with `Compat::lost_tracking`,
-    /// the barrier replaces the configured value instead. There the barrier is 0 after every start,
-    /// and then the sum replaces `quorum.expected_votes`.
+    /// The configured value is `quorum.expected_votes` (`explicit`), or else the `sum` of the node
+    /// list's votes. With tracking, the highest value seen so far (the barrier) is a minimum, as
+    /// votequorum(5) says.
+    ///
+    /// With `Compat::lost_tracking`, as in corosync, the barrier replaces the configured value
+    /// instead. It is then 0 after every start, in which case `sum` replaces
+    /// `quorum.expected_votes`.
     fn expected_votes_with_barrier(&self, explicit: Option<u32>, sum: Option<u32>) -> u32 {
         let configured = explicit.or(sum).unwrap_or(0);
         let barrier = self.downscale.tracking_barrier;
@@ -314,8 +321,11 @@ impl Engine {
         }
     }
 
-    /// Begins the wait for all nodes at startup, if `wait_for_all` is on. A reload never begins the
-    /// wait, but ends it if only `two_node` implied the option and `two_node` is now off.
+    /// Updates whether the node stays inquorate until all nodes are present, after its
+    /// configuration has been applied.
+    ///
+    /// At startup, that wait begins if `wait_for_all` is on. A reload never begins it. A reload
+    /// ends it by turning off `two_node`, if only that had implied `wait_for_all`.
     fn reset_wait_for_all(&mut self, source: ConfigSource) {
         if self.wait_for_all.on {
             if source != ConfigSource::Reload {

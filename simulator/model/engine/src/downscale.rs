@@ -16,8 +16,9 @@ use crate::node::NodeFlags;
 pub(crate) struct Downscale {
     /// Whether `allow_downscale` is on.
     pub(crate) allowed: bool,
-    /// The expected votes that were last configured or set by an administrator. After a clean stop,
-    /// quorum is calculated from at least this value.
+    /// The lower limit that `allow_downscale` puts on the votes from which quorum is calculated
+    /// after a node's clean stop. It is the expected votes that were last configured, or set by an
+    /// administrator.
     pub(crate) barrier: u32,
     /// Whether `expected_votes_tracking` is on, explicitly or through `allow_downscale`.
     pub(crate) tracking: bool,
@@ -27,10 +28,11 @@ pub(crate) struct Downscale {
 }
 
 impl Downscale {
-    /// Returns the total of votes of which quorum must be a majority, once only `nodes` members are
-    /// expected. That is `nodes`, but with `allow_downscale` at least the configured expected votes
-    /// (`barrier`). Clean stops thus lower the expected votes, but not quorum (observed on corosync
-    /// 3.1.7).
+    /// Returns `nodes`, a number of members, but with `allow_downscale` at least the configured
+    /// expected votes (`barrier`).
+    ///
+    /// Quorum is a majority of the result. So clean stops lower the expected votes, but do not
+    /// lower quorum below its configured value (observed on corosync 3.1.7).
     pub(crate) fn at_least_barrier(&self, nodes: u32) -> u32 {
         if self.allowed {
             nodes.max(self.barrier)

@@ -33,7 +33,9 @@ pub enum Effect {
     /// This node has multicast its votes for the new ring, and is ready for
     /// [`SyncActivate`](crate::Input::SyncActivate), which ends the ring's synchronization.
     SyncDone,
-    /// The synchronization cannot complete on this node until the quorum device polls or times out.
+    /// Tells the caller to hold up a membership change on this node, because the quorum device has
+    /// yet to report its vote for the new ring. `SyncReleased` follows when the device has done so
+    /// or has timed out.
     SyncWait,
     /// Tells the caller that a new ring's synchronization can continue, because the quorum device
     /// that it waited for has polled, timed out or unregistered. Pass

@@ -42,8 +42,9 @@ pub struct Engine {
     pub(crate) last_man_standing: LastManStanding,
     /// The tie breaker in effect, which is off if it conflicts with other options.
     pub(crate) tie_breaker: TieBreaker,
-    /// The tie breaker as it was configured at startup. Every reload restores this value before it
-    /// checks for conflicts.
+    /// The rule from `auto_tie_breaker_node` as it was read at startup, even if a conflict with
+    /// other options has since turned the tie breaker off. Every reload starts from this value,
+    /// because the conflict may be gone.
     pub(crate) configured_tie_breaker: TieBreaker,
     /// The lowest and highest member at the time when this node last had a majority of the votes,
     /// or `None` if the node has never had a majority.
@@ -54,7 +55,8 @@ pub struct Engine {
     pub(crate) sync: SyncState,
     /// The clients that have subscribed to notifications, with the newest client first.
     pub(crate) trackers: Vec<Tracker>,
-    /// False while sending fails, as it does when totem's queue is full.
+    /// Whether votequorum's multicasts succeed. `Input::MulticastPossible(false)` clears it to
+    /// simulate a full totem send queue.
     multicast_possible: bool,
     /// The current values of the cmap keys `runtime.votequorum.NAME`, by NAME.
     runtime_keys: BTreeMap<&'static str, KeyValue>,

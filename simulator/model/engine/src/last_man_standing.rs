@@ -30,9 +30,11 @@ pub(crate) struct LastManStanding {
 
 impl Engine {
     /// Starts or restarts the timer after which `last_man_standing` stops expecting the votes of
-    /// lost nodes. It does so if the new ring, which has `members` nodes, has lost nodes
-    /// (`nodes_left`) and still reaches quorum, or may stay quorate by the tie breaker. The nodes
-    /// that have left must already be marked as dead.
+    /// lost nodes. Called for a new ring of `members` nodes, after the lost nodes have been marked
+    /// as dead.
+    ///
+    /// The timer starts if nodes were lost (`nodes_left`) and the rest still reach quorum. It also
+    /// starts if the tie breaker may keep the ring quorate.
     pub(crate) fn start_last_man_standing_window(&mut self, members: usize, nodes_left: bool) {
         if !self.last_man_standing.on {
             return;
@@ -57,8 +59,8 @@ impl Engine {
         }
     }
 
-    /// Lowers the expected votes to the number of members when the window ends, if the partition is
-    /// still quorate.
+    /// Handles the timer that expires `last_man_standing_window` after a loss of nodes. If the
+    /// partition is still quorate, lowers its expected votes to the number of members.
     pub(crate) fn last_man_standing_expired(&mut self) {
         if std::mem::take(&mut self.last_man_standing.timer_armed) && self.quorate {
             self.recalculate(QuorumChange::ExpectMembersOnly);

@@ -77,8 +77,9 @@ impl Engine {
         }
     }
 
-    /// Handles an announcement of the quorum device's votes. An inquorate node adopts the value of
-    /// a quorate sender. Otherwise the higher value wins.
+    /// Updates how many votes the quorum device has, from a message of the node `from`, and
+    /// recalculates quorum if that changes. An inquorate node adopts the number from a quorate
+    /// sender. Otherwise the higher of the two numbers is kept.
     fn on_qdevice_votes(&mut self, from: NodeId, votes: u32) {
         let Some(sender) = self.nodes.get(from) else {
             self.log(

@@ -244,8 +244,8 @@ pub(crate) struct MemberTotals {
     pub(crate) members: u32,
     pub(crate) votes: u64,
     pub(crate) highest_expected: u32,
-    /// The number of members whose expected votes equal `highest_expected`. When it falls to 0, the
-    /// maximum must be computed again.
+    /// How many members have exactly `highest_expected`, the maximum, as their expected votes. When
+    /// this count falls to 0, the maximum is outdated and must be computed again from all members.
     highest_count: u32,
 }
 

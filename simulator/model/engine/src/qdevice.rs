@@ -33,8 +33,8 @@ pub(crate) struct Qdevice {
     /// Whether the configuration permits a quorum device. A reload with conflicting options clears
     /// this flag, and most requests of the device then fail.
     pub(crate) enabled: bool,
-    /// The client whose registration has been multicast but not yet delivered. The client is still
-    /// waiting for its reply.
+    /// The client that is waiting for the reply to its `votequorum_qdevice_register`, if any. It
+    /// gets the reply when the multicast of that registration comes back to this node.
     pub(crate) registering: Option<ClientId>,
     /// Whether the local device has turned on `master_wins`, with which its vote alone makes a
     /// partition quorate.
@@ -265,9 +265,9 @@ impl Engine {
         self.release_sync(was_waiting);
     }
 
-    /// Emits `Effect::SyncReleased`, which lets a membership change continue, if that change has
-    /// just stopped waiting for the quorum device's vote. `was_waiting` says whether it was waiting
-    /// before the current input.
+    /// Tells the engine's caller to resume a membership change that was held up for the quorum
+    /// device's vote, by emitting `Effect::SyncReleased`. It does so only if that wait has just
+    /// ended. `was_waiting` says whether the change was held up before the current input.
     fn release_sync(&mut self, was_waiting: bool) {
         if was_waiting && !self.is_waiting_for_qdevice() {
             self.effects.push(Effect::SyncReleased);

@@ -119,8 +119,8 @@ pub(crate) struct QuorumRules {
     /// A lower limit for the calculated quorum, which `two_node` overrides. At a membership change
     /// it is the previous quorum, so that losing nodes does not lower quorum.
     pub(crate) minimum: u32,
-    /// The total of votes of which quorum must be a majority. If `None`, the highest expected votes
-    /// of any member are used.
+    /// The expected votes to use for calculating quorum, which is a majority of them. If `None`,
+    /// the highest expected votes of any member are used.
     pub(crate) expected_votes: Option<u32>,
     pub(crate) two_node: bool,
 }
@@ -147,8 +147,9 @@ pub(crate) enum QuorumChange {
     /// Quorum may fall, because an administrator has changed votes or this node joins a quorate
     /// partition.
     AllowDecrease,
-    /// The expected votes become the number of members, and quorum may fall. This happens when the
-    /// window of `last_man_standing` ends, and when a node stops cleanly with `allow_downscale`.
+    /// Stops expecting the votes of absent nodes: the expected votes become the number of members,
+    /// and quorum may fall. This happens when `last_man_standing_window` has passed after a loss of
+    /// nodes, and when a node stops cleanly with `allow_downscale`.
     ExpectMembersOnly,
 }
 

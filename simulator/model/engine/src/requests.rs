@@ -141,10 +141,12 @@ impl Engine {
         })
     }
 
-    /// Returns the bits `VOTEQUORUM_INFO_*`. The options and quorum come from the local node, and
-    /// the quorum device's status comes from the flags of the requested node.
+    /// Returns the `flags` field of a `votequorum_getinfo` reply, made of `VOTEQUORUM_INFO_*` bits.
+    /// The bits for options and quorum describe the local node. Those for the quorum device come
+    /// from `node`, the flags of the node that the client has asked about.
     fn info_flags(&self, node: NodeFlags) -> u32 {
         let extra_info = NodeFlags::QDEVICE_EXTRA_INFO;
+        // Pair each bit with the condition under which it is set.
         let bits = [
             (self.two_node, VOTEQUORUM_INFO_TWONODE),
             (self.quorate, VOTEQUORUM_INFO_QUORATE),
@@ -173,6 +175,7 @@ impl Engine {
                 VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO,
             ),
         ];
+        // Combine the bits whose condition holds.
         let set = bits.into_iter().filter(|(set, _)| *set);
         set.fold(0, |flags, (_, flag)| flags | flag)
     }

@@ -30,10 +30,11 @@ pub(crate) struct Membership {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct SyncState {
     pub(crate) in_progress: bool,
-    /// Whether the local node has multicast its state in this synchronization. The process phase
-    /// can be repeated, but must multicast only once.
+    /// Whether this node has already multicast its votes and flags to the members of the new ring.
+    /// It keeps a repeated `Input::SyncProcess` from multicasting them again.
     announced: bool,
-    /// Whether the quorum device has yet to poll for the new ring.
+    /// Whether a membership change is held up until the node's quorum device reports its vote for
+    /// the new ring with `votequorum_qdevice_poll`.
     pub(crate) awaits_qdevice: bool,
 }
 
@@ -77,8 +78,9 @@ impl Engine {
         nodes_left
     }
 
-    /// Makes the synchronization wait for a poll of the quorum device, if a device is registered
-    /// and alive.
+    /// Holds up a membership change until the node's quorum device reports its vote for the new
+    /// ring, or until `quorum.device.sync_timeout` expires. Does nothing unless a device is
+    /// registered and alive.
     fn await_qdevice(&mut self) {
         let polled = NodeFlags::QDEVICE_REGISTERED | NodeFlags::QDEVICE_ALIVE;
         if self.nodes.local.flags.contains(polled) {

@@ -22,11 +22,14 @@ use crate::sync::Membership;
 pub(crate) enum TieBreaker {
     #[default]
     Off,
-    /// The deciding node is the lowest member of the last partition that had a majority.
+    /// After an even split, the half with the lowest node id stays quorate. The id is the lowest in
+    /// the last partition that had a majority.
     Lowest,
-    /// The deciding node is the highest member of the last partition that had a majority.
+    /// After an even split, the half with the highest node id stays quorate. The id is the highest
+    /// in the last partition that had a majority.
     Highest,
-    /// The deciding node is chosen from these candidates, in their order; see [`list_decides`].
+    /// After an even split, the half that contains a preferred node stays quorate. The list has the
+    /// preferred nodes, the most preferred first; see [`list_decides`].
     List(Vec<NodeId>),
 }
 
@@ -97,8 +100,8 @@ impl Engine {
             && self.has_tie_breaker_node()
     }
 
-    /// Returns whether the node that decides a tie is a member. Returns false if the tie breaker is
-    /// off.
+    /// Returns whether the local partition contains the node that `auto_tie_breaker_node` selects,
+    /// and so would stay quorate after an even split. Returns false if the tie breaker is off.
     fn has_tie_breaker_node(&self) -> bool {
         let is_member = |id| self.nodes.get(id).is_some_and(Node::is_member);
         match &self.tie_breaker {

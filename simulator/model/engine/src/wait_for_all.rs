@@ -17,8 +17,8 @@ use crate::node::NodeFlags;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct WaitForAll {
     pub(crate) on: bool,
-    /// Whether the configuration does not set `wait_for_all`. The option then has the value of
-    /// `two_node`, also after a reload.
+    /// Whether `wait_for_all` takes its value from `two_node`, also after a reload. That is so if
+    /// corosync.conf has no key `wait_for_all`.
     pub(crate) follows_two_node: bool,
     /// Whether the node is waiting for absent nodes. Every loss of quorum begins the wait again
     /// (observed on corosync 3.1.7).
@@ -32,8 +32,9 @@ impl WaitForAll {
 }
 
 impl Engine {
-    /// Begins or ends the wait for all nodes, and shows the status in the local node's flags and in
-    /// cmap.
+    /// Sets whether `wait_for_all` currently keeps this node inquorate until all nodes are present.
+    /// Also updates the node's flag `WFA_STATUS` and the cmap key
+    /// `runtime.votequorum.wait_for_all_status`.
     pub(crate) fn set_wait_for_all_status(&mut self, waiting: bool) {
         self.wait_for_all.waiting = waiting;
         self.assign_local_flags(NodeFlags::WFA_STATUS, waiting);

@@ -24,8 +24,9 @@ use crate::node::Node;
 use crate::services::Progress;
 use crate::services::cpg::CpgReply;
 
-/// The work that a cluster has left for its caller, such as serving new nodes or signalling
-/// programs, and the empty events that the caller has scheduled to get control at certain times.
+/// The tasks that a simulated cluster cannot do itself, queued until its caller fetches them:
+/// serving new nodes, starting or signalling programs, and changing a node's disk or clock. It also
+/// tracks the wake-ups that the caller has scheduled in virtual time.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pending {
     pub(super) new_nodes: Vec<NodeId>,
@@ -187,10 +188,11 @@ impl Cluster {
             .is_ok_and(|node| self.delivery.is_flow_controlled(node, self.now()))
     }
 
-    /// Returns whether a node's totem send queue is full, really or because of
-    /// [`flow_control`](Self::flow_control). Unlike
-    /// [`is_flow_controlled`](Self::is_flow_controlled), this ignores a synchronization, so it is
-    /// the condition under which votequorum refuses requests.
+    /// Returns whether a node's queue of outgoing multicasts is full, or pretends to be after
+    /// [`flow_control`](Self::flow_control). votequorum refuses requests while it is.
+    ///
+    /// cpg also refuses them while a new ring synchronizes; see
+    /// [`is_flow_controlled`](Self::is_flow_controlled).
     pub fn has_full_queue(&self, node: NodeId) -> bool {
         self.known(node)
             .is_ok_and(|node| self.delivery.is_full(node, self.now()))

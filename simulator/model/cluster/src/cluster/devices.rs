@@ -41,8 +41,9 @@ impl Cluster {
         self.devices.has_qnetd()
     }
 
-    /// Returns whether a reload has added a quorum device to the configuration, whose server and
-    /// devices have not been started yet.
+    /// Returns whether the simulated `corosync-qnetd` and the nodes' quorum devices still have to
+    /// be started. That is so if corosync.conf had no quorum device at first, and a reload has
+    /// added one.
     pub(crate) fn lacks_devices(&self) -> bool {
         self.devices.awaits_configuration
             && self.config().keys().get("quorum.device.model").is_some()
@@ -61,8 +62,9 @@ impl Cluster {
         self.with_devices(|devices, cx| devices.set_qnetd_running(reachable, cx));
     }
 
-    /// Sets whether the heuristics of a node's quorum device pass, which they do at first. The
-    /// server prefers a partition in which more nodes pass. The node may be down.
+    /// Sets whether the test commands (heuristics) of a node's quorum device pass, which they do at
+    /// first. When `corosync-qnetd` chooses the partition that gets the vote, it prefers one in
+    /// which more nodes pass. The node may be down.
     ///
     /// # Errors
     ///

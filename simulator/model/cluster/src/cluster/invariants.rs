@@ -30,8 +30,8 @@ pub struct Violation {
     pub seed: u64,
     /// The invariant that was violated, with the details.
     pub kind: ViolationKind,
-    /// Whether a second partition was quorate only through an outdated vote of a quorum device.
-    /// Such a vote expires by itself, so the overlap is temporary.
+    /// Whether this violation is a temporary one, in which two partitions were quorate at once only
+    /// because one still counted a quorum device's outdated vote. Such a vote expires by itself.
     pub is_device_overlap: bool,
 }
 
@@ -90,8 +90,8 @@ pub(super) struct Invariants {
     must_agree: bool,
     /// Whether the configuration sets `wait_for_all`.
     waits_for_all: bool,
-    /// The rings that have been reported as quorate at the same time, so that the same violation is
-    /// not reported again. Empty while at most one ring is quorate.
+    /// The keys of the rings in an ongoing violation of the rule that at most one ring is quorate.
+    /// They keep that violation from being reported again. Empty while the rule holds.
     two_quorate: BTreeSet<RingKey>,
     /// The rings whose disagreement has been reported, so that it is not reported again.
     disagreeing: BTreeSet<RingKey>,
@@ -127,7 +127,8 @@ impl Invariants {
         }
     }
 
-    /// Records that the cluster has changed, so that the next call of [`Self::check`] examines it.
+    /// Makes the next call of [`Self::check`] verify the cluster's invariants. Call it after the
+    /// cluster has changed, because the check is skipped otherwise.
     pub(super) fn changed(&mut self) {
         self.is_check_due = true;
     }
@@ -213,9 +214,11 @@ impl Invariants {
         }
     }
 
-    /// Logs a violation of an invariant, and adds it to the list. If it is that two partitions are
-    /// quorate, it is at first marked as a passing effect of a quorum device's outdated vote.
-    /// [`Self::check`] removes the mark if both stay quorate.
+    /// Logs that an invariant was violated, and adds that to the list of violations.
+    ///
+    /// A violation by two quorate partitions starts out with `is_device_overlap` set, which blames
+    /// a quorum device's outdated vote. [`Self::check`] clears that flag if both partitions will
+    /// stay quorate.
     pub(super) fn violated(&mut self, kind: ViolationKind, events: &mut EventQueue) {
         let text = kind.to_string();
         events.record(None, LogEvent::Violation { text });

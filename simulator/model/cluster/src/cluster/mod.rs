@@ -348,9 +348,12 @@ impl Cluster {
         self.has_formed() && !self.services.awaits_last_man_standing()
     }
 
-    /// Returns whether the cluster has finished reacting to the last operation: links and rings are
-    /// not going to change, all unbroken rings have synchronized, and no flow control, stop,
-    /// timeout or quorum device is about to change a node.
+    /// Returns whether the cluster's membership has reached its final state after the last
+    /// operation. Messages may still be in flight.
+    ///
+    /// No link or ring is then going to change, and all unbroken rings have synchronized. No node
+    /// is stopping or pretends to have a full send queue. No timeout or quorum device is about to
+    /// change a node.
     fn has_formed(&self) -> bool {
         let mut rings = self.membership.working_rings();
         self.membership.is_stable()

@@ -124,9 +124,9 @@ impl Cluster {
         Ok(())
     }
 
-    /// Works out which nodes a starting node can reach while operations `cut` drop some packets.
-    /// Fails if it would reach two nodes that cuts or failed links separate from each other,
-    /// because the model does not cover that.
+    /// Places a starting node in the network, taking into account the scenario's `cut` operations
+    /// and failed links. Fails if some running node would then reach two nodes that cannot reach
+    /// each other, because the simulation does not model that.
     fn connect_to_network(&mut self, node: Node) -> Result<(), OperationError> {
         if !self.network.has_cuts() && !self.network.has_stopped_bridge {
             return Ok(());
@@ -143,10 +143,11 @@ impl Cluster {
             .map_err(bridged_cut)
     }
 
-    /// Returns the members of a restarted node's first ring, which is normally the node alone. With
-    /// the transport udpu and random timing (`set_ring_races`), it is sometimes all nodes that it
-    /// reaches, because they may answer its join message in time. knet's links come up too late for
-    /// that.
+    /// Chooses the members of a restarted node's first ring. That is normally the node alone.
+    ///
+    /// With the transport udpu and random timing (`set_ring_races`), the node sometimes joins all
+    /// nodes that it reaches at once, because they answer its join message in time. knet's links
+    /// come up too late for that.
     fn gather_after_restart(&mut self, node: Node) -> Vec<Node> {
         /// The percentage of restarts in which a node with the transport udpu joins the others'
         /// ring directly, without first forming a ring alone. Measured on corosync 3.1.7: 3 of 10
@@ -368,9 +369,11 @@ impl Cluster {
         self.network_changed();
     }
 
-    /// Takes a link down or brings it up like [`Self::set_link`], but refuses a result that the
-    /// simulation does not model. That is a running node with working links to two nodes that share
-    /// no working link, because corosync may then form one ring after another.
+    /// Takes one link of a node down or brings it up, like [`Self::set_link`], after checking that
+    /// the simulation can model the result.
+    ///
+    /// Fails if a running node would have working links to two nodes that share no working link.
+    /// Real corosync may then form one ring after another.
     pub(crate) fn change_link(
         &mut self,
         Link { node, link }: Link,

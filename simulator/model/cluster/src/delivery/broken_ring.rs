@@ -48,7 +48,8 @@ use crate::node::Node;
 pub(super) struct LastToken {
     /// The member that had the token when the ring broke.
     holder: Node,
-    /// The time after which the token counts as lost, and carries no more messages.
+    /// The virtual time at which a broken ring's token, the permission to send, counts as lost.
+    /// From then on no member can send on that ring.
     until: Duration,
 }
 
@@ -69,16 +70,18 @@ impl LastToken {
         LastToken { holder, until }
     }
 
-    /// Returns whether the token of a broken ring has not been lost yet at `now`, so that the
-    /// members that it still reaches can send.
+    /// Returns whether members can still send at `now` on a ring that has lost contact with a
+    /// member. They can until its token, the permission to send, counts as lost.
     pub(super) fn exists(self, now: Duration) -> bool {
         now < self.until
     }
 }
 
-/// Returns the members that the token of a broken ring still visits, in ring order. It stops before
-/// the first member outside `side`, a set of members that still reach each other. The token starts
-/// at `holder`, or at the next member if `holder` is not in the ring.
+/// Returns the members that get one more turn to send on a broken ring, in the order in which the
+/// token visits them.
+///
+/// The token starts at `holder`, or at the next member if `holder` is not in the ring. It stops
+/// before the first member outside `side`, a set of members that still reach each other.
 fn path(ring: &Ring, side: &[Node], holder: Node) -> Vec<Node> {
     let start = ring.members.partition_point(|&member| member < holder);
     let (before, after) = ring.members.split_at(start);
@@ -128,12 +131,12 @@ impl Delivery {
         }
     }
 
-    /// Lets the members of a ring send once more, after the node `from` has requested a reload that
-    /// removes a member.
+    /// Sends and delivers the queued messages of some members one last time, before a reload of
+    /// corosync.conf breaks their ring by removing a member. `from` has requested that reload.
     ///
-    /// corosync passes the token on before it applies a reload that it has sent. The following
-    /// members therefore still send on the old ring, one after another, until the token reaches the
-    /// removed member.
+    /// corosync passes the token, the permission to send, on before it applies its own reload. The
+    /// members after `from` therefore still send on the old ring, one after another, until the
+    /// token reaches the removed member.
     pub(crate) fn send_after_reload(&mut self, from: Node, cx: &mut DeliveryContext<'_>) {
         let ring = cx.membership.ring_of(from);
         let Some(ring) = ring.filter(|ring| !ring.is_stalled() && self.is_synchronized(ring))
@@ -184,9 +187,11 @@ impl Delivery {
         }
     }
 
-    /// Delivers the messages in the send queue of `sender` to the nodes `to`, just before those
-    /// form a ring that is copied from a real cluster. On that cluster, `sender` still got these
-    /// messages out on the previous ring.
+    /// Delivers the queued messages of `sender` to the nodes `to`, outside the normal order of
+    /// sending.
+    ///
+    /// This is used when the simulation repeats the rings of a real cluster, just before `to` form
+    /// their next ring. The real `sender` still got these messages out on the previous ring.
     pub(crate) fn send_before(&mut self, sender: Node, to: &[Node], cx: &mut DeliveryContext<'_>) {
         let entries = self.sent_before.entry(sender).or_insert_with(|| {
             let messages = self.queues[sender].take().into_iter();
@@ -198,9 +203,9 @@ impl Delivery {
         self.deliver(&entries, to, cx);
     }
 
-    /// Discards the messages that [`Self::send_before`] has saved for delivery to further nodes.
-    /// They belong to one list of a real cluster's rings, so this is called when the simulation is
-    /// given a new list to repeat.
+    /// Discards the copies of old rings' last messages, which [`Self::send_before`] keeps while the
+    /// simulation repeats the rings of a real cluster. Called when the simulation is given a new
+    /// list of rings to repeat, to which those messages do not belong.
     pub(crate) fn forget_sent_before(&mut self) {
         self.sent_before.clear();
     }

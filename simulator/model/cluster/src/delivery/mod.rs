@@ -68,13 +68,14 @@ struct Traffic {
     /// Whether this ring's next token trip, or the arrival of its messages, is already in the event
     /// queue as an [`Event::Rotate`]. It keeps a second such event from being scheduled.
     is_rotating: bool,
-    /// Whether the ring's scheduled `Event::Rotate` delivers messages that were already sent,
-    /// instead of passing the token around for new messages.
+    /// Whether messages have been sent on this ring and are scheduled to arrive. The ring's next
+    /// `Event::Rotate` then delivers them, instead of passing the token around for new messages.
     is_arriving: bool,
     /// Whether the ring's token had stopped circulating when [`Delivery::rings_changed`] last ran.
     /// The next call compares with it to find the rings that have just broken or recovered.
     is_stalled: bool,
-    /// The token that may still carry messages after the ring has broken.
+    /// Which member had the token when this ring lost contact with a member, and how long the token
+    /// survives. Until it is lost, the members that it reaches can still send.
     last_token: Option<LastToken>,
 }
 
@@ -88,9 +89,10 @@ pub(crate) struct Delivery {
     /// The generator for the order of messages. It is separate from the event queue's generator, so
     /// that choosing an order does not shift the random times of other events.
     rng: Rng,
-    /// While a real cluster's rings are repeated: the last messages that each node in
-    /// [`RecordedRing::senders_before`] has sent on its old ring. They are kept after their
-    /// delivery, because the members of another new ring may have to receive them too.
+    /// Copies of the last messages that nodes have sent on their old ring, by sender. They are used
+    /// only when the simulation repeats a real cluster's rings, for the nodes in
+    /// [`RecordedRing::senders_before`]. The copies outlast the first delivery, because the members
+    /// of another new ring may have to receive them too.
     sent_before: BTreeMap<Node, Vec<OrderEntry>>,
 }
 
@@ -152,14 +154,17 @@ impl Delivery {
         traffic.order.is_synchronized() && !traffic.transit.ends_phase()
     }
 
-    /// Returns whether `ring` must be given time to finish exchanging its members' state
-    /// (synchronizing) before the next ring forms. That is so if it is unbroken and unfinished, and
-    /// is the copy of a real cluster's ring that did finish.
+    /// Returns whether the next ring must wait until `ring` has finished its initial exchange of
+    /// state (synchronization).
+    ///
+    /// That applies only while the simulation repeats a real cluster's rings, and only if the real
+    /// ring finished that exchange. A broken ring is never waited for.
     pub(crate) fn will_synchronize(&self, ring: &Ring) -> bool {
         !ring.is_stalled() && self.rings[&ring.key].order.will_synchronize()
     }
 
-    /// Returns whether a working ring has synchronized and has delivered all its messages.
+    /// Returns whether an unbroken ring has nothing left to do: its members have finished their
+    /// initial exchange of state, and all its messages have been delivered.
     pub(crate) fn is_idle(&self, ring: &Ring) -> bool {
         self.is_synchronized(ring) && !self.rings[&ring.key].is_rotating
     }

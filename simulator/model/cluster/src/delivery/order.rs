@@ -51,8 +51,9 @@ pub(super) struct TotalOrder {
     token: Token,
     /// The current phase of the synchronization, or `None` once the synchronization is complete.
     phase: Option<Phase>,
-    /// The number of members that have not yet sent their barrier, the message that ends their part
-    /// of the current phase.
+    /// How many members of a new ring have yet to finish sending their state for the service that
+    /// is being synchronized. A member finishes with a `Barrier` message. At 0, the next service's
+    /// turn begins.
     awaited: usize,
     /// The members that have yet to begin sending their state for the service that is being
     /// synchronized, grouped by when they will. The first list begins during the token's next trip
@@ -79,16 +80,19 @@ impl TotalOrder {
         self.phase.is_none()
     }
 
-    /// Returns whether this ring is still exchanging its members' state (synchronizing), and is the
-    /// copy of a real cluster's ring that finished doing so. It must then be allowed to finish too.
+    /// Returns whether this ring has to finish its initial exchange of state (synchronization)
+    /// before the next ring may form. That applies only while the simulation repeats a real
+    /// cluster's rings, and only if the real ring finished that exchange.
     pub(super) fn will_synchronize(&self) -> bool {
         let mut recorded = self.recorded.iter();
         self.phase.is_some() && recorded.any(|(ring, _)| ring.synchronized)
     }
 
-    /// Returns whether the token must go around the ring again even if no message is queued. That
-    /// is so while a member of a new ring has yet to begin sending a service's state, or while the
-    /// order of senders on a real cluster's ring has not been repeated to its end.
+    /// Returns whether a new ring's initial exchange of state needs another trip of the token, even
+    /// if no message is queued.
+    ///
+    /// It does while some member has yet to begin sending its state. It also does while the
+    /// simulation repeats a real ring's order of senders, and some have not had their turn.
     pub(super) fn awaits_token(&self) -> bool {
         !self.late.is_empty() || self.recorded_sender().is_some()
     }
@@ -196,9 +200,11 @@ impl TotalOrder {
         nodes.filter_map(|node| Some(OrderEntry::Start(self.phase?, node)))
     }
 
-    /// Returns the real cluster's ring that this ring copies, and how many of its `senders` have
-    /// had their turn. Returns `None` if it copies none, and whenever the members are not
-    /// exchanging votes (votequorum's synchronization), because only that order is recorded.
+    /// Returns the record of a real ring whose order of senders the members must follow now, and
+    /// how many of its `senders` have had their turn.
+    ///
+    /// Only the exchange of votes in a new ring is recorded. So the result is `None` at any other
+    /// time, and always if this ring does not repeat a real one.
     fn recorded_phase(&self) -> Option<&(RecordedRing, usize)> {
         match self.phase {
             Some(Phase::VoteQuorum) => self.recorded.as_ref(),
@@ -216,9 +222,11 @@ impl TotalOrder {
         senders.nth(*sent).copied()
     }
 
-    /// Returns the members that must now begin to exchange their votes, in order to copy a real
-    /// cluster's ring. These are the members that began there after hearing from exactly as many
-    /// nodes as have sent here so far.
+    /// Returns the members that must begin to exchange their votes now, so that a new ring repeats
+    /// the timing of a real cluster's ring.
+    ///
+    /// `RecordedRing::received` says how many senders each real node had heard from when it began.
+    /// A member is returned when exactly that many have sent in the simulation.
     fn recorded_starters(&self) -> Vec<Node> {
         let Some((ring, sent)) = self.recorded_phase() else {
             return Vec::new();

@@ -74,7 +74,8 @@ impl SendQueue {
         self.bytes >= CRITICAL_BYTES || now < self.full_until
     }
 
-    /// Removes and returns the messages that fit into one visit of the token.
+    /// Removes and returns the oldest messages, as many as the node may send each time that it gets
+    /// the ring's token. The limit is `MAX_BYTES_PER_TOKEN` of cpg messages.
     pub(super) fn take(&mut self) -> Vec<TotemMessage> {
         let mut size = 0;
         // `fits` also adds each accepted message to `size`. The first cpg message always fits,
@@ -94,10 +95,11 @@ impl SendQueue {
         taken
     }
 
-    /// Sorts the queued messages when the node moves to a new ring. Discards those that only served
-    /// the old ring's exchange of state (synchronization): its end markers and cpg's process lists.
-    /// All others are held back until the new ring has synchronized, unless the old ring was still
-    /// synchronizing.
+    /// Prepares a node's send queue for a new ring. It discards the messages that only served the
+    /// old ring's initial exchange of state (synchronization): `Barrier` and `CpgSync`.
+    ///
+    /// The other messages that were ready to send must wait until the new ring has synchronized.
+    /// They stay ready only if the old ring was itself still synchronizing.
     pub(super) fn on_ring_broken(&mut self) {
         for message in std::mem::take(&mut self.ready) {
             match message {

@@ -37,10 +37,11 @@ const LATE_ODDS: u64 = 16;
 #[derive(Clone, Debug)]
 pub(super) struct Token {
     members: Arc<[Node]>,
-    /// The index in `members` of the node that sends first in the next round.
+    /// The token's position, as an index into `members`. That member sends first during the token's
+    /// next trip around the ring.
     first: usize,
-    /// The virtual time at which the token was at the position `first`. At any later time the
-    /// position of an idle ring's token is unknown, because it keeps circling.
+    /// The virtual time at which the token's position (`first`) was last set. The position is
+    /// reliable only at that instant, because the token of an idle ring keeps circling.
     at: Duration,
 }
 
@@ -80,9 +81,11 @@ impl Token {
         rounds
     }
 
-    /// Makes `last` the first sender of the token's next trip around the ring. This applies when
-    /// `last` has sent the final message of one service's synchronization, because it still holds
-    /// the token when the next service begins.
+    /// Leaves the token with the member `last`, so that it sends first during the next trip around
+    /// the ring.
+    ///
+    /// The members of a new ring exchange their state service by service. `last` has sent the final
+    /// message for one service, and still holds the token when the next service begins.
     pub(super) fn hold(&mut self, last: Node, now: Duration) {
         self.first = self.members.binary_search(&last).unwrap_or(0);
         self.at = now;
@@ -95,10 +98,12 @@ impl Token {
         self.first = (self.first + 1) % self.members.len();
     }
 
-    /// Moves the token as if the members of a new ring had exchanged the state of one more service.
-    /// Real corosync synchronizes services that the model leaves out: cmap or cfg before cpg, and
-    /// the quorum service before votequorum. Each shifts the order of senders for the next service,
-    /// which the model must match.
+    /// Moves the token to the member that would hold it after the synchronization of a service that
+    /// the simulation leaves out.
+    ///
+    /// In a new ring, real corosync synchronizes cmap or cfg before cpg, and the quorum service
+    /// before votequorum. Each shifts the order of senders for the next service, which the model
+    /// must match.
     pub(super) fn skip_phase(&mut self, rng: &mut Rng) {
         if let Some(&last) = self.rounds_by_delay(rng).iter().flatten().next_back() {
             self.hold(last, self.at);

@@ -28,9 +28,11 @@ impl Transit {
         self.entries.extend(entries);
     }
 
-    /// Returns, for each sender of a message that has not reached all members yet, how many of
-    /// `entries` it must receive to get its own last message. A totem node receives its own
-    /// messages, and all before them, without waiting for the others.
+    /// Returns the senders of the messages in transit (`entries`), each with the position of its
+    /// last message in that list, counted from 1.
+    ///
+    /// A sender receives that many entries at once. A totem node gets its own messages, and all
+    /// before them, without waiting for the other members.
     pub(super) fn senders(&self) -> BTreeMap<Node, usize> {
         let sender = |(entry, count): (&OrderEntry, usize)| match entry {
             OrderEntry::Message(from, _) | OrderEntry::End(_, from) => Some((*from, count)),
@@ -39,16 +41,17 @@ impl Transit {
         self.entries.iter().zip(1..).filter_map(sender).collect()
     }
 
-    /// Returns whether the end of a synchronization phase is still on its way to some members.
+    /// Returns whether an `OrderEntry::End` is in transit. That entry tells the members of a new
+    /// ring that all have sent their state for one service. While it is in transit, the ring has
+    /// not finished synchronizing.
     pub(super) fn ends_phase(&self) -> bool {
         self.entries
             .iter()
             .any(|entry| matches!(entry, OrderEntry::End(..)))
     }
 
-    /// Returns how many of `entries`, the messages that have not reached the whole ring yet, the
-    /// most advanced of `members` has received. The others catch up to this count if they stay
-    /// together with that member.
+    /// Returns the highest number of the messages in transit (`entries`) that any of `members` has
+    /// received. Members that move to a new ring together must all catch up to this number.
     pub(super) fn most_received(&self, members: &[Node]) -> usize {
         let counts = members
             .iter()

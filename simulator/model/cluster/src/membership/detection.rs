@@ -24,9 +24,9 @@ use std::time::Duration;
 use super::ring::{Outlook, Ring, RingKey};
 use crate::event_queue::EventQueue;
 
-/// An existing ring, paired with what those of its members that still reach each other would do if
-/// they met no other ring: stay in it, or form a new ring at some time. The next ring of a set of
-/// connected nodes is planned from one such pair for each ring that they are in.
+/// One input for planning the next ring of a set of connected nodes: a ring that some of them are
+/// in now, and what those nodes would do if they met no other ring. For example, they would stay in
+/// their ring, or form a new one after a timeout.
 pub(super) type RingPart<'a> = (&'a Ring, Outlook);
 
 /// A ring that is going to form, unless the network changes first.
@@ -43,9 +43,9 @@ pub(super) struct PlannedRing {
 pub(super) struct RingMerge {
     /// The virtual time at which the separate rings discover each other, and so begin to merge.
     at: Duration,
-    /// The rings that merge with each other before the rest, in ascending order. They form a
-    /// short-lived ring of their own, as when their links to the other rings come up late. Empty if
-    /// all rings merge at once.
+    /// The keys of the rings that merge early, in ascending order, when several rings merge in two
+    /// stages. They form a short-lived ring of their own, as when their links to the other rings
+    /// come up late. Empty if all rings merge at once.
     first: Vec<RingKey>,
 }
 
@@ -75,10 +75,11 @@ impl RingMerge {
     }
 }
 
-/// Decides when a set of connected nodes forms its next ring, and which of their present rings go
-/// into it. `parts` has an entry for each present ring. If there are several, `merge` says when
-/// they discover each other, and which of them merge first. Returns `None` if the nodes need no new
-/// ring.
+/// Plans the next ring of a set of connected nodes: when it forms, and which of their present rings
+/// go into it. Returns `None` if the nodes need no new ring.
+///
+/// `parts` has an entry for each present ring. If there are several, `merge` says when they
+/// discover each other, and which of them merge first.
 pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<PlannedRing> {
     let Some(merge) = merge else {
         return plan_for(parts, None);

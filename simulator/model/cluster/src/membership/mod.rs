@@ -93,8 +93,9 @@ impl Membership {
         *stored = number.max(*stored);
     }
 
-    /// Increments the stored sequence number of a starting node, as `totemsrp.c` does. A node that
-    /// restarts unnoticed thereby gets a new ring id.
+    /// Adds 1 to the ring sequence number on a node's disk when its corosync starts, as corosync's
+    /// `totemsrp.c` does. The node thereby gets a new ring id even if no other node has noticed its
+    /// restart.
     pub(crate) fn started(&mut self, node: Node) {
         self.members[node].stored_seq += 1;
     }
@@ -198,10 +199,12 @@ impl Membership {
         }
     }
 
-    /// Returns the members of the ring that is planned to form `now` in the set of connected nodes
-    /// with the number `group`, and removes the plan. Counts the lost token and the consensus
-    /// timeout that led to the ring, if any, in each member's statistics. Returns `None` if the
-    /// plan was cancelled or moved to another time.
+    /// Removes the plan for a ring that is due to form `now`, and returns that ring's members.
+    /// `group` is the number of the set of connected nodes that the plan is for. Returns `None` if
+    /// the plan was cancelled or moved to another time.
+    ///
+    /// If a lost token or a consensus timeout has led to the new ring, it is counted in the
+    /// affected members' statistics.
     pub(crate) fn take_due(
         &mut self,
         group: usize,
@@ -230,9 +233,11 @@ impl Membership {
         Some(members)
     }
 
-    /// Returns the members of a starting node's first ring, for the case that it joins the others
-    /// directly without first forming a ring alone. These are all nodes that it reaches. If any of
-    /// them is still waiting for a lost member to time out, the result is only the node itself.
+    /// Returns the members of the ring that a starting `node` joins if it skips the usual first
+    /// ring of its own. These are all nodes that it reaches, including itself.
+    ///
+    /// If one of their rings is still waiting for a lost member to time out, the node cannot join
+    /// directly, and the result is the node alone.
     pub(crate) fn gather_at_once(
         &mut self,
         node: Node,

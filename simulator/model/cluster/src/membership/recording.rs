@@ -27,15 +27,15 @@ pub struct RecordedRing {
     /// the ring had formed (votequorum's synchronization). If the list is empty, the simulation
     /// chooses a random order.
     pub senders: Vec<NodeId>,
-    /// For each member, how many of the nodes in `senders` it had heard from before it began
-    /// votequorum's synchronization, the exchange of votes in a new ring. The simulation makes the
-    /// member begin equally late. A member that is not listed had heard from none.
+    /// Says how late each member of the real ring began to exchange votes with the others after the
+    /// ring had formed. The value is how many of `senders` it had already heard from, and 0 for a
+    /// member that is not listed. The simulation makes the member begin equally late.
     pub received: BTreeMap<NodeId, usize>,
     /// Whether this ring completed its synchronization before the next ring formed.
     pub synchronized: bool,
-    /// The nodes whose queued messages the simulation delivers to `members` just before this ring
-    /// forms. On the real cluster, they still sent those messages on the previous ring, after a
-    /// reload of corosync.conf had removed a node.
+    /// The nodes that still sent messages on the real cluster's previous ring, after a reload of
+    /// corosync.conf had removed a node. To repeat that, the simulation delivers their queued
+    /// messages to `members` just before this ring forms.
     pub senders_before: Vec<NodeId>,
 }
 

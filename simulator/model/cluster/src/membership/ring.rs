@@ -47,8 +47,9 @@ pub(crate) struct Ring {
     /// When the ring broke and when its token timeout expires, or `None` while the ring is intact.
     /// A ring is broken while some member is unreachable, has stopped or is in another ring.
     broken: Option<Breakage>,
-    /// Whether the token timeout has expired. A new ring then forms even if all members become
-    /// reachable again.
+    /// Whether the members have given this ring's token up for lost, after the token timeout or
+    /// because a client has set `runtime.force_gather`. A new ring then forms even if all members
+    /// reach each other.
     token_lost: bool,
     /// Each member that has stopped cleanly, with the members that received its leave message.
     left_cleanly: BTreeMap<Node, Vec<Node>>,
@@ -77,10 +78,12 @@ struct Contact {
     /// consensus timeout, after which it forms a ring without the missing members, starts no
     /// sooner.
     lost_at: Duration,
-    /// The time between this member's last receipt of the token and the ring's break. The token
-    /// timeout runs from that receipt, and so expires that much sooner.
+    /// How much sooner than configured this member's token timeout expires after its ring breaks.
+    /// The timeout runs from when the member last saw the token, which was this long before the
+    /// break.
     lead: Duration,
-    /// The extra time, beyond the configured timeouts, that this member takes to notice a loss.
+    /// A random delay that is added to this member's consensus timeout when its already broken ring
+    /// loses further members. It postpones the forming of the next ring.
     lag: Duration,
 }
 
@@ -109,18 +112,23 @@ pub(crate) type Timings<'a> = &'a dyn Fn(Node) -> Timing;
 pub(super) enum Outlook {
     /// The ring is intact, and its members stay in it.
     Works,
-    /// The ring's remaining members form no ring by themselves, but wait to merge with members that
-    /// have restarted. Those are reachable again, but have left this ring by their restart.
+    /// Some members have restarted and are reachable again, but the restart took them out of this
+    /// ring. The other members form no new ring by themselves. They wait until their ring merges
+    /// with that of the restarted nodes.
     AwaitsMerge,
-    /// These members were dropped: the others have formed a ring without them, for example while
-    /// they were paused. All are reachable again, so a new ring forms when the two rings discover
+    /// The ring's other members have formed a new ring without these nodes, for example while these
+    /// were paused. All reach each other again, so a common ring forms when the two rings discover
     /// each other.
     IsDropped,
-    /// The members form a new ring at this time, without waiting for any lost member.
+    /// The members form a new ring at this virtual time, without waiting for a timeout. That
+    /// happens when the missing members have stopped cleanly, or when the token is lost although no
+    /// member is missing.
     Reforms(Duration),
-    /// A member has vanished without notice, and the others will form a new ring without it. They
-    /// do so one `consensus` timeout after they have begun to negotiate a new membership, or after
-    /// `lost_at`, their latest loss of a member, if that is later.
+    /// A member has vanished without notice, and the others will form a new ring without it once
+    /// their timeouts have expired.
+    ///
+    /// They first begin to negotiate a new membership, and the ring forms one `consensus` timeout
+    /// later. If they lose another member meanwhile, at `lost_at`, that timeout restarts.
     Drops {
         /// The time at which the members' token timeout expires. They begin to negotiate a new
         /// membership then, or sooner if they discover another ring.
@@ -150,8 +158,9 @@ impl Ring {
         }
     }
 
-    /// Returns whether the token has stopped circulating, because the ring is broken or has lost
-    /// its token.
+    /// Returns whether the ring's normal delivery of messages has stopped, because its token no
+    /// longer circulates. Either a member is missing, or the members have given the token up for
+    /// lost.
     pub(crate) fn is_stalled(&self) -> bool {
         self.broken.is_some() || self.token_lost
     }
@@ -186,9 +195,9 @@ impl Ring {
         self.broken.map(|broken| broken.token_timeout)
     }
 
-    /// Returns whether the ring's members consider the token lost at `now`, because the token
-    /// timeout has expired or a client has set `runtime.force_gather`. That is not so for a broken
-    /// ring that merges with another ring before its timeout.
+    /// Returns whether the members have given the ring's token up for lost by `now`. They do so
+    /// when the token timeout expires, or when a client sets `runtime.force_gather`. A broken ring
+    /// that merges with another ring before its timeout has not lost its token.
     pub(super) fn has_lost_token(&self, now: Duration) -> bool {
         self.token_lost || self.token_timeout().is_some_and(|timeout| timeout <= now)
     }

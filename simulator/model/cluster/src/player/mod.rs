@@ -36,9 +36,9 @@ pub fn new_cluster(scenario: &Scenario) -> Cluster {
     cluster
 }
 
-/// A closure that brings a simulated cluster one step closer to a scenario's initial state. It
-/// starts the nodes, applies one operation, or advances time until the cluster is idle. `set_up`
-/// hands these closures to its caller to run.
+/// One action in setting up a simulated cluster for a scenario, as a closure. It starts the nodes,
+/// applies one operation, or advances time until the cluster is idle. `set_up` hands these closures
+/// to its caller to run.
 pub type Change<'a> = &'a dyn Fn(&mut Cluster) -> Result<(), OperationError>;
 
 /// Brings a [new cluster](new_cluster) into a scenario's initial state: starts the nodes, and runs

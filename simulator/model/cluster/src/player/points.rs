@@ -28,10 +28,11 @@ use quorate_scenario::{ClusterEvent, Point, PointKind};
 /// called a round, from the next.
 const ROUND_GAP: Duration = Duration::from_millis(20);
 
-/// Limits how long after a disturbance `quorate search` may inject a failure: up to the burst of
-/// calls and events with this number. Bursts count from 0 after a scenario's step, a new ring or a
-/// program's new connection. Later bursts are ordinary traffic, where a failure is less
-/// interesting.
+/// The number of the last burst of activity in which `quorate search` may inject a failure.
+///
+/// A burst is a series of programs' calls and cluster events without a pause. Bursts count from 0
+/// after a scenario's step, a new ring or a program's new connection. Later bursts are ordinary
+/// traffic, where a failure is less interesting.
 const LAST_ROUND: u32 = 3;
 /// The most calls of one function, or events of one kind, on one node that are recorded as moments
 /// at which `quorate search` may inject a failure. The count restarts at each step of the scenario,
@@ -64,7 +65,9 @@ pub(super) struct Points {
     /// How many deliveries, rings and other events each node had had at the last call of `observe`.
     /// The difference from the present counts shows the new events.
     totals: BTreeMap<NodeId, Progress>,
-    /// How often each kind of call or event has happened on each node since the last step.
+    /// How often each corosync function was called, and each kind of cluster event has happened, on
+    /// each node since the scenario's previous step. `quorate search` names a moment for a failure
+    /// by this count, such as the third `cpg_join` on node 2.
     since_step: BTreeMap<(NodeId, PointKind), u64>,
     /// How often each function was called, and each kind of event has happened, on each node since
     /// the last scenario step, new ring or new connection of a program. Only the first few are
@@ -76,28 +79,30 @@ pub(super) struct Points {
     /// The time of the latest call or event, by which a pause in the traffic is recognized. `None`
     /// if there has been none since the last scenario step, new ring or new connection.
     last: Option<Duration>,
-    /// The nodes on which a program has connected to corosync during the present burst of calls.
-    /// Their calls that await a reply count as setting up the connection, which is less worth
-    /// interrupting.
+    /// The nodes on which a program has just connected to corosync. The set is emptied at the next
+    /// pause in calls and events. Until then, calls on these nodes that await a reply count as
+    /// setting up the connection, where injecting a failure is less interesting.
     connecting: BTreeSet<NodeId>,
-    /// Whether any program has called corosync since the last scenario step, new ring or new
-    /// connection, apart from calls that set up a connection. The first such call is marked,
-    /// because `quorate search` prefers to inject a failure there.
+    /// Whether a program has called corosync in reaction to the latest scenario step, new ring or
+    /// new connection. Calls that set up a connection do not count. It serves to mark the first
+    /// such call, because `quorate search` prefers to inject a failure there.
     has_reacted: bool,
 }
 
 impl Points {
-    /// Restarts all counts of calls and events, because a step of the scenario has run. A step that
-    /// `quorate search` inserts names its moment as the nth call or event since the previous step,
-    /// so the counts must begin there too.
+    /// Resets the counts of programs' calls and cluster events to zero. Called when a step of the
+    /// scenario has run.
+    ///
+    /// `quorate search` times an injected failure as the nth call or event since the previous step,
+    /// so these counts must begin there too.
     pub(super) fn step(&mut self) {
         self.since_step.clear();
         self.change();
     }
 
-    /// Restarts the counts that limit the recording to the first few calls and events after a
-    /// disturbance. Called when programs have something new to react to: a scenario's step, a new
-    /// ring or a new connection.
+    /// Makes the next few calls and events eligible again as moments at which `quorate search` may
+    /// inject a failure, by resetting the counters that limit this. Called when programs have
+    /// something new to react to: a scenario's step, a new ring or a new connection.
     fn change(&mut self) {
         self.since_change.clear();
         self.round = 0;
@@ -160,10 +165,12 @@ impl Points {
         }
     }
 
-    /// Counts one call or event on a node. If it comes soon after a scenario's step, a new ring or
-    /// a new connection, adds it to `all`, the moments at which `quorate search` may inject a
-    /// failure. `is_setup` marks a call by which a program sets up its connection. `position` is
-    /// `None` if no step could be inserted into the scenario now.
+    /// Counts a program's call or a cluster event on one node (`key`), and may record it as a
+    /// moment at which `quorate search` can inject a failure. It is recorded in `all` if it comes
+    /// soon after a scenario's step, a new ring or a new connection.
+    ///
+    /// `is_setup` marks a call by which a program sets up its connection. `position` is where in
+    /// the scenario the failure would be inserted. If it is `None`, nothing is recorded.
     fn count(
         &mut self,
         now: Duration,
@@ -196,7 +203,8 @@ impl Points {
     }
 }
 
-/// Adds one to the count of a node's kind of call or event, and returns the new count.
+/// Adds one to the counter for `key` in `counts`, which starts at 0, and returns the new value.
+/// `key` is a node with a corosync function or a kind of cluster event.
 fn increment(counts: &mut BTreeMap<(NodeId, PointKind), u64>, key: &(NodeId, PointKind)) -> u64 {
     let count = counts.entry(key.clone()).or_default();
     *count += 1;

@@ -12,8 +12,9 @@ use quorate_scenario::{Allowed, DaemonState, NodeId, Nodes, Scenario};
 /// are noted for one split, the one that is declared last counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reaction {
-    /// No node has been fenced yet, but the programs are not to blame. They have not had enough
-    /// time, or a step of the scenario has kept them from fencing.
+    /// No node has been fenced during this split brain, and that is not the fault of the programs
+    /// under test. They have not had enough time, or a step of the scenario has kept them from
+    /// fencing.
     Pending,
     /// The programs had time to react while both nodes were quorate alone, and have fenced neither.
     Ignored,
@@ -22,11 +23,12 @@ pub enum Reaction {
     Fenced,
 }
 
-/// One period in which each of two nodes was quorate alone.
+/// The record of one split brain, a period in which each node of a `two_node` cluster was quorate
+/// alone. It holds the invariant violations of that period, and whether a node was fenced.
 #[derive(Clone, Debug)]
 struct Split {
-    /// The range of the cluster's list of invariant violations that was reported while both nodes
-    /// were quorate alone. Fencing can excuse these violations.
+    /// The invariant violations that were reported during this split brain, as indices into
+    /// `Cluster::violations`. They do not fail the run if the programs have fenced a node.
     violations: Range<usize>,
     reaction: Reaction,
 }
@@ -36,10 +38,12 @@ struct Split {
 #[derive(Clone, Debug, Default)]
 pub struct Splits {
     ended: Vec<Split>,
-    /// The ongoing period in which both nodes are quorate alone, or `None` if they are not at
-    /// present.
+    /// The split brain that is going on now, in which both nodes of a `two_node` cluster are
+    /// quorate alone. `None` if there is none.
     open: Option<Split>,
-    /// The number of violations that the cluster had reported at the last call of [`Self::follow`].
+    /// The length of the cluster's list of invariant violations at the last call of
+    /// [`Self::follow`]. If the next call finds a new split brain, the violations from this index
+    /// on belong to it.
     violations_seen: usize,
 }
 
@@ -71,8 +75,8 @@ impl Splits {
         self.violations_seen = reported;
     }
 
-    /// Returns whether both nodes are quorate alone at present, and it is still undecided whether
-    /// the programs will fence one of them.
+    /// Returns whether a split brain is going on in which the programs under test may yet fence a
+    /// node. In a split brain, both nodes of a `two_node` cluster are quorate alone.
     #[must_use]
     pub fn is_pending(&self) -> bool {
         self.open
@@ -80,19 +84,21 @@ impl Splits {
             .is_some_and(|it| it.reaction == Reaction::Pending)
     }
 
-    /// Records whether the programs have fenced a node in the ongoing split brain. Does nothing
-    /// unless both nodes are quorate alone at present. A final `reaction` is never taken back,
-    /// except that `Fenced` replaces `Ignored`.
+    /// Records how the programs under test have reacted to the ongoing split brain, for example by
+    /// fencing a node. Does nothing if there is no split brain now. The stored reaction only moves
+    /// forward, from `Pending` to `Ignored` to `Fenced`.
     pub fn note(&mut self, reaction: Reaction) {
         if let Some(split) = &mut self.open {
             split.reaction = split.reaction.max(reaction);
         }
     }
 
-    /// Returns whether to tolerate the invariant violation with this index in the cluster's list,
-    /// so that it does not fail the run. That is so if it occurred while both nodes were quorate
-    /// alone and the programs then fenced one. It is also so if they had no time to fence, and the
-    /// scenario allows such brief splits.
+    /// Returns whether an invariant violation is tolerated, so that it does not fail the run.
+    /// `violation` is an index into `Cluster::violations`.
+    ///
+    /// A violation is tolerated if it occurred in a split brain, with both nodes quorate alone, and
+    /// the programs then fenced a node. If they had no time to fence, it is tolerated only if the
+    /// scenario allows brief splits.
     pub(crate) fn excuses(&self, violation: usize, scenario: &Scenario) -> bool {
         let split = self.all().find(|it| it.violations.contains(&violation));
         match split.map(|it| it.reaction) {

@@ -19,15 +19,18 @@ use quorate_scenario::{
 #[derive(Clone, Debug, Default)]
 pub(super) struct TriggerCounter {
     count: u64,
-    /// For a step that waits for a kind of event (`on_event`): how often that event had happened in
-    /// the whole run when the wait began. It is subtracted from later totals. `None` until the
-    /// cluster is first observed.
+    /// The baseline for counting the events that a scenario's step waits for (`on_event`): how many
+    /// had already happened when the wait began. The nodes count over the whole run, so this is
+    /// subtracted from their total. `None` until the first call of `observe`.
     start: Option<u64>,
-    /// When the awaited call or event came.
+    /// The virtual time at which the event that a scenario's next step waits for (`on_event`) had
+    /// happened often enough, or `None` until then. The step's delay counts from this time.
     came_at: Option<Duration>,
-    /// How many rings each node had entered at the scenario's previous step, or `None` if that has
-    /// not been noted. With `since = "membership"`, a node's calls count only once its number has
-    /// risen.
+    /// How many rings each node had entered when the scenario's previous step ran. `None` until
+    /// `remember_rings` takes this snapshot.
+    ///
+    /// It serves a step that waits for a program's call after a membership change
+    /// (`since = "membership"`). A call counts only if its node has entered a further ring.
     rings: Option<BTreeMap<NodeId, u64>>,
     /// Whether any program has called `cpg_join` since the scenario's previous step. With
     /// `since = "join"`, calls count towards the next step's `on_call` only from then on.
@@ -53,9 +56,9 @@ impl TriggerCounter {
         matches && self.count >= trigger.nth
     }
 
-    /// Notes how many rings each node has entered so far, unless that has been done since the
-    /// scenario's previous step. A step with `on_call` and `since = "membership"` counts a node's
-    /// calls only once that number has risen.
+    /// Takes a snapshot of how many rings each node has entered, at most once for each step of the
+    /// scenario. A step that waits for a program's call after a membership change
+    /// (`since = "membership"`) uses it to tell which nodes have had that change.
     pub(super) fn remember_rings(&mut self, cluster: &Cluster) {
         let all = || {
             cluster
@@ -66,9 +69,9 @@ impl TriggerCounter {
         self.rings.get_or_insert_with(all);
     }
 
-    /// Returns whether a node has entered a new ring since the scenario's previous step, and has
-    /// other members in its present ring. With `since = "membership"`, only the calls on such a
-    /// node count.
+    /// Returns whether `node` has had a membership change since the scenario's previous step, and
+    /// is not alone in its ring now. A step that waits for a program's call with
+    /// `since = "membership"` counts only the calls on such nodes.
     fn has_new_peers(&mut self, node: NodeId, cluster: &Cluster) -> bool {
         self.remember_rings(cluster);
         // A node without a remembered count has `None`, which is less than any count.
@@ -110,9 +113,9 @@ impl TriggerCounter {
         }
     }
 
-    /// Returns a label such as `on_call cpg_join` for the call or event that a scenario's step
-    /// waits for, to be counted in the run's statistics. Returns `None` if it has not come often
-    /// enough, or if the step waits for neither.
+    /// Returns a label such as `on_call cpg_join` if the call or event that a scenario's step waits
+    /// for has happened often enough to trigger the step. Otherwise, and for a step that waits for
+    /// neither, returns `None`. The run's statistics count these labels.
     pub(super) fn fired(&self, when: &When) -> Option<String> {
         match when {
             When::Call(call) if self.count >= call.nth => {

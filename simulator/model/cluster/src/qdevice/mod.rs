@@ -34,8 +34,8 @@ pub const DEVICE_NAME: &[u8] = b"Qdevice";
 /// new vote. It stands for the round trip to `corosync-qnetd`.
 const DECISION_TIME: Duration = Duration::from_millis(10);
 
-/// How often to check whether the simulated quorum devices have unregistered, so that a program can
-/// register a quorum device of its own.
+/// The interval at which a program's postponed `votequorum_qdevice_register` is tried again. It has
+/// to wait until the simulator's own quorum devices have unregistered on all nodes.
 const RETRY: Duration = Duration::from_millis(1);
 
 /// The simulated `corosync-qdevice` process of one node.
@@ -52,22 +52,26 @@ struct Device {
     follows_qnetd: bool,
     /// Whether votequorum has accepted the device's registration.
     registered: bool,
-    /// The ring in the last node list that votequorum has sent to the device.
+    /// The id of the node's ring as this quorum device knows it, from votequorum's last membership
+    /// notification.
     ring: RingId,
-    /// The members of `ring`. The list is empty until the first node list has come.
+    /// The members of the node's ring as this quorum device knows them, from votequorum's last
+    /// membership notification. Empty until the first notification.
     members: Vec<NodeId>,
     quorate: bool,
     /// The number of the [`Event::Poll`] at which the device next tells votequorum its vote. Events
     /// with other numbers are outdated.
     next_poll: u64,
-    /// The time for which the latest poll was scheduled.
+    /// The virtual time at which this quorum device is due to report its vote to votequorum
+    /// (`votequorum_qdevice_poll`). If corosync is paused, the device blocks from that time on.
     poll_at: Duration,
     is_hung: bool,
     /// The time of the device's last or next attempt to connect to `corosync-qnetd`, or `None`
     /// before the first attempt.
     attempt_at: Option<Duration>,
-    /// Whether an attempt to connect to `corosync-qnetd` is scheduled, and will succeed unless
-    /// something changes.
+    /// Whether this quorum device is about to connect to the server `corosync-qnetd`: the server is
+    /// reachable, and the device only waits for its next scheduled attempt. The cluster does not
+    /// count as idle meanwhile.
     is_connecting: bool,
     /// Whether the device has yet to tell votequorum its vote, after the vote or the ring has
     /// changed. The cluster does not count as idle meanwhile.
@@ -105,14 +109,15 @@ impl DeviceContext<'_> {
 #[derive(Clone, Debug)]
 pub(crate) struct Devices {
     devices: BTreeMap<Node, Device>,
-    /// The simulated server, or `None` if the cluster has none. It stays set while it is killed.
+    /// The simulated `corosync-qnetd`, the server that decides the quorum devices' votes, or `None`
+    /// if the cluster has none. It stays `Some` while a scenario has killed the server.
     qnetd: Option<Qnetd>,
     is_qnetd_running: bool,
-    /// Whether a simulated `corosync-qnetd` was requested but could not start, because
-    /// corosync.conf had no quorum device. It can still be started once a reload has added the
-    /// device.
+    /// Whether the start of the simulated server `corosync-qnetd` has been put off, because
+    /// corosync.conf had no quorum device. The server can be started once a reload has added one.
     pub(crate) awaits_configuration: bool,
-    /// The connection of each node's device to the server, for as long as either end keeps it.
+    /// The connection between each node's quorum device and the server `corosync-qnetd`. An entry
+    /// is removed once both ends have closed the connection.
     sessions: BTreeMap<Node, Session>,
     /// The nodes that were powered off while connected to `corosync-qnetd`, and that the server has
     /// not given up yet. They could not close the connection, so it must time out.
@@ -252,13 +257,13 @@ impl Devices {
         self.devices.remove(&node);
     }
 
-    /// Intercepts a program's request to register a quorum device of its own, and queues it if the
-    /// simulated devices must first unregister to make room. Returns true if the request was
-    /// queued, so that the caller must not pass it to votequorum.
+    /// Postpones a program's `votequorum_qdevice_register` until the simulator's own quorum devices
+    /// are out of its way. Returns true if `request` was queued for that, so that the caller must
+    /// not pass it to votequorum.
     ///
-    /// The first such request ends the simulated server and all devices that follow it.
-    /// [`Self::register_programs`] passes the requests on once those devices have unregistered on
-    /// all nodes.
+    /// The first such request ends the simulated `corosync-qnetd` and all devices that take their
+    /// votes from it. [`Self::register_programs`] passes the requests on once those devices have
+    /// unregistered on all nodes.
     pub(crate) fn hold_back(
         &mut self,
         client: ClientId,
@@ -281,9 +286,12 @@ impl Devices {
         true
     }
 
-    /// Handles an [`Event::Register`]: passes on to votequorum the requests by which programs
-    /// register their own quorum devices, which have waited for the simulated devices to
-    /// unregister. Tries again later unless the rings have delivered all messages (`is_delivered`).
+    /// Passes the programs' postponed `votequorum_qdevice_register` requests on to votequorum.
+    /// Called when an [`Event::Register`] is due.
+    ///
+    /// The requests wait for the simulator's own quorum devices to unregister on all nodes. That is
+    /// done once the rings have delivered all messages (`is_delivered`). Until then, this only
+    /// schedules another attempt.
     pub(crate) fn register_programs(&mut self, is_delivered: bool, cx: &mut DeviceContext<'_>) {
         if !is_delivered {
             return cx.events.schedule_in(RETRY, Event::Register);
@@ -346,9 +354,9 @@ impl Devices {
         wanted.map(|(node, _)| *node).collect()
     }
 
-    /// Sets whether a node's quorum device casts its vote, and schedules the poll that tells
-    /// votequorum after `wait`. A device whose vote comes from `corosync-qnetd` ignores a vote that
-    /// it already has.
+    /// Sets whether a node's quorum device gives its vote to the node's partition, and makes the
+    /// device tell votequorum after `wait`. Does nothing if `corosync-qnetd` decides the device's
+    /// vote and that vote is unchanged.
     fn change_vote(&mut self, node: Node, vote: bool, wait: Duration, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         if let Some(device) =
@@ -440,9 +448,11 @@ impl Devices {
         }
     }
 
-    /// Handles a notification of votequorum to a node's quorum device, which reports the new ring
-    /// or quorum to `corosync-qnetd`. A device that depends on that server but has no connection to
-    /// it gives up its vote instead.
+    /// Lets a node's quorum device react when votequorum notifies it of a new ring or a quorum
+    /// decision.
+    ///
+    /// A device that is connected to `corosync-qnetd` reports the change to that server. One that
+    /// needs the server for its vote, but has no connection, gives up its vote.
     fn on_notification(
         &mut self,
         node: Node,

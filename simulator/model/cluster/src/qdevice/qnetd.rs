@@ -41,10 +41,11 @@ enum TieBreaker {
 /// standing).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Decision {
-    /// The node has connected, and the server has not yet stored any decision on its vote.
+    /// A node's quorum device has connected to `corosync-qnetd`, which has stored no decision yet
+    /// on whether that node gets the vote.
     New,
-    /// The server withholds its answer until all nodes of this node's partition have reported the
-    /// same ring.
+    /// `corosync-qnetd` has put off deciding whether a node gets the vote, until all nodes of that
+    /// node's partition have reported the same ring.
     Waits,
     Votes(bool),
 }
@@ -84,8 +85,9 @@ pub(super) struct Qnetd {
 }
 
 impl Qnetd {
-    /// Creates a server with the settings in `quorum.device.net`. Returns `None` if `keys`
-    /// configure no device that `corosync-qdevice` can run.
+    /// Creates a simulated `corosync-qnetd` from the cmap keys under `quorum.device.net`. Returns
+    /// `None` if `keys` lack a quorum device of model `net`, or if its settings are invalid for
+    /// `corosync-qdevice`.
     pub(super) fn new(keys: &Keys) -> Option<Self> {
         let net = |name: &str| keys.str(&format!("quorum.device.net.{name}"));
         if keys.str("quorum.device.model") != Some("net") || net("host").is_none() {
@@ -195,7 +197,8 @@ impl Qnetd {
         }
     }
 
-    /// Forgets a device whose connection has ended, and decides again for the remaining devices.
+    /// Removes a node whose quorum device has lost its connection to this `corosync-qnetd`. Decides
+    /// again which of the remaining nodes get the vote, and returns the votes to send to them.
     pub(super) fn disconnect(&mut self, node: NodeId) -> Votes {
         let before = self.reports.len();
         self.reports.retain(|report| report.node != node);
@@ -229,8 +232,9 @@ impl Qnetd {
         self.reports.iter().map(vote).collect()
     }
 
-    /// Returns whether the quorum devices' reports fit together, so that the server can decide: all
-    /// nodes have the same node list, and the connected members of each ring report that same ring.
+    /// Returns whether all connected nodes have reported consistent views of the cluster, which
+    /// `corosync-qnetd` needs in order to choose a partition. All must have the same node list in
+    /// corosync.conf, and the connected members of each ring must all report that ring.
     fn is_stable(&self) -> bool {
         let includes = |list: &[NodeId], other: &[NodeId]| other.iter().all(|n| list.contains(n));
         self.reports.iter().all(|one| {
@@ -242,12 +246,13 @@ impl Qnetd {
         })
     }
 
-    /// Returns whether ffsplit prefers the partition of the report `one` to the `best` partition so
-    /// far.
+    /// Returns whether the partition that a node has reported (`one`) deserves the quorum device's
+    /// vote more than the `best` partition so far, by the algorithm ffsplit (fifty-fifty split).
     ///
-    /// A majority always wins, and a minority never does. Exact halves are compared by their nodes
-    /// with passing heuristics, then by their connected nodes, then by which half had the vote, and
-    /// finally by the tie-breaker.
+    /// A majority always wins, and a minority never does. Between exact halves, the one with more
+    /// nodes whose test commands (heuristics) pass wins. A tie is decided by the number of nodes
+    /// connected to `corosync-qnetd`, then by which half had the vote, and finally by the
+    /// tie-breaker.
     fn is_better(&self, one: &Report, best: Option<&Report>) -> bool {
         let (nodes, present) = (one.configured.len(), one.members.len());
         if nodes % 2 == 1 || present * 2 != nodes {
@@ -306,10 +311,12 @@ impl Qnetd {
         }
     }
 
-    /// Computes by the algorithm lms (last man standing) whether the node in `reports[index]`,
-    /// which is in `ring`, gets the vote or must wait for an answer. It stores nothing. Returns
-    /// `None` if the node has newly connected, and is refused because another partition has the
-    /// vote.
+    /// Computes whether a node gets the quorum device's vote, is denied it, or must wait, by the
+    /// algorithm lms (last man standing). The node is that of `reports[index]`, and is in `ring`.
+    /// The decision is not stored.
+    ///
+    /// Returns `None` for a newly connected node if another partition already has the vote. Such a
+    /// node is refused too.
     fn lms_decision(&self, index: usize, ring: RingId) -> Option<Decision> {
         let own = &self.reports[index];
         // Wait while a node of the same partition still reports another ring.

@@ -23,9 +23,9 @@ use crate::event_queue::Event;
 use crate::node::Node;
 use crate::services::Services;
 
-/// The longest time that a real quorum device usually takes after its start to connect to
-/// `corosync-qnetd`. The heartbeats count from that connection, so the model shifts those of a
-/// device that starts during a run by a random part of this time.
+/// The upper limit of a random offset for the heartbeats of a quorum device that starts during a
+/// run. Heartbeats count from when the device connects to `corosync-qnetd`, and a real device
+/// usually takes up to this long for that.
 const CONNECT_TIME: Duration = Duration::from_secs(1);
 
 impl Devices {
@@ -65,8 +65,9 @@ impl Devices {
         self.update_all(cx);
     }
 
-    /// Records that a node loses power. Its device then ends without closing its connection, so the
-    /// server notices only by a timeout.
+    /// Silences the connection from a node's quorum device to `corosync-qnetd`, because the node
+    /// loses power. The device cannot close the connection, so the server notices only by a
+    /// timeout.
     pub(crate) fn power_off(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if self.sessions.contains_key(&node) {
             self.without_power.insert(node);
@@ -109,10 +110,11 @@ impl Devices {
         self.has_qnetd() && counted_vote(node, services) == Some(true) && vote != Some(true)
     }
 
-    /// Returns the nodes on which votequorum and the quorum device disagree on whether the device
-    /// votes, which lasts until the device next reports its vote (polls). That can happen even if
-    /// the vote has not changed, because a node's own delayed message from an old ring can restore
-    /// the old value.
+    /// Returns the nodes whose votequorum has an outdated idea of whether their quorum device
+    /// votes. The device's next `votequorum_qdevice_poll` will correct that.
+    ///
+    /// This can happen even if the vote has not changed, because a node's own delayed message from
+    /// an old ring can restore the old value.
     pub(crate) fn awaiting_poll(&self, services: &Services) -> impl Iterator<Item = Node> {
         self.devices.iter().filter_map(move |(&node, device)| {
             (device.is_client() && !device.is_hung && device.vote? != counted_vote(node, services)?)
@@ -203,9 +205,11 @@ impl Devices {
         }
     }
 
-    /// Connects a node's quorum device to `corosync-qnetd` now, or schedules the connection for the
-    /// device's next retry. Does neither unless `is_possible`, which says that the server runs and
-    /// is reachable, and that the device neither hangs nor waits for a paused corosync.
+    /// Connects a node's quorum device to `corosync-qnetd` if the device's next attempt is due now,
+    /// and otherwise schedules that attempt.
+    ///
+    /// No connection is made or scheduled if `is_possible` is false. The caller passes false if the
+    /// server is down or unreachable, or if the device hangs or waits for a paused corosync.
     fn connect(&mut self, node: Node, is_possible: bool, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         let Some(device) = device.filter(|it| it.is_client() && !it.members.is_empty()) else {
@@ -254,8 +258,8 @@ impl Devices {
         self.update(node, cx);
     }
 
-    /// Returns whether a node's device believes that it is connected to the server. The server may
-    /// already have given the device up.
+    /// Returns whether a node's quorum device considers its connection to `corosync-qnetd` open.
+    /// That server may already have closed its own end.
     pub(super) fn is_connected(&self, node: Node) -> bool {
         self.sessions
             .get(&node)
@@ -322,11 +326,12 @@ impl Devices {
         }
     }
 
-    /// Sends the votes that `corosync-qnetd` has decided on to the quorum devices that it reaches.
+    /// Sends the decisions of `corosync-qnetd` to the quorum devices that it reaches. Each decision
+    /// gives a node the vote or takes it away.
     ///
-    /// ffsplit first takes votes away, and gives votes only when each losing device has confirmed
-    /// that. So no vote is given while a silent device may still cast its old vote. lms does not
-    /// wait for confirmations.
+    /// With the algorithm ffsplit, the server first takes votes away, and gives votes only when
+    /// each losing device has confirmed that. So it gives none while an unreachable device may
+    /// still cast its old vote. The algorithm lms does not wait for confirmations.
     fn apply_votes(&mut self, votes: Votes, cx: &mut DeviceContext<'_>) {
         let mut votes_sent = Vec::new();
         let mut is_confirmed = true;

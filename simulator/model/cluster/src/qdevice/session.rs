@@ -29,8 +29,9 @@ pub(super) struct Obstacles {
     pub(super) blocked_from: Option<Duration>,
 }
 
-/// Which end has just closed the connection between a quorum device and its server,
-/// `corosync-qnetd`. Each variant is named after the peer that this end considers gone.
+/// Says who has just lost whom on the connection between a quorum device and its server,
+/// `corosync-qnetd`. Either the server has lost the device, or the device has lost the server. The
+/// one that notices the loss closes its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Loss {
     /// The server has closed its end, because the quorum device has fallen silent or has closed its
@@ -49,11 +50,15 @@ pub(super) struct Session {
     /// The time at which the connection counts as established. The quorum device sends its
     /// keep-alives (echo requests) at whole heartbeat intervals from this time.
     opened_at: Duration,
-    /// When the server last received a message other than an echo request.
+    /// The virtual time at which `corosync-qnetd` last received a report from this quorum device,
+    /// such as a new ring. Keep-alives (echo requests) do not count. The server's timeout runs from
+    /// the later of the last report and the last keep-alive.
     pub(super) reported_at: Duration,
-    /// Whether the server still keeps its end of the connection.
+    /// Whether `corosync-qnetd` still considers this connection to a quorum device open. After a
+    /// network failure, each end closes it at its own timeout.
     pub(super) has_server: bool,
-    /// Whether the device still keeps its end of the connection.
+    /// Whether the quorum device still considers this connection to `corosync-qnetd` open. After a
+    /// network failure, each end closes it at its own timeout.
     pub(super) has_device: bool,
     /// When the server will close the connection because it hears nothing from the quorum device.
     /// `None` while the device's messages arrive.

@@ -13,9 +13,10 @@ use quorate_scenario::{Device, DeviceAction, ExpectedVotes, Operation, Votes};
 
 use super::events::{EventKind, Observation, RecordedEvent};
 
-/// The most groups of lost nodes for which a replay guesses separate causes, where a group is the
-/// nodes that return together. Each group was either killed or cut off, so each further group would
-/// double the explanations to try.
+/// Limits how many guesses a replay makes at why nodes have vanished from a real node's ring.
+///
+/// Vanished nodes that later return together form a group, which was either killed or cut off. Each
+/// group doubles the guesses, so groups beyond this number are merged into the last one.
 const MAX_GROUPS: usize = 3;
 
 /// One explanation of why some nodes have left the recorded node's ring: which nodes were killed,
@@ -28,8 +29,8 @@ pub(super) struct NodeLoss {
     pub(super) cut: Vec<Vec<u32>>,
 }
 
-/// Returns the ways in which `nodes` can have left the recorded node's ring. `rest` is the
-/// remaining recording, which shows whether and when they return.
+/// Returns all guesses at why `nodes` have vanished from the ring of a real node whose log is being
+/// replayed. `rest` is the remaining log, which shows whether and when they return.
 ///
 /// Nodes that never return were killed. Nodes that return together form a group, which was either
 /// killed or cut off as a whole. The result contains each combination of these choices.
@@ -67,8 +68,9 @@ pub(super) fn node_losses(nodes: &BTreeSet<u32>, rest: &[RecordedEvent]) -> Vec<
     (0..1 << groups.len()).map(loss).collect()
 }
 
-/// Returns one `SetVotes` operation for each node whose votes in a recorded `observation` differ
-/// from those in the simulated state `before`. Each is requested on the node `here`.
+/// Returns the `SetVotes` operations that change the nodes' simulated votes (`before`) to those
+/// that a real node has logged (`observation`). There is one for each node whose votes differ, and
+/// all are requested on the node `here`.
 pub(super) fn set_votes(here: NodeId, before: &View, observation: &Observation) -> Vec<Operation> {
     let changed = observation.nodes().iter().filter(|node| {
         let old = before.nodes.iter().find(|old| old.id == node.id);

@@ -44,8 +44,9 @@ pub(super) enum EventKind {
     Up(Observation),
     /// The node's membership, quorum or votes have changed, for a cause that must be guessed.
     Observation(Observation),
-    /// The cause is known: corosync has stopped, does not reply or replies again, a cmap key has
-    /// changed, or the configuration was reloaded.
+    /// An event in a real node's log that the replay can repeat with this operation, without
+    /// guessing a cause. corosync has stopped, has ceased or resumed replying, has changed a cmap
+    /// key, or has reloaded its configuration.
     Operation(Operation),
 }
 
@@ -71,13 +72,14 @@ pub(super) struct Observation {
 }
 
 impl Observation {
-    /// Returns the nodes that votequorum knew after the change, or none if its state was not
-    /// recorded.
+    /// Returns the nodes, with their votes and states, that the real node's votequorum listed after
+    /// this change of the cluster. The slice is empty if the log has no state for this change.
     pub(super) fn nodes(&self) -> &[NodeView] {
         self.view.as_ref().map_or(&[], |(_, view)| &view.nodes)
     }
 
-    /// Returns the nodes that a quorum notification has shown in the state LEAVING.
+    /// Returns the nodes that were stopping cleanly during this change of the real cluster. These
+    /// are the nodes that its logged quorum notifications show in the state LEAVING.
     pub(super) fn leaving(&self) -> Vec<u32> {
         let notifications = self
             .notifications
@@ -120,8 +122,8 @@ struct Parser<'a> {
     file: &'a str,
     node: NodeId,
     recorded_events: Vec<RecordedEvent>,
-    /// The number and the time of the first line about the cluster change that is being read, or
-    /// `None` between two changes.
+    /// The line number and time at which the current cluster change begins in the log. One change,
+    /// such as a new ring, spans several lines. `None` between two changes.
     began: Option<(usize, Duration)>,
     notifications: Vec<(usize, String)>,
     members: Vec<u32>,
@@ -130,16 +132,20 @@ struct Parser<'a> {
     /// Whether the lines so far end in the middle of a membership change: votequorum has reported
     /// the new ring's members, but not yet whether they are quorate.
     is_ring_open: bool,
-    /// The sequence number of the last ring whose members votequorum has reported since
-    /// `quorate record` last connected. A queried state with a higher number comes from an
-    /// unfinished membership change, and is ignored.
+    /// The sequence number of the last ring for which the log has a membership notification, or
+    /// `None` if there has been none since `quorate record` last connected.
+    ///
+    /// It reveals a logged votequorum state that was queried in the middle of a membership change.
+    /// Such a state has a higher ring number, and is ignored.
     announced: Option<u64>,
     /// Whether `quorate record` has just connected to corosync, so that the next state in the log
     /// becomes an `EventKind::Up` instead of an ordinary change.
     new_connection: bool,
-    /// The node's cmap keys, as of the current line.
+    /// The cmap keys of the real node whose log is being parsed, with all changes up to the current
+    /// line applied.
     keys: BTreeMap<String, String>,
-    /// Whether a reload is in progress, whose changes of keys become one operation at its end.
+    /// Whether the log lines being parsed lie within a reload of corosync.conf. Changes of cmap
+    /// keys are then collected, and become a single reload operation at the end.
     reloading: bool,
 }
 
@@ -219,9 +225,11 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Parses a notification of votequorum, the `text` on line `number` of the recording, and adds
-    /// it to the cluster change that is being read. If the notification belongs to the next change,
-    /// the present one is first appended to the events. Fails if the text is unknown.
+    /// Parses a line of a real node's log that holds a notification of votequorum. `number` is the
+    /// line's number. Fails if `text` is no known notification.
+    ///
+    /// Consecutive notifications are collected into one event, such as a new ring with its quorum.
+    /// If this one belongs to a further event, the collected event is finished first.
     fn notification(&mut self, number: usize, at: Duration, text: &str) -> Result<(), LogError> {
         match parse_notification(text) {
             None => {

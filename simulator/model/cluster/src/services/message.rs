@@ -15,10 +15,12 @@ pub(crate) enum TotemMessage {
     /// A multicast, join or leave of a cpg client, with its number among the sending node's cpg
     /// messages.
     Cpg(CpgMessage, u64),
-    /// Removes a process whose connection has closed from its cpg group, ahead of its node's other
-    /// queued messages. It is used only with `Compat::dead_members`, to reproduce corosync's bug
-    /// that keeps dead processes in groups. It has no serial number, because it does not wait for a
-    /// new ring to synchronize, and so may arrive out of order.
+    /// A cpg leave for a process whose connection has closed, which can overtake its node's queued
+    /// cpg messages. It may thus arrive before that process's join, and leave a dead process in the
+    /// group.
+    ///
+    /// It is sent only with `Compat::dead_members`, to reproduce that bug of corosync. Unlike
+    /// `Cpg`, it does not wait for a new ring to synchronize, and so has no serial number.
     CpgOvertakingLeave(CpgMessage),
     /// One entry of the list of cpg processes that a node sends while a new ring synchronizes.
     CpgSync(CpgMessage),
@@ -29,7 +31,8 @@ pub(crate) enum TotemMessage {
     Barrier,
     /// `corosync-cfgtool -R`: every node of the ring reloads corosync.conf, or refuses it.
     Reload {
-        /// Identifies the reload, so that the requesting client can get its reply.
+        /// The id of this request to reload corosync.conf. `OutputKind::Reloaded` repeats it, so
+        /// that the client that has asked for the reload can get its reply.
         number: u64,
         refusal: Option<Refusal>,
     },

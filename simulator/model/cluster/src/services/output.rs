@@ -40,7 +40,8 @@ pub enum OutputKind {
         /// The event, encoded as the client's library expects it.
         message: Vec<u8>,
     },
-    /// totem has installed a ring. The ring may break before any service reports it.
+    /// The node has entered a new ring. This is reported before the members exchange their
+    /// services' state, so the ring may break again before cpg or votequorum tells its clients.
     RingInstalled {
         /// The ring's members.
         members: Vec<NodeId>,
@@ -75,12 +76,12 @@ pub enum OutputKind {
     },
     /// The node has handled a request to reload its configuration.
     Reloaded {
-        /// Identifies the request that this answers: the number that
-        /// [`reload`](crate::Cluster::reload) returned for it.
+        /// The id of the request to reload corosync.conf that the node has handled, as
+        /// [`reload`](crate::Cluster::reload) returned it.
         number: u64,
         /// The node's cmap keys after the reload, or `None` if the node can't read the file.
         keys: Option<Arc<Keys>>,
-        /// Whether the node has accepted the file, and runs with it.
+        /// Whether the reload has succeeded, so that the node now runs with the new corosync.conf.
         accepted: bool,
     },
     /// The timer has expired for which [`start_timer`](crate::Cluster::start_timer) returned this

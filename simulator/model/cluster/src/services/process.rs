@@ -16,14 +16,16 @@ pub(super) struct CorosyncProcess {
     pub(super) engine: Option<Engine>,
     /// The node's cpg service, or `None` while the node is down.
     pub(super) cpg: Option<CpgService>,
-    /// Whether the process has been in another ring before its current ring.
+    /// Whether this corosync has moved on from the first ring that it formed after its start. It
+    /// compares its `totem.config_version` with the other members' only then.
     pub(super) has_had_ring: bool,
-    /// The pending report of a new ring's members for libquorum's nodelist callback. It is prepared
-    /// when the ring forms, and sent once cpg has synchronized, which is when real corosync sends
-    /// it.
+    /// A notification of a new ring's members that has yet to be sent to libquorum's clients, or
+    /// `None`. It is prepared when the ring forms. As in real corosync, it is sent only once the
+    /// members have exchanged their cpg state.
     pub(super) node_list: Option<OutputKind>,
-    /// Whether votequorum's phase of a new ring's synchronization has begun, and this node has not
-    /// yet sent its barrier, the message that ends its part of that phase.
+    /// Whether this node has yet to multicast the `Barrier` message which says that it has sent all
+    /// its votequorum state to a new ring. It is set when the members begin to exchange that state.
+    /// The message is late if votequorum first waits for its quorum device.
     pub(super) owes_barrier: bool,
     /// The `totem.config_version` that this node has last multicast.
     pub(super) sent_config_version: u64,
@@ -48,9 +50,9 @@ pub(super) struct CorosyncProcess {
     /// The end time and the length of each pause of this process that exceeded 80% of the token
     /// timeout. corosync reports these pauses as `stats.schedmiss`.
     pub(super) scheduling_misses: Vec<(Duration, Duration)>,
-    /// While corosync is shutting down cleanly, the number in the `Event::Stop` at which it will
-    /// exit, and otherwise `None`. The number tells that event from one that was meant for an
-    /// earlier process.
+    /// `Some` while this corosync is shutting down cleanly. The value is the id of the scheduled
+    /// `Event::Stop` at which it will exit. An event with another id was meant for an earlier
+    /// process on this node, and is ignored.
     pub(super) stopping: Option<u64>,
 }
 
@@ -58,7 +60,7 @@ pub(super) struct CorosyncProcess {
 /// when it is resumed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Deferred {
-    /// The time at which the pause began.
+    /// The virtual time at which the node's corosync was paused (SIGSTOP).
     pub(super) since: Duration,
     pub(super) inputs: Vec<Input>,
     pub(super) service_timers: Vec<u64>,
@@ -73,9 +75,10 @@ pub(super) fn timer_slot(timer: Timer) -> usize {
 }
 
 impl CorosyncProcess {
-    /// Returns whether this corosync will change without further input: it is stopping, or a timer
-    /// is running that nothing will restart. That is the timer of a quorum device whose process has
-    /// disconnected, or a timer of a service other than votequorum.
+    /// Returns whether a timeout is going to change this corosync without further input. That is so
+    /// in three cases: it is shutting down, its quorum device has disconnected and has yet to time
+    /// out, or a service other than votequorum has a running timer. The timers of a paused corosync
+    /// do not count.
     pub(super) fn awaits_timeout(&self) -> bool {
         let polls = self
             .polling_client

@@ -69,8 +69,9 @@ pub struct Progress {
     pub sync_phases: u64,
     /// The number of file syncs that the node's programs have begun.
     pub fsyncs: u64,
-    /// How often Quorate's thread scheduler has begun to delay a thread of the node's programs on
-    /// purpose, for long enough that other threads can react to a scenario's step meanwhile.
+    /// How often Quorate's thread scheduler has deliberately held back a thread of this node's
+    /// programs. Such a stall lasts long enough that other threads can react to a scenario's step
+    /// meanwhile.
     pub stalls: u64,
 }
 
@@ -97,7 +98,9 @@ pub(crate) struct Outbox {
     pub(crate) to_clients: Vec<Output>,
     /// The replies and notifications for the simulated quorum device of each node.
     pub(crate) to_devices: Vec<(Node, OutputKind)>,
-    /// The nodes that must exit because of a delivered message.
+    /// The nodes whose corosync must now exit, each with whether it is killed or stops cleanly. The
+    /// cause is a message from the ring: a kill or shutdown by `corosync-cfgtool`, or another
+    /// member's higher `totem.config_version`.
     pub(crate) exits: Vec<(Node, Exit)>,
     /// The nodes that have just reloaded corosync.conf, and whose simulated quorum devices have yet
     /// to be told.
@@ -134,8 +137,9 @@ impl Services {
         }
     }
 
-    /// Adds the state for a new node, whose corosync is down. If `Cluster::subscribe` has been
-    /// called for the cluster's first node, the new node is subscribed too.
+    /// Adds the state for a new node, whose corosync is down. The node reports its changes through
+    /// `Cluster::take_outputs` if the cluster's first node does, which `Cluster::subscribe` turns
+    /// on.
     pub(crate) fn add(&mut self, id: NodeId) {
         let state = NodeServices {
             config: RunningConfig::new(id, &self.file),
@@ -156,8 +160,9 @@ impl Services {
         &self.file
     }
 
-    /// Replaces the common corosync.conf. The nodes in `down` take it over at once, because they
-    /// will read it when they start.
+    /// Replaces the corosync.conf on the disks of all nodes that have no file of their own. Running
+    /// nodes keep their configuration. That of the stopped nodes in `down` is updated at once,
+    /// because they will read the file when they start.
     pub(crate) fn replace_file(&mut self, file: ConfigFile, down: impl Iterator<Item = Node>) {
         self.file = file;
         down.for_each(|node| self.read_file(node));

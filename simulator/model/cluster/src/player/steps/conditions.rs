@@ -40,8 +40,9 @@ impl<'a> ScenarioPlayer<'a> {
         Some(command)
     }
 
-    /// Returns whether the player still waits for the result of a `check` command. If not, the
-    /// command has timed out, and the caller must kill it.
+    /// Returns whether the scenario is waiting for a running shell command, which a step has
+    /// started through its key `check`. If this turns false while the command still runs, the
+    /// command has timed out and the caller must kill it.
     #[must_use]
     pub fn expects_command(&self) -> bool {
         matches!(self.state, Awaiting::Condition(_, Attempt::Running(_), _))
@@ -124,10 +125,12 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Retries or fails the condition that a scenario's step is waiting for, when its timer
-    /// expires. A wait for connections (`connected`) fails, and so does a shell command (`check`)
-    /// that is still running. A command that has failed becomes due again, or waits for another
-    /// interval if nothing has happened since and time is left.
+    /// Handles a timeout while a scenario's step waits for programs to connect (`connected`) or for
+    /// a shell command to succeed (`check`).
+    ///
+    /// Missing connections, or a command that is still running, are recorded as a failed check. A
+    /// command that has failed is marked to run again. That retry is put off by another interval if
+    /// nothing has happened since the failure and the step has time left.
     pub(super) fn retry(&mut self, now: Duration) {
         let Awaiting::Condition(condition, attempt, _) = &mut self.state else {
             return;
@@ -156,8 +159,8 @@ impl<'a> ScenarioPlayer<'a> {
     }
 }
 
-/// Returns a suffix such as ` after 5s` for the message of a step's failed condition, or nothing if
-/// `time` is zero.
+/// Formats how long a scenario's step has waited in vain, as a suffix such as ` after 5s` for its
+/// failure message. Returns an empty string if `time` is zero.
 fn after(time: Duration) -> String {
     match time {
         Duration::ZERO => String::new(),

@@ -12,8 +12,9 @@ use quorate_scenario::{Allowed, Check, EventExpectation, EventKey, EventWindow, 
 use super::{Awaiting, ScenarioPlayer};
 use crate::player::compare::{differences, nodes_in};
 
-/// The warning for two partitions that were quorate at once through an outdated vote of a quorum
-/// device, if the scenario allows that.
+/// The warning in a run's report when two partitions were quorate at once because one still counted
+/// a quorum device's outdated vote. It is given instead of a failure if the scenario allows such an
+/// overlap.
 const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
     can cause; only a property can tell whether that did harm";
 
@@ -29,15 +30,17 @@ const UNFENCED_SPLIT: &str = "; with two_node, both nodes stay quorate until one
     your program run `quorate fence -n NODE` (in Pacemaker, fence_quorate), or use a third node or \
     a quorum device; if the split is intended, add `violations = \"any\"` to `[expect]`";
 
-/// The events that a scenario's last step expects programs to have read from corosync, and which of
-/// the events read so far can still satisfy it.
+/// The data for checking that programs have received the corosync events that the scenario's most
+/// recent step expects. It holds the expected events, and marks which received events are too old
+/// to count.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpectedEvents<'a> {
-    /// The corosync events that programs must have received according to the scenario's last step.
-    /// The slice is emptied once they have been compared with what the programs really received.
+    /// The corosync events that the scenario's most recent step expects programs to have received.
+    /// The slice is emptied once it has been compared with what they really received.
     pub(super) unchecked: &'a [EventExpectation],
-    /// Marks which of the events that programs have received are recent enough to count for the
-    /// scenario's last step, so that the step does not pass on old events.
+    /// Marks where the recent events begin among all corosync events that programs have received.
+    /// Only those can satisfy the scenario's most recent step, so that it does not pass on old
+    /// events.
     pub(super) window: EventWindow,
 }
 
@@ -80,8 +83,9 @@ impl ScenarioPlayer<'_> {
         }
     }
 
-    /// Compares the nodes' state with the `expect` of the scenario's last step, if that comparison
-    /// was put off until the cluster is idle, and it is idle now. Otherwise does nothing.
+    /// Checks the `expect` of the step that has just run, if that check has been waiting for the
+    /// cluster to finish reacting. Does nothing until the cluster is idle, or if no check is
+    /// waiting.
     pub fn verify_if_idle(&mut self, cluster: &dyn Nodes) {
         if matches!(self.state, Awaiting::Idle(_)) && cluster.is_idle() {
             self.verify(cluster);

@@ -39,9 +39,11 @@ pub enum Due {
     /// The scenario continues at this virtual time, with its next step or with a retry or timeout
     /// of what its current step waits for.
     At(Duration),
-    /// The step is due when the cluster and all programs are idle.
+    /// The scenario continues as soon as the cluster and all programs have finished reacting, and
+    /// so are idle.
     Idle,
-    /// The step is due when a program calls the function that `on_call` names.
+    /// The scenario's next step runs when a program calls the corosync function that the step names
+    /// in its key `on_call`.
     Call,
     /// The caller must first run the shell command of a `check`; see
     /// [`ScenarioPlayer::start_command`].
@@ -55,13 +57,13 @@ pub enum Due {
 enum Awaiting<'a> {
     /// The player waits until the next step is due.
     Step,
-    /// This step of the scenario has applied its operation, and the player waits for the cluster to
-    /// finish reacting before it checks the step's `expect`. Such a step has no keys `connected` or
+    /// A step of the scenario has applied its operation, such as a kill. The step's `expect` will
+    /// be checked once the cluster has finished reacting. Such a step has no keys `connected` or
     /// `check`.
     Idle(&'a Step),
-    /// The player waits for a condition of the step that has just run: for programs to connect
-    /// (`connected`), or for a shell command to succeed (`check`). The fields are that condition,
-    /// the state of its command, and the step's remaining conditions.
+    /// The scenario is held up until programs have connected to corosync (a step's key
+    /// `connected`), or until a shell command succeeds (its key `check`). The fields are the
+    /// awaited condition, the progress of its shell command, and the step's further conditions.
     Condition(&'a Condition, Attempt, &'a [Condition]),
 }
 
@@ -77,9 +79,11 @@ impl<'a> Awaiting<'a> {
     }
 }
 
-/// Whether the shell command in the key `check` of a scenario's step is due, is running, or has
-/// failed and awaits a retry. Each `Duration` is a virtual time: when the running command began, or
-/// when the wait for the retry began.
+/// The progress of a shell command that a scenario's step runs until it succeeds (the key `check`).
+/// The command is due, is running, or has failed and awaits a retry.
+///
+/// Each `Duration` is a virtual time: when the running command began, or when the wait for the
+/// retry began.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Attempt {
     Due,
@@ -87,8 +91,8 @@ enum Attempt {
     /// The step's shell command has failed, and neither the cluster nor a program has done anything
     /// since. Another attempt would fail too, so it is put off.
     Failed(Duration),
-    /// The command has failed, but the cluster or a program may have been active since, so another
-    /// attempt may succeed.
+    /// A step's shell command (`check`) has failed, and will run again after the retry interval. It
+    /// may succeed then, because the cluster or a program may have been active since the failure.
     Outdated(Duration),
 }
 
@@ -106,8 +110,8 @@ pub struct ScenarioPlayer<'a> {
     counter: TriggerCounter,
     events: ExpectedEvents<'a>,
     notes: SearchNotes,
-    /// Whether an operation skips the nodes to which it cannot apply, such as a node that is
-    /// already down, instead of failing the step.
+    /// Whether the scenario's operations skip unsuitable nodes instead of failing. For example, a
+    /// kill then skips a node that a fence agent has already powered off.
     is_lenient: bool,
     checks: Vec<Check>,
     /// The periods in which both nodes of a `two_node` cluster were quorate alone, and whether the
@@ -126,12 +130,13 @@ struct Times {
     /// The time to which the key `at` of a scenario's step is added. It is zero, unless
     /// `count_from` has moved it past the startup of real daemons.
     origin: Duration,
-    /// The time from which a step's key `after` counts: that of the previous step, or of the end of
-    /// its last condition.
+    /// The virtual time at which the scenario's previous step was complete. That is when it ran, or
+    /// when its last wait (`connected` or `check`) ended. The next step's delay (`after`) counts
+    /// from here.
     previous: Duration,
-    /// The time at which the caller last let a step of the scenario run after delaying it on
-    /// purpose, so that programs' threads could finish. A step that runs at exactly this time
-    /// passes the check "the step is on time" even if it is overdue.
+    /// The virtual time passed to the last call of `ScenarioPlayer::excuse`, if any. A step of the
+    /// scenario that runs at exactly this time does not fail the check "the step is on time". The
+    /// step is overdue only because it was postponed to let the programs' threads finish.
     excused: Option<Duration>,
 }
 
@@ -142,15 +147,17 @@ struct SearchNotes {
     /// How many of the scenario's steps have run because the call or event that they waited for
     /// came, by names such as `on_call cpg_join`.
     triggers: Counts,
-    /// For each step that has run, the virtual time since the previous step.
+    /// For each step of the scenario that has run, in order: how much virtual time passed between
+    /// the previous step and that one.
     waits: Vec<Duration>,
     /// For each step that has run, the virtual time at which it ran.
     step_times: Vec<Duration>,
     /// The programs' calls and the cluster's events at which `quorate search` could inject a
     /// failure in a later run. `None` unless `record_points` has turned the recording on.
     points: Option<Points>,
-    /// Whether the run has begun to repair the cluster or to end its programs. Later calls and
-    /// events are not recorded, because `quorate search` cannot add a step to the scenario there.
+    /// Whether the run has entered its closing phase, in which it repairs the cluster or ends its
+    /// programs. From then on, calls and events are no longer recorded as moments for a failure,
+    /// because `quorate search` cannot add a step to the scenario there.
     are_steps_over: bool,
 }
 
@@ -197,10 +204,11 @@ impl<'a> ScenarioPlayer<'a> {
         self.checks.push(check);
     }
 
-    /// Makes the scenario's remaining steps skip the nodes to which their operation cannot apply,
-    /// instead of failing. Call it when something else changes the cluster too, such as a fence
-    /// agent that powers off a node which a later step kills. It has no effect in a scenario
-    /// without programs.
+    /// Makes the scenario's remaining operations skip unsuitable nodes instead of failing. For
+    /// example, a kill then skips a node that a fence agent has already powered off.
+    ///
+    /// Call it when something besides the scenario changes the cluster. It has no effect in a
+    /// scenario without programs.
     pub fn expect_interference(&mut self) {
         self.is_lenient = !self.scenario.programs.is_empty();
     }
@@ -302,9 +310,9 @@ impl<'a> ScenarioPlayer<'a> {
         Some(format!("{left}; {}", self.waits_for()?))
     }
 
-    /// Returns the latest time at which the scenario's next step must run, so as not to delay a
-    /// later step that has a fixed time. This is the key `at` of the first such later step, or
-    /// `None` if there is none.
+    /// Returns a deadline for running the scenario's next step: the first fixed time (key `at`)
+    /// among the steps after it. Waiting longer would delay that later step. Returns `None` if no
+    /// later step has a fixed time.
     #[must_use]
     pub fn latest(&self) -> Option<Duration> {
         let mut later = self.scenario.steps.iter().skip(self.next + 1);
@@ -378,9 +386,12 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Returns where in the scenario `quorate search` would have to insert a step to make it run at
-    /// this moment: after how many steps, and when the last of them ran. Returns `None` if no step
-    /// could run now, because the last one is unfinished or the run is ending.
+    /// Returns the current place in the scenario: how many steps have run, and when the last one
+    /// ran. `quorate search` can insert a step there to inject a failure at this moment of a later
+    /// run.
+    ///
+    /// Returns `None` if no step could run now, because the previous one is unfinished or the run
+    /// is ending.
     fn open_position(&self) -> Option<Position> {
         let steps = self.next;
         let previous = self.times.previous;
@@ -395,9 +406,10 @@ impl<'a> ScenarioPlayer<'a> {
     }
 
     /// Stops recording the calls and events at which `quorate search` could inject a failure in a
-    /// later run. Call it when the run begins to repair the cluster or to end its programs. A step
-    /// that was added to the scenario would postpone that, and so wait in vain for such a call or
-    /// event.
+    /// later run. Call it when the run begins to repair the cluster or to end its programs.
+    ///
+    /// That phase begins only after the scenario's last step. So an added step would wait in vain
+    /// for a call or event from that phase.
     pub fn end_steps(&mut self) {
         self.notes.are_steps_over = true;
     }
@@ -423,14 +435,17 @@ impl<'a> ScenarioPlayer<'a> {
         &self.notes.triggers
     }
 
-    /// Skips a step with `on_call` whose call no program will make, and records that as a failure.
+    /// Gives up on the scenario's next step, which waits for a program to call a corosync function
+    /// (`on_call`). The step is skipped and recorded as a failed check. Call it when no program
+    /// will make that call.
     pub fn skip_call(&mut self, cluster: &dyn Nodes) {
         self.advance(cluster);
     }
 
-    /// Marks the scenario's next step as having run now, so that the one after it becomes the next.
-    /// It does not apply the step's operation. Records a failed check if the call or event that the
-    /// step requires has not come, and notes the step's time for `quorate search`.
+    /// Moves on by one step in the scenario, without applying that step's operation.
+    ///
+    /// It notes the step's time for `quorate search`. If the step required a call or event that has
+    /// not come, it records a failed check.
     fn advance(&mut self, cluster: &dyn Nodes) {
         let Some(step) = self.next_step() else {
             return;
@@ -486,9 +501,9 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Keeps a step of the scenario that runs at `now` from failing as late, although the time in
-    /// its `at` or `after` has passed. The caller uses this when it has delayed the step itself, to
-    /// let the programs' runnable threads finish.
+    /// Exempts the scenario's step that runs at `now` from the check "the step is on time", which
+    /// fails if the time in the step's `at` or `after` has passed. Call it after postponing a step
+    /// on purpose, to let the programs' runnable threads finish.
     pub fn excuse(&mut self, now: Duration) {
         self.times.excused = Some(now);
     }
@@ -503,9 +518,10 @@ impl<'a> ScenarioPlayer<'a> {
     }
 
     /// Advances the cluster to the time of the scenario's next step, and returns that step for the
-    /// caller to apply. Returns `None` if there is none, or if the previous step is unfinished. In
-    /// that case it checks the previous step's `expect`, or retries or fails its wait for
-    /// `connected` or `check`.
+    /// caller to apply. Returns `None` after the last step.
+    ///
+    /// If the previous step is unfinished, it continues that step instead and returns `None`. It
+    /// then checks that step's `expect`, or retries or fails its wait for `connected` or `check`.
     fn reach_step(&mut self, cluster: &mut dyn Nodes) -> Option<&'a Step> {
         if let Awaiting::Idle(_) = self.state {
             self.verify(cluster);
@@ -534,8 +550,8 @@ impl<'a> ScenarioPlayer<'a> {
         Some(step)
     }
 
-    /// Runs the cluster's events one by one until the next step is due, since any event may be the
-    /// step's trigger.
+    /// Advances the cluster until the scenario's next step is due. It runs one event at a time and
+    /// counts after each, because the step may be waiting for that event (`on_event`).
     fn run_until_event(&mut self, cluster: &mut Cluster) {
         self.observe(cluster);
         while matches!((cluster.next_event_at(), self.due()), (Some(next), Due::At(at)) if next <= at)
@@ -545,9 +561,11 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Applies the operation of a scenario's step, such as a kill or a partition, and compares the
-    /// nodes' state with the step's `expect`. If the step was due at an idle cluster and has an
-    /// operation, the comparison is put off until the cluster has finished reacting.
+    /// Applies the operation of a scenario's step, such as a kill or a partition, and checks the
+    /// step's `expect` against the nodes' state.
+    ///
+    /// The check is normally made at once. If the step has waited for an idle cluster to apply its
+    /// operation, the check waits until the cluster is idle again.
     fn carry_out(&mut self, cluster: &mut dyn Nodes, step: &'a Step) {
         self.state = Awaiting::Idle(step);
         if let Some(operation) = &step.operation {

@@ -21,10 +21,11 @@ use crate::replay::causes;
 use crate::replay::events::{Observation, RecordedEvent};
 
 impl Candidate {
-    /// Returns simulated clusters (candidates) that try in different ways to reach the state in
-    /// which a recording begins, its first `observation`. A node that the recorded node knows but
-    /// does not list as a member must have run before, and must then have been killed or cut off.
-    /// `rest` is the remaining recording, which shows whether it returns.
+    /// Sets up the simulated cluster to match the first state in a real node's log (`observation`).
+    /// Returns one simulation for each guess at how that state came about.
+    ///
+    /// The real node may know nodes that are no members. They must have run before, and have then
+    /// been killed or cut off. `rest` is the remaining log, which shows whether they return.
     pub(super) fn begin(
         &self,
         event: &RecordedEvent,
@@ -48,10 +49,13 @@ impl Candidate {
         candidates
     }
 
-    /// Returns simulated clusters (candidates) that try to reach a recording's first state by
-    /// starting the nodes `all`, and then killing or cutting off some as `loss` describes. There is
-    /// one for each way to set the recorded votes. If `early` is set, the nodes' votes are set
-    /// before that loss, so that the lost nodes can have changed votes too.
+    /// Sets up the simulated cluster to match the first state in a real node's log (`observation`),
+    /// for one guess at why nodes are missing there. It starts the nodes `all`, and then kills or
+    /// cuts off some as `loss` describes. Returns one simulation for each way to reach the logged
+    /// votes.
+    ///
+    /// With `early`, the nodes' votes are set before that loss, so that the missing nodes can have
+    /// changed votes too.
     fn begin_with(
         &self,
         loss: &causes::NodeLoss,
@@ -229,10 +233,11 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Returns the operations after which the node of the recording is in a ring of exactly
-    /// `members`. They kill and cut off nodes as `loss` describes, reconnect the members that were
-    /// cut off, and start the members that are down. Also updates `separated`, the list of the
-    /// nodes that are cut off.
+    /// Returns the operations that give the node whose log is being replayed a ring of exactly
+    /// `members`.
+    ///
+    /// They kill and cut off nodes as `loss` describes, reconnect the members that were cut off,
+    /// and start the members that are down. Also updates `separated`, the list of cut-off nodes.
     fn change(&mut self, loss: &causes::NodeLoss, members: &BTreeSet<u32>) -> Vec<Operation> {
         let separated = self.separated.clone();
         self.separated.retain(|node, _| !members.contains(node));
@@ -268,9 +273,8 @@ impl Candidate {
         operations
     }
 
-    /// Returns the operation that makes the simulated network match `separated`, the nodes that are
-    /// to be cut off from the node of the recording. That is a partition, or a heal if there are no
-    /// such nodes.
+    /// Returns a `Partition` operation that cuts the nodes in the field `separated` off from the
+    /// node whose log is being replayed. Returns `Heal` if `separated` is empty.
     fn partition(&self) -> Operation {
         let mut groups: BTreeMap<usize, Vec<NodeId>> = BTreeMap::new();
         for (&node, &part) in &self.separated {

@@ -26,12 +26,15 @@ use crate::cluster::{Cluster, Output, OutputKind};
 use crate::node::ids;
 use crate::services::notifications::notification_text;
 
-/// The least virtual time that a replay leaves between the cluster's reaction to one recorded event
-/// and the operations that cause the next event. The gap keeps the events in order when the
-/// generated scenario runs with programs, whose activity changes the simulation's random decisions.
+/// The minimum pause between two events in the scenario that a replay generates from a real node's
+/// log. It counts from when the simulated cluster has finished reacting to the first event.
+///
+/// The pause keeps the events in order when the scenario later runs with programs, whose activity
+/// changes the simulation's random decisions.
 const STEP_GAP: Duration = Duration::from_millis(300);
-/// How long after the cluster has finished reacting to a recorded event the generated scenario
-/// checks the recorded node's votes and members.
+/// The delay before each check of votes and members in the scenario that a replay generates from a
+/// real node's log. It counts from when the simulated cluster has finished reacting to the event
+/// whose result is checked.
 const VIEW_DELAY: Duration = Duration::from_millis(250);
 /// How long past the recorded time a replay waits for a change that no operation explains. Such a
 /// change must come from a timer of votequorum, which may expire later in the simulation than on
@@ -63,8 +66,9 @@ pub(super) struct Archive(Vec<ArchiveEntry>);
 /// Entries are chained, so that attempts with a common beginning share them.
 #[derive(Debug)]
 struct ArchiveEntry {
-    /// The index of the entry for the previous recorded event, or `None` for the first event.
-    /// Following these indices yields all scenario steps of one attempt to reproduce the recording.
+    /// The index in the `Archive` of the preceding entry, which holds the scenario steps for the
+    /// previous event of the real node's log. `None` for the first event. The entries thus form a
+    /// linked list with all steps of one attempt to reproduce that log.
     parent: Option<usize>,
     steps: Vec<Step>,
     deviations: Vec<Deviation>,
@@ -81,9 +85,9 @@ pub(super) struct NodeSummary {
     side: Option<u32>,
     /// What the node's votequorum reports, without the ring's id.
     view: Option<View>,
-    /// The sequence number of the node's ring modulo 4, or `None` if the node is down. Only this
-    /// remainder matters, because a replay can raise the number to match the recording, but only in
-    /// steps of 4.
+    /// The sequence number of the simulated node's ring modulo 4, or `None` if the node is down. A
+    /// replay can raise that number by any multiple of 4 to match the real node's log. So two
+    /// simulations with the same remainder can match the log equally well.
     seq: Option<u64>,
 }
 
@@ -103,23 +107,24 @@ pub(super) struct Candidate {
     /// The nodes that the simulation has cut off from the node on which the recording was made.
     /// Each id maps to the number of the network partition that the node is in.
     separated: BTreeMap<u32, usize>,
-    /// A counter that gives each newly cut-off set of nodes a partition number of its own in
-    /// `separated`.
+    /// How many network partitions this simulation has created so far. It supplies a fresh
+    /// partition number for each set of nodes that is cut off, which is stored in `separated`.
     partition_count: usize,
     /// The simulated stand-in for `quorate record`: a votequorum client on the recorded node, whose
     /// notifications are compared with the recording. `None` while that node is down.
     observer: Option<ClientId>,
     /// The operations that produce the state in which the recording begins.
     pub(super) setup: Vec<Operation>,
-    /// The newest steps of the scenario that is being generated to reproduce the recording.
-    /// [`archive`](Self::archive) moves them out after each recorded event.
+    /// The scenario steps, such as a kill, by which this simulation reproduces the latest event of
+    /// the real node's log. [`archive`](Self::archive) moves them to shared storage after each
+    /// event.
     steps: Vec<Step>,
     /// The newest differences between this simulation and the recording. [`archive`](Self::archive)
     /// moves them out after each recorded event.
     deviations: Vec<Deviation>,
-    /// Where the earlier scenario steps and differences of this candidate are stored: the index of
-    /// its newest entry in the shared [`Archive`], which links to the older ones. `None` before the
-    /// first.
+    /// The head of a linked list in the shared [`Archive`]: the index of this simulation's newest
+    /// entry, or `None` if it has none. The list holds the scenario steps that it has generated for
+    /// earlier events of the real node's log, and its differences from that log.
     last_entry: Option<usize>,
     /// How many differences between this simulation and the recording have been moved to the
     /// [`Archive`]. They still count when the candidates are ranked.
@@ -248,10 +253,13 @@ impl Candidate {
         self.cluster.engine(self.node).map(View::of)
     }
 
-    /// Returns a copy of this candidate in which `operations` have run as the cause of a recorded
-    /// `event`, and have become steps of the scenario. They run early enough for their effect to
-    /// show at the event's time, which `offset` converts to virtual time. If `observation` gives
-    /// what the real node saw, the copy notes how the simulation differs from it.
+    /// Tries out a guess that `operations` have caused an `event` in a real node's log. Returns a
+    /// copy of this simulation in which they have run, and have been added to the generated
+    /// scenario.
+    ///
+    /// They run early enough for their effect to show at the event's time, which `offset` converts
+    /// to virtual time. `observation` is what the real node saw. If it is given, the copy notes how
+    /// the simulation differs from it.
     fn perform(
         &self,
         offset: TimeOffset,
@@ -308,9 +316,11 @@ impl Candidate {
         next
     }
 
-    /// Does a dry run of `operations` on a clone of the cluster, so that the caller can time them
-    /// to match the recording. Returns how long it takes until the simulated counterpart of the
-    /// recorded node is notified, and the sequence number of that node's ring afterwards.
+    /// Measures how long `operations` take to have an effect, by running them on a clone of the
+    /// cluster. The caller can then start them early enough to match a real node's log.
+    ///
+    /// Returns the time until votequorum notifies its client on the node whose log is replayed, and
+    /// the sequence number of that node's ring afterwards.
     fn probe(&self, operations: &[Operation]) -> (Duration, u64) {
         let mut cluster = self.cluster.clone();
         cluster.run_until(self.earliest);
@@ -333,9 +343,9 @@ impl Candidate {
         (notified.saturating_sub(begin), number)
     }
 
-    /// Connects a simulated client to votequorum on the node of the recording, and subscribes it to
-    /// notifications. It stands in for `quorate record`, so that its notifications can be compared
-    /// with the recorded ones.
+    /// Subscribes a simulated client to votequorum's notifications, on the node whose log is being
+    /// replayed. `quorate record` did the same on the real node, so the client's notifications can
+    /// be compared with those in the log.
     fn observe(&mut self) {
         self.cluster.take_outputs();
         self.observer = self.cluster.connect(self.node).ok();

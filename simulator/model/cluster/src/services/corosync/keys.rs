@@ -87,9 +87,9 @@ impl Corosync<'_> {
         );
     }
 
-    /// Stops the node if a member of its second ring has a higher `totem.config_version`, as
-    /// `cmap.c` does. The second ring is normally the first that a starting node shares with
-    /// others.
+    /// Makes a newly started node exit if its corosync.conf is outdated, because another member has
+    /// a higher `totem.config_version`. As in corosync's `cmap.c`, this is checked only once, in
+    /// the node's second ring. That is normally the first ring that it shares with other nodes.
     pub(super) fn compare_config_versions(&mut self) {
         let process = &mut self.state.process;
         // Skip the first ring. `replace` marks the comparison as done, so it happens only once.

@@ -104,8 +104,9 @@ impl Corosync<'_> {
             .schedule_in(time, Event::Stop(self.node, number));
     }
 
-    /// Returns whether corosync should exit now that the `Event::Stop` with this `number` is due.
-    /// It should not if the process whose clean stop scheduled the event has been killed meanwhile.
+    /// Returns whether this corosync is shutting down cleanly, and is to exit at the `Event::Stop`
+    /// with this `number`. False means that the event is outdated: the process that scheduled it
+    /// has been killed meanwhile.
     pub(crate) fn is_stopping(&self, number: u64) -> bool {
         self.state.process.stopping == Some(number)
     }

@@ -8,7 +8,8 @@ use quorate_proto::cpg::iter_kind;
 
 use super::service::{GroupMember, GroupName};
 
-/// The maximum number of iterators that one connection may have open.
+/// The most iterators over cpg's groups and members (`cpg_iteration_initialize`) that one client
+/// connection may have open.
 pub(crate) const ITERATORS_MAX: usize = 16;
 
 /// One result of an iteration: a group's name, and the node id and process id of a member. Both ids
@@ -52,9 +53,11 @@ impl Iterators {
     }
 }
 
-/// Returns the entries of an iteration in corosync's order. The groups come in descending order of
-/// their lowest member. Within a group the lowest member comes first, and then the other members in
-/// descending order.
+/// Returns the groups and members that `cpg_iteration_next` will list, in corosync's order. `kind`
+/// selects the names of all groups, the members of `group`, or all members.
+///
+/// The groups come in descending order of their lowest member. Within a group the lowest member
+/// comes first, and then the other members in descending order.
 fn entries(processes: &[GroupMember], kind: u32, group: &[u8]) -> Vec<IterationEntry> {
     let mut groups: Vec<Vec<IterationEntry>> = Vec::new();
     for process in processes {

@@ -16,8 +16,8 @@ use super::{Content, CpgMessage, CpgOutbox, reason};
 type Changes = BTreeMap<GroupName, Vec<Address>>;
 
 impl CpgService {
-    /// Handles a delivered join: adds the process to the group and notifies the group, unless the
-    /// process is a member already.
+    /// Adds the process `pid` on `node` to `group` when its join message arrives, and notifies the
+    /// group's clients on this node. Does nothing if the process is a member already.
     pub(super) fn on_join(&mut self, node: u32, pid: u32, group: &[u8], outbox: &mut CpgOutbox) {
         if self.add(node, pid, group) {
             let joined = [Address::new(node, pid, reason::JOIN)];
@@ -25,8 +25,9 @@ impl CpgService {
         }
     }
 
-    /// Handles a delivered leave: notifies the group and removes the process. As in corosync, the
-    /// group is notified even if the process is not a member.
+    /// Removes the process `pid` on `node` from `group` when its leave message arrives, and
+    /// notifies the group's clients on this node. As in corosync, they are notified even if the
+    /// process was not a member.
     pub(super) fn on_leave(
         &mut self,
         node: u32,
@@ -62,8 +63,9 @@ impl CpgService {
         })
     }
 
-    /// Applies a new ring to the groups, once all nodes have multicast their lists of processes,
-    /// and notifies the clients.
+    /// Updates the members of all cpg groups after a new ring has formed, and notifies the clients.
+    /// It removes the processes that are gone, and adds those of nodes that have joined. Called
+    /// once every node of the ring has multicast its list of processes.
     pub(crate) fn sync_activated(&mut self, outbox: &mut CpgOutbox) {
         self.synced_members = self.members.clone();
         self.remove_lost_nodes(outbox);
@@ -102,9 +104,11 @@ impl CpgService {
         }
     }
 
-    /// Adds the processes that other nodes have `listed` during the new ring's synchronization and
-    /// that are not group members yet, and notifies their groups. These processes run on nodes that
-    /// have joined the ring. As in corosync, the lists are read in reverse order.
+    /// Adds the processes of nodes that have just joined the ring to their cpg groups, and notifies
+    /// those groups.
+    ///
+    /// `listed` has the group members that the other nodes have reported for the new ring. Known
+    /// members are skipped. As in corosync, the list is read in reverse order.
     fn add_new_nodes(&mut self, listed: &[GroupMember], outbox: &mut CpgOutbox) {
         let mut changes = Changes::new();
         for process in listed.iter().rev() {
@@ -191,7 +195,8 @@ impl CpgService {
         self.send_initial_rings(outbox);
     }
 
-    /// Returns the members of a group, without the processes in `left`.
+    /// Returns the node id and process id of each member of a cpg group, for a list of members that
+    /// is sent to a client. The processes in `left`, which are just leaving, are omitted.
     pub(super) fn members_of(&self, group: &[u8], left: &[Address]) -> Vec<Address> {
         let processes = self.processes.iter();
         let group = processes.filter(|process| *process.group == *group);
@@ -219,7 +224,8 @@ impl CpgService {
         }
     }
 
-    /// Sends the newly synchronized ring to all clients of cpg, the newest connection first.
+    /// Tells all cpg clients on this node the id and the nodes of a new ring, for their
+    /// `cpg_totem_confchg_fn` callback. The newest connection is told first.
     fn send_rings(&self, outbox: &mut CpgOutbox) {
         let clients = self.clients.iter().rev();
         let open = clients.filter(|(_, client)| !client.finalized);

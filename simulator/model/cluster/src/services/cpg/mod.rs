@@ -71,9 +71,9 @@ enum Content {
         /// Why the process leaves, as one of the constants in [`reason`].
         reason: u32,
     },
-    /// Tells the other nodes that the process is already a member of the group. Each node sends one
-    /// such message for each of its members after a new ring has formed. `ring` is that ring's
-    /// sequence number, by which outdated messages are recognized.
+    /// Reports that a process on the sending node is already a member of a cpg group. After a new
+    /// ring has formed, each node sends one such message for each of its group members. `ring` is
+    /// that ring's sequence number, by which outdated messages are recognized.
     Process {
         ring: u64,
     },
@@ -118,15 +118,17 @@ pub(crate) struct CpgOutbox {
     pub(crate) messages: Vec<CpgMessage>,
     /// Each encoded event, with the client that is to receive it.
     pub(crate) events: Vec<(ClientId, Vec<u8>)>,
-    /// Identifies the program's multicast that `events` deliver, by the sending node's id and that
-    /// node's serial number for the message. `None` for any other events. The log uses it to match
-    /// deliveries with multicasts.
+    /// The sending node's id and the message's serial number, if the queued `events` deliver a
+    /// program's multicast. Otherwise `None`. With this pair, the log shows which multicast each
+    /// delivery belongs to.
     pub(crate) delivers: Option<(u32, u64)>,
-    /// The groups that have grown beyond [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX).
+    /// The names of the cpg groups that have grown beyond
+    /// [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX) members. The run warns of them, because a
+    /// real corosync can corrupt its heap with such a group.
     pub(crate) oversized_groups: Vec<Vec<u8>>,
-    /// The groups in which a process of this node will stay listed as a member although it has
-    /// ended, which is a bug of corosync that the model can reproduce. Each comes with how long the
-    /// entry stays, for the log.
+    /// The names of the cpg groups in which an ended process of this node will stay a member, each
+    /// with how long it stays. The simulation reproduces this bug of corosync, and logs each case
+    /// from this list.
     pub(crate) dead_members: Vec<(GroupName, KeptUntil)>,
 }
 

@@ -9,7 +9,8 @@ use zerocopy::IntoBytes;
 use super::service::{CpgClient, CpgService, JoinState};
 use super::{Content, CpgOutbox, PROCESSES_MAX, reason};
 
-/// The flag of a join by which a client asks for an event with the current ring.
+/// The flag `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF` in a request to join a cpg group. With it,
+/// the client asks to be told the current ring's id and nodes once after it has joined.
 const DELIVER_INITIAL_TOTEM_CONF: u32 = 1;
 
 /// The answer of a node's cpg service to one request of a client.

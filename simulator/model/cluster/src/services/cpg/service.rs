@@ -30,8 +30,8 @@ pub(super) enum JoinState {
     /// The client has called `cpg_join`, but its join message has not been delivered yet.
     Joining,
     Joined,
-    /// The client has called `cpg_leave`. This state is final: corosync never returns to
-    /// `Unjoined`, and continues to send the group's events to the client.
+    /// The client has called `cpg_leave`. Its connection stays in this state until it closes, and
+    /// never returns to `Unjoined`. As in corosync, it still receives the group's events.
     Leaving,
 }
 
@@ -52,12 +52,14 @@ pub(super) struct CpgClient {
     /// Whether the client has joined with `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`, which asks for
     /// an event with the current ring.
     pub(super) initial_ring_requested: bool,
-    /// Whether the client has been sent the event that `initial_ring_requested` asks for.
+    /// Whether the client has been told the current ring's id and nodes after joining its group. A
+    /// client asks for this one-time event with `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`.
     pub(super) initial_ring_sent: bool,
     /// Whether the client has called `cpg_finalize`, after which it receives no more events.
     pub(super) finalized: bool,
-    /// The number of membership changes that the client has been sent. If it changes between the
-    /// fragments of a message, that message is interrupted.
+    /// How many changes of its group's membership this client has been sent. If the count rises
+    /// while the client sends a large message in fragments, the next fragment fails with
+    /// `CS_ERR_INTERRUPT`.
     pub(super) changes: u64,
     pub(super) changes_at_first_fragment: u64,
     fragments: Fragments,
@@ -105,7 +107,7 @@ pub(crate) struct CpgService {
     pub(super) processes: Vec<GroupMember>,
     /// The node's latest ring, which may still be synchronizing.
     pub(super) ring: RingId,
-    /// The node ids of the members of `ring`.
+    /// The ids of the nodes in this node's latest ring, which may still be synchronizing.
     pub(super) members: Vec<u32>,
     /// The node ids of the members of the last ring for which cpg has synchronized.
     pub(super) synced_members: Vec<u32>,
@@ -113,8 +115,9 @@ pub(crate) struct CpgService {
     /// that have not come into the latest ring together with this node. Their processes are removed
     /// from all groups when that ring has synchronized.
     pub(super) lost: Vec<u32>,
-    /// The group members that the nodes of a new ring have reported so far, each node its own. When
-    /// all have reported, `processes` is brought into line with this list.
+    /// The processes that have been reported as members of cpg groups since a new ring formed. Each
+    /// node of the ring multicasts its own. When all nodes have done so, this list is used to
+    /// update `processes`, the actual members.
     pub(super) listed: Vec<GroupMember>,
 }
 
@@ -131,10 +134,12 @@ impl CpgService {
         self.clients.insert(client, CpgClient::default());
     }
 
-    /// Removes a client whose connection has ended, and multicasts that its process is down.
+    /// Removes a client whose connection has closed, and multicasts a leave so that all nodes
+    /// remove its process from its group.
     ///
-    /// As in corosync, the process stays a member until its node leaves if the group's name is
-    /// empty, or if the client has called `cpg_leave` with another group's name.
+    /// As in corosync, no leave is sent if the group's name is empty, or if the client has called
+    /// `cpg_leave`. So a process stays a member until its node leaves if the name is empty, or if
+    /// its `cpg_leave` named another group.
     pub(crate) fn disconnect(&mut self, client: ClientId, outbox: &mut CpgOutbox) {
         let Some(client) = self.clients.remove(&client) else {
             return;
@@ -208,8 +213,8 @@ impl CpgService {
         }
     }
 
-    /// Sends an event with a program's data to the group's local members. Drops the event if the
-    /// sending node has no member in the group.
+    /// Delivers a program's multicast (`event`) to the clients on this node that have joined
+    /// `group`. Drops it if no process of the sending node `from` is a member of that group.
     fn deliver_to_group(&self, from: u32, group: &[u8], event: &Event<'_>, outbox: &mut CpgOutbox) {
         if self.has_member(from, group) {
             outbox.notify(&self.receivers(group), event);
