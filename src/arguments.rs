@@ -41,7 +41,9 @@ pub type IterationType = u32;
 /// `cpg_flow_control_state_t` as a plain integer.
 pub type FlowControlState = u32;
 
-/// Runs `compute` and, if it succeeds, writes the result to the program's output argument.
+/// Does the work of a C function with one output argument, `target`: runs `compute` and, if it
+/// succeeds, writes the result there. Returns the code for the C function to return. If `target` is
+/// NULL, `compute` does not run and the code is `CS_ERR_INVALID_PARAM`.
 ///
 /// # Safety
 ///

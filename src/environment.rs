@@ -1,4 +1,13 @@
-//! Settings from the environment: the options of connections, and whether the guard blocks signals.
+//! Reads the environment variables by which a user configures the C libraries.
+//!
+//! * `QUORATE_RUN_DIR` selects a simulated node in place of the system's corosync.
+//! * `QUORATE_TIMEOUT_MS` limits how long a call waits for corosync.
+//! * `QUORATE_BUSY_POLL=0` makes a thread block at once when it waits for a reply.
+//! * `QUORATE_BLOCK_SIGNALS=0` keeps the guard, inside which each call works, from blocking
+//!   signals.
+//!
+//! The first three make up the `Options` of a connection. The file calls `getenv` itself, because
+//! `std::env` would abort the program if allocation fails.
 
 use crate::error::Failure;
 use crate::handles::try_box;
@@ -12,6 +21,8 @@ use std::os::unix::ffi::OsStringExt;
 /// connections. This is no `OnceBox`, which would abort if allocation fails.
 static CACHED_OPTIONS: OnceRef<'static, Options> = OnceRef::new();
 
+/// The settings for a new connection to the daemon, such as its timeout: either borrowed from the
+/// process's cache, or owned.
 pub(crate) enum CowOptions {
     /// Options that were read from the environment once, and are kept for the life of the process.
     Cached(&'static Options),
@@ -37,6 +48,7 @@ impl Deref for CowOptions {
 /// node: each of its connections reads the environment, so that a test can switch to another node.
 pub(crate) fn options() -> Result<CowOptions, Failure> {
     match CACHED_OPTIONS.get() {
+        // `RunDir` means that the first connection was to a simulated node.
         Some(old) if matches!(old.endpoint, Endpoint::RunDir(_)) => Ok(CowOptions::Fresh(read()?)),
         Some(cached) => Ok(CowOptions::Cached(cached)),
         None => {
@@ -55,6 +67,8 @@ pub(crate) fn configure_guard() {
     unsafe { quorate_ffi::set_blocks_signals(!is_zero) };
 }
 
+/// Reads a connection's options from the environment. Also applies `QUORATE_BLOCK_SIGNALS` to the
+/// whole process.
 fn read() -> Result<Options, Failure> {
     configure_guard();
     let run_dir = variable(c"QUORATE_RUN_DIR")?;

@@ -1,4 +1,5 @@
-//! Conversion of errors to `cs_error_t`.
+//! Defines `Failure`, this crate's internal error, and converts it to `cs_error_t`, the code that
+//! corosync's C functions return.
 
 use crate::corotypes::CsError;
 use quorate_client::{Error, IpcError, OptionsError};
@@ -9,7 +10,8 @@ pub(crate) enum Failure {
     /// The program has passed a handle that was never issued, or that is already finalized.
     BadHandle,
     NoMemory,
-    /// An environment variable has an invalid value.
+    /// An environment variable that configures the library, such as `QUORATE_TIMEOUT_MS`, has an
+    /// invalid value.
     Environment,
     /// An error of the connection or of a request, from `quorate-client`. This includes
     /// `IpcError::Pending`, which only means that the caller must wait and try again.

@@ -9,8 +9,24 @@
 //! once, but the value lives until its last [`HandleRef`] is dropped. A slot thus goes from
 //! [`FREE`] through [`RESERVED`] to open, and back through [`CLOSING`] and [`RESERVED`].
 //!
-//! Slots never move and are never freed, so their atomic fields can be read without a reference,
-//! and hence outside of the guard.
+//! One atomic, the slot's `word`, holds both the state and the number of references. For example,
+//! for the handle `0x1234_5678_0000_0002`, slot 2 goes through these values:
+//!
+//! ```text
+//! upper half   lower half
+//! 0000_0000    0            FREE
+//! 8000_0000    0            RESERVED   `insert` stores the value
+//! 1234_5678    0            open       `insert` has returned the handle
+//! 1234_5678    1            open       thread A has called `get`
+//! c000_0000    2            CLOSING    thread B has called `remove`, which adds a reference
+//! c000_0000    1            CLOSING    B has dropped its reference
+//! 8000_0000    0            RESERVED   A has dropped the last reference, and now drops the value
+//! 0000_0000    0            FREE
+//! ```
+//!
+//! Slots never move and are never freed, so their atomic fields can be read without a reference.
+//! Such a read needs no guard (see `guard.rs`), which blocks signals and cancellation so that a
+//! thread cannot vanish while it holds a reference.
 //!
 //! The table is lock-free, because a forked child goes on using the table. A lock that another
 //! thread held during the fork would never be released in the child.
@@ -33,12 +49,15 @@ const HEAP_SEGMENTS: usize = 25;
 /// A lock-free table that maps the 64-bit handles of a C library to reference-counted values, such
 /// as sessions.
 pub(crate) struct Handles<T: 'static> {
+    /// The first slots, stored inline so that a table with few handles allocates no slots.
     first: [Slot<T>; FIRST_SEGMENT_LEN],
     /// The arrays of slots by which the table grows when `first` is full. They are allocated on
     /// demand, and never freed.
     segments: [AtomicPtr<Slot<T>>; HEAP_SEGMENTS],
 }
 
+/// The table's entry for one handle: its state, its value, and the few fields of a session that a
+/// call reads without taking a reference to the value.
 struct Slot<T> {
     /// The slot's state and reference count, in one atomic. The upper 32 bits are the random check
     /// number that a valid handle must contain, or [`FREE`], [`RESERVED`] or [`CLOSING`]. The lower
@@ -52,10 +71,12 @@ struct Slot<T> {
     /// The two descriptors that a `*_dispatch` call polls for this handle's events, packed into one
     /// number by `EventWait::to_bits`.
     event_fds: AtomicU64,
-    /// Whether the last attempt to take an event has found none.
+    /// Whether the last `*_dispatch` attempt to take an event for this handle has found none. The
+    /// next dispatch that does not block can then get by with one `poll`.
     is_idle: AtomicBool,
 }
 
+/// The state of a table slot that holds no value, and is available for a new handle.
 const FREE: u64 = 0;
 /// The state of a table slot to which one thread has exclusive access, to insert or drop a value.
 const RESERVED: u64 = 1 << 63;
@@ -80,18 +101,21 @@ impl<T> Handles<T> {
         }
     }
 
-    /// Inserts a value and returns its handle.
+    /// Stores a value in the lowest free slot of the table, and returns the new handle by which the
+    /// C program refers to it.
     pub(crate) fn insert(&'static self, value: Box<T>) -> Result<u64, Failure> {
         let (index, slot) = self.reserve()?;
         let check = random_check();
         let value = Box::into_raw(value);
         slot.value.store(value, Relaxed);
         slot.is_idle.store(false, Relaxed);
+        // This store opens the slot, with no references, and publishes the fields above.
         slot.word.store(u64::from(check) << 32, Release);
         Ok(u64::from(check) << 32 | u64::from(index))
     }
 
-    /// Returns the value of a handle.
+    /// Returns a counted reference to the value of a handle, or fails if the handle was never
+    /// issued or has been removed.
     #[inline(always)]
     pub(crate) fn get(&'static self, handle: u64) -> Result<HandleRef<T>, Failure> {
         self.add_ref(handle, |word| word + 1)
@@ -100,21 +124,29 @@ impl<T> Handles<T> {
     /// Makes a handle invalid, and returns a reference to its value. The value is dropped with its
     /// last reference, which may be the returned one.
     pub(crate) fn remove(&'static self, handle: u64) -> Result<HandleRef<T>, Failure> {
+        // One atomic update replaces the check with `CLOSING` and adds 1 to the reference count.
         self.add_ref(handle, |word| CLOSING | (word as u32 + 1) as u64)
     }
 
+    /// Returns whether the handle is open: it was issued by `insert` and has not been removed.
     pub(crate) fn contains(&'static self, handle: u64) -> bool {
         self.read_slot(handle, |_| ()).is_some()
     }
 
+    /// Returns the pointer that the program has attached to the handle, as by `cpg_context_set`, or
+    /// `None` if the handle is not open.
     pub(crate) fn context(&'static self, handle: u64) -> Option<*mut c_void> {
         self.read_slot(handle, |slot| slot.context.load(Acquire))
     }
 
+    /// Returns the two descriptors to poll for the handle's events, packed by `EventWait::to_bits`,
+    /// or `None` if the handle is not open.
     pub(crate) fn event_fds(&'static self, handle: u64) -> Option<u64> {
         self.read_slot(handle, |slot| slot.event_fds.load(Acquire))
     }
 
+    /// Returns whether the handle is open, and the last attempt to take an event for it has found
+    /// none.
     pub(crate) fn is_idle(&'static self, handle: u64) -> bool {
         self.read_slot(handle, |slot| slot.is_idle.load(Relaxed)) == Some(true)
     }
@@ -136,6 +168,8 @@ impl<T> Handles<T> {
     pub(crate) fn remove_if(&'static self, condition: impl Fn(&T) -> bool) {
         for index in 0.. {
             let Some(slot) = self.slot(index) else { break };
+            // Rebuild the slot's handle from the word's upper half and the index. For a slot that
+            // is not open, the result is no valid handle, and `get` fails.
             let check = slot.word.load(Relaxed) >> 32 << 32;
             let handle = check | u64::from(index);
             if self.get(handle).is_ok_and(|value| condition(&value)) {
@@ -150,6 +184,7 @@ impl<T> Handles<T> {
         for index in 0.. {
             let Some(slot) = self.slot(index) else { break };
             let word = slot.word.load(Relaxed);
+            // Keep the state in the upper half, and clear the count in the lower half.
             slot.word.store(word >> 32 << 32, Relaxed);
         }
     }
@@ -159,6 +194,8 @@ impl<T> Handles<T> {
     /// its upper 32 bits (the check) with those in the slot.
     #[inline(always)]
     fn find(&'static self, handle: u64) -> Option<&'static Slot<T>> {
+        // A handle whose upper half is 0 or has its top bit set could match a slot that is not
+        // open.
         let is_well_formed = handle >> 32 != 0 && handle & RESERVED == 0;
         if !is_well_formed {
             return None;
@@ -173,6 +210,7 @@ impl<T> Handles<T> {
     fn add_ref(&'static self, handle: u64, next: fn(u64) -> u64) -> Result<HandleRef<T>, Failure> {
         let slot = self.find(handle).ok_or(Failure::BadHandle)?;
         let mut word = slot.word.load(Relaxed);
+        // Retry after a concurrent update, for as long as the slot has this handle's check.
         while word >> 32 == handle >> 32 {
             let new = next(word);
             match slot.word.compare_exchange_weak(word, new, Acquire, Relaxed) {
@@ -205,9 +243,11 @@ impl<T> Handles<T> {
         Err(Failure::NoMemory)
     }
 
+    /// Returns the table's slot number `index`, or `None` if the table has not grown that far.
     #[inline(always)]
     fn slot(&'static self, index: u32) -> Option<&'static Slot<T>> {
         let (segment, offset) = position(index as usize);
+        // Segment 0 is `self.first`, and segment n is `self.segments[n - 1]`.
         let Some(heap_segment) = segment.checked_sub(1) else {
             return self.first.get(offset);
         };
@@ -248,8 +288,11 @@ impl<T> Handles<T> {
 
 /// Locates a slot in the table of handles, which consists of arrays (segments) of doubling length.
 /// Returns the number of the segment that contains `index`, and the offset in that segment.
+///
+/// Segment 0 has the indices 0 to 63, and segment 1 has 64 to 191. Index 70 thus gives `(1, 6)`.
 #[inline(always)]
 fn position(index: usize) -> (usize, usize) {
+    // After this addition, segment n begins at `FIRST_SEGMENT_LEN << n`.
     let shifted = index + FIRST_SEGMENT_LEN;
     let segment = (shifted / FIRST_SEGMENT_LEN).ilog2() as usize;
     (segment, shifted - (FIRST_SEGMENT_LEN << segment))
@@ -268,7 +311,8 @@ impl<T> Slot<T> {
         }
     }
 
-    /// Drops the value, if any. The calling thread must have set the slot to [`RESERVED`].
+    /// Drops the value that this table slot holds, if any. The calling thread must have exclusive
+    /// access, by having set the slot's state to [`RESERVED`].
     fn drop_value(&self) {
         let value = self.value.swap(ptr::null_mut(), Relaxed);
         if !value.is_null() {
@@ -304,8 +348,11 @@ impl<T> Deref for HandleRef<T> {
 impl<T> Drop for HandleRef<T> {
     #[inline(always)]
     fn drop(&mut self) {
+        // Give up this reference. `fetch_sub` returns the old word, so the condition holds for the
+        // last reference to the value of a removed handle.
         if self.slot.word.fetch_sub(1, Release) == CLOSING + 1 {
             let word = &self.slot.word;
+            // This fails if `reserve` has taken the slot meanwhile, which then drops the value.
             let reserved = word.compare_exchange(CLOSING, RESERVED, Acquire, Relaxed);
             if reserved.is_ok() {
                 self.slot.drop_value();
@@ -315,7 +362,7 @@ impl<T> Drop for HandleRef<T> {
     }
 }
 
-/// Boxes a value, or fails where [`Box::new`] would abort.
+/// Moves a value to the heap. Fails with `NoMemory` where [`Box::new`] would abort the C program.
 pub(crate) fn try_box<T>(value: T) -> Result<Box<T>, Failure> {
     const { assert!(size_of::<T>() > 0) };
     // SAFETY: the layout is not of size zero; the memory is written before it becomes a box.

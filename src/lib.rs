@@ -5,6 +5,19 @@
 //! This crate contains the exported functions, the C types and the table of handles. In the layers
 //! below, only `quorate-ffi` (the panic and cancellation guard) and the system calls of
 //! `quorate-ipc` use unsafe code. Rust programs use `quorate-client` and `quorate-ncs` instead.
+//!
+//! `cfg`, `cmap`, `cpg`, `quorum`, `votequorum` and `ncssdk` are one C library each. The other
+//! modules are what these libraries share:
+//!
+//! * `corotypes` and `arguments` define the common C types, and `error` converts failures to C
+//!   codes.
+//! * `handles` maps the numbers by which a program names its connections to values. Such a value, a
+//!   connection to the corosync daemon with the program's callbacks, is defined in `session`.
+//! * `guard` blocks signals and thread cancellation while a call works, and catches panics.
+//! * `dispatch` delivers the daemon's events to callbacks, and `batch` speeds that up for a
+//!   backlog.
+//! * `environment` reads the `QUORATE_*` variables, `per_process` gives a forked child its own
+//!   static variables, and `sync` lets a model checker replace the atomics.
 #![deny(missing_docs)]
 #![allow(
     non_camel_case_types,
@@ -30,15 +43,17 @@ mod session;
 mod sync;
 pub mod votequorum;
 
-/// The dynamic linker calls this function when it loads a shared library of this crate.
+/// Keeps panics from printing to the program's standard error. The dynamic linker calls this
+/// function when it loads a shared library of this crate.
 #[unsafe(no_mangle)]
 extern "C" fn quorate_library_loaded() {
     quorate_ffi::silence_panics();
 }
 
-/// Registers the fork handlers before the program's first call, also in the static libraries. A
-/// fork that another thread has already begun would skip handlers that are registered during the
-/// call.
+/// Runs `watch_forks` when the program or library is loaded, which also works in the static
+/// libraries. That registers the handlers by which the library notices a `fork`. The program's
+/// first call would be too late: a fork that another thread has already begun would skip handlers
+/// that are registered during the call.
 #[used]
 #[unsafe(link_section = ".init_array")]
 static WATCH_FORKS: extern "C" fn() = watch_forks;

@@ -1,4 +1,9 @@
 //! State that a forked child does not share with its parent.
+//!
+//! A forked child inherits every static variable, including locks whose owning threads do not exist
+//! in the child. `PerProcess` therefore labels its value with the *generation* of the owning
+//! process, a number that is never 0 and differs between a process and its children. A process that
+//! finds another generation's label leaves that value untouched, and allocates its own.
 
 use crate::error::Failure;
 use crate::handles::try_box;
@@ -14,10 +19,14 @@ pub(crate) struct PerProcess<T: 'static> {
     /// The value of the first process that calls [`Self::get`]. This value is stored inline, so
     /// that only forked children have to allocate.
     first: Entry<T>,
+    /// The entry of the latest forked process that has called `get`: this process or an ancestor.
+    /// It is NULL if there is none.
     child: AtomicPtr<Entry<T>>,
+    /// Creates the value for a forked child.
     make: fn() -> T,
 }
 
+/// One process's value of a `PerProcess` variable, labelled with the process that owns it.
 struct Entry<T: 'static> {
     /// Identifies the process that owns `value`, by its [`process::generation`] (its depth in the
     /// tree of forks). It is 0 until the first use.
@@ -26,6 +35,8 @@ struct Entry<T: 'static> {
 }
 
 impl<T> Entry<T> {
+    /// Returns whether the process with this `generation` (depth in the tree of forks) owns the
+    /// entry. An entry without an owner first becomes that process's.
     fn belongs_to(&self, generation: u32) -> bool {
         if self.generation.load(Acquire) == generation {
             return true;
@@ -68,6 +79,8 @@ impl<T> PerProcess<T> {
         self.of_child(generation)
     }
 
+    /// Returns the entry of a forked child, which `generation` (its depth in the tree of forks)
+    /// identifies. Allocates the entry on the child's first call.
     #[cold]
     fn of_child(&'static self, generation: u32) -> Result<&'static Entry<T>, Failure> {
         let mut seen = self.child.load(Acquire);
@@ -77,6 +90,8 @@ impl<T> PerProcess<T> {
             if newest.belongs_to(generation) {
                 return Ok(newest);
             }
+            // The newest entry is an ancestor's, and is leaked. If several threads try to replace
+            // it, one wins, and the others find the winner's entry in the loop's next pass.
             let fresh = Box::into_raw(try_box(Entry {
                 generation: AtomicU32::new(generation),
                 value: (self.make)(),

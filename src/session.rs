@@ -7,6 +7,19 @@
 //! guard, such as the descriptors to poll, are stored in the [table of handles](crate::handles),
 //! whose memory is never freed.
 //!
+//! The guard blocks signals and thread cancellation, so nothing waits for long inside it. For
+//! example, `Session::request` takes these steps for a slow reply:
+//!
+//! ```text
+//! inside the guard    look up the session, send the request, find no reply: fail with `Pending`
+//! outside             wait; the thread may handle a signal or be cancelled here
+//! inside the guard    look up the session again, read the reply
+//! ```
+//!
+//! A `Call` remembers between the steps that the request has been sent. A `Resumable` pairs it with
+//! the connection, and makes the methods of `quorate-client` fail with `Pending` instead of
+//! blocking.
+//!
 //! Each library is a directory with its C types, its C functions and an implementation of
 //! [`Service`], through which [`dispatch`](crate::dispatch) decodes and delivers events.
 
@@ -31,7 +44,8 @@ use std::time::Duration;
 /// An implementation names the library's corosync service and callback types, decodes its events,
 /// and runs the program's callbacks.
 pub(crate) trait Service: Sized + 'static {
-    /// The type of `quorate-client` whose methods send the service's requests.
+    /// The type of `quorate-client` whose methods send this library's requests to the daemon, such
+    /// as `Cpg`. `L` is its link: the connection, and the way to wait on it.
     type Client<L: Link>: From<L>;
     /// The function pointers that the C program has registered for events. A `*_dispatch` call
     /// copies them, because the session may be freed while a callback runs.
@@ -57,8 +71,9 @@ pub(crate) trait Service: Sized + 'static {
     /// because Rust has no generic statics.
     fn sessions() -> &'static Sessions<Self>;
 
-    /// Lists the callbacks that are not NULL, so that a simulated node can tell whether an event
-    /// runs a callback or is discarded.
+    /// Lists which of the program's callbacks are not NULL, so that a simulated node can tell
+    /// whether an event runs a callback or is discarded. The list has the order of the service's
+    /// events in `quorate-scenario(5)`.
     fn callback_set(callbacks: &Self::Callbacks) -> CallbackSet;
 
     /// Returns the connection on which events arrive. Only libcpg can have a second connection.
@@ -94,6 +109,8 @@ pub(crate) trait Service: Sized + 'static {
 pub(crate) struct Batched<S: Service> {
     pub(crate) event: S::Event<'static>,
     pub(crate) callbacks: S::Callbacks,
+    /// Whether the event comes from a simulated node. Such a node counts callbacks by the events
+    /// that have left the connection's queue, so the event must be removed from there at once.
     pub(crate) is_simulated: bool,
 }
 
@@ -116,6 +133,8 @@ impl<S: Service> Sessions<S> {
     }
 }
 
+/// Runs in each forked child, and forgets the references to this library's sessions that the
+/// parent's other threads held. Those threads do not exist in the child.
 extern "C" fn reset_ref_counts<S: Service>() {
     S::sessions().handles.reset_ref_counts();
 }
@@ -138,6 +157,7 @@ impl Opening {
         callbacks: &S::Callbacks,
         send_request: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
     ) -> Result<(Connection, T), Failure> {
+        // The first attempt starts to connect.
         if opening.get().is_none() {
             process::run_in_children(reset_ref_counts::<S>, &S::sessions().has_fork_handler);
             opening.insert(Self {
@@ -147,7 +167,9 @@ impl Opening {
                 request: Call::new(),
             });
         }
+        // The box is still empty if `insert` could not allocate.
         let opening = opening.get().ok_or(Failure::NoMemory)?;
+        // Continue the handshake, unless an earlier attempt has completed it.
         let connection = match opening.connection.take() {
             Some(connection) => connection,
             None => opening.connecting.advance()?,
@@ -155,6 +177,7 @@ impl Opening {
         match send_request(Resumable::new(&connection, &opening.request).into()) {
             Ok(reply) => Ok((connection, reply)),
             Err(error) => {
+                // The error may be `Pending`, so keep the connection for the next attempt.
                 opening.connection = Some(connection);
                 Err(error.into())
             }
@@ -172,7 +195,9 @@ pub(crate) struct Session<S: Service> {
 
 impl<S: Service> Session<S> {
     /// Does the work of a `*_initialize` function: connects to the daemon, sends a first request by
-    /// `send_request`, creates a session, and stores its handle in `*handle`. Returns the reply.
+    /// `send_request`, creates a session, and stores its handle in `*handle`. Returns the reply. A
+    /// library that needs no first request passes `|_| Ok(())`. `context` is the program's own
+    /// pointer, which `*_context_get` will return.
     ///
     /// # Safety
     ///
@@ -196,6 +221,8 @@ impl<S: Service> Session<S> {
             let new = S::sessions().handles.insert(session)?;
             let session = Self::of(new)?;
             session.set_context(context);
+            // Copy the descriptors into the table, where a dispatch reads them outside of the
+            // guard.
             session.set_event_fds(session.connection.event_pause().to_bits());
             // The handle is written inside the guard, because the thread may exit right afterwards.
             // SAFETY: `handle` is not NULL, and otherwise valid by this function's contract.
@@ -215,9 +242,11 @@ impl<S: Service> Session<S> {
         store: impl Fn(Connection) -> Result<(), Failure>,
     ) -> Result<T, CsError> {
         cancellation_point();
+        // The box keeps the progress between attempts, and frees it if the thread is cancelled.
         let mut opening = CleanupBox::none();
         guarded(|| {
             let opened = Opening::advance::<S, T>(&mut opening, callbacks, &send_request);
+            // After success or a real failure, no further attempt needs the progress.
             if !matches!(&opened, Err(failure) if failure.is_pending()) {
                 opening.clear();
             }
@@ -227,13 +256,15 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// Invalidates the handle and closes its connections, which makes the calls of other threads
-    /// return. The session is freed when its last [`HandleRef`] is dropped.
+    /// Does the work of a `*_finalize` function: invalidates the handle and closes its connections,
+    /// which makes other threads' calls on that handle return. The session is freed when its last
+    /// [`HandleRef`] is dropped.
     #[inline(always)]
     pub(crate) fn finalize(handle: u64) -> CsError {
         status(|| {
             let session = S::sessions().handles.remove(handle)?;
             session.connection.close();
+            // This is the same connection again, unless libcpg has opened a second one.
             S::event_connection(&session).close();
             S::sessions().batch.clear();
             Ok(())
@@ -299,7 +330,8 @@ impl<S: Service> Session<S> {
         }
     }
 
-    /// The descriptor that is readable when an event is queued.
+    /// Returns the descriptor that the program polls, as from `cpg_fd_get`. It is readable when an
+    /// event is queued for the handle.
     #[inline(always)]
     pub(crate) fn fd(handle: u64) -> Result<c_int, CsError> {
         guarded(|| Ok(S::event_connection(&*Self::of(handle)?).fd().as_raw_fd()))

@@ -1,4 +1,16 @@
-//! Functions for sessions, nodes and shutdown.
+//! libcfg's C functions, by which a program inspects the network links between nodes, reloads the
+//! configuration, and shuts corosync down.
+//!
+//! Each function checks the program's pointers, and leaves the rest to shared code. A `Session` is
+//! the connection to the corosync daemon that a handle stands for. `Session::request` and
+//! `Session::status` let a closure send a request on it, and wait for the reply. The closure runs
+//! again after each wait, but the request is sent once. `store` writes a result to an output
+//! pointer, and refuses NULL.
+//!
+//! A method such as `with_link_status` lends the daemon's reply to a closure, which copies it to
+//! the program's memory.
+//!
+//! The doc comments of the exported functions become `corosync/cfg.h`.
 
 use super::service::{LibCfg, Session};
 use super::types::{
@@ -147,6 +159,7 @@ pub unsafe extern "C-unwind" fn corosync_cfg_ring_status_get(
     }
     Session::status(cfg_handle, |cfg| {
         cfg.with_link_status(|links| {
+            // Build both arrays before writing any output, and free the first if the second fails.
             let names = copy_texts(links, |link| link.name)?;
             let states = copy_texts(links, |link| link.status).inspect_err(|_| {
                 // SAFETY: allocated by the line above.
@@ -232,6 +245,7 @@ pub unsafe extern "C-unwind" fn corosync_cfg_node_status_get(
     version: NodeStatusVersion,
     node_status: *mut c_void,
 ) -> cs_error_t {
+    // 1 is `CFG_NODE_STATUS_V1`, the only version of the structure.
     if version != 1 || node_status.is_null() {
         return CsError::CS_ERR_INVALID_PARAM;
     }
@@ -280,14 +294,17 @@ pub unsafe extern "C-unwind" fn corosync_cfg_get_node_addrs(
     })
 }
 
-/// Converts an address to a `struct sockaddr_in` or `sockaddr_in6`. The result's family is 0 if the
-/// node has no such link.
+/// Converts the IP address of one of a node's network links, as the daemon sends it, to a
+/// `struct sockaddr_in` or `sockaddr_in6`. `family` is `AF_INET` or `AF_INET6`. The result's family
+/// is 0 if the node has no such link.
 fn socket_address(family: u32, address: &NodeAddress) -> corosync_cfg_node_address {
     let is_ipv6 = family == libc::AF_INET6 as u32;
+    // An address of only zeros stands for a link that the node does not have.
     let family = match address {
         [0, ..] if address.iter().all(|byte| *byte == 0) => 0,
         _ => family as libc::sa_family_t,
     };
+    // The offset and size of `sin6_addr` or `sin_addr`, and the size of the whole structure.
     let (offset, ip_len, address_length) = if is_ipv6 {
         (8, 16, size_of::<sockaddr_in6>())
     } else {
@@ -296,6 +313,7 @@ fn socket_address(family: u32, address: &NodeAddress) -> corosync_cfg_node_addre
     // SAFETY: all zeros is a valid value of both fields.
     let mut result: corosync_cfg_node_address = unsafe { zeroed() };
     result.address_length = address_length as c_int;
+    // Both structures begin with the family. The port and all other fields stay 0.
     let bytes = &mut result.address;
     for (to, from) in bytes.iter_mut().zip(family.to_ne_bytes()) {
         *to = from as c_char;
@@ -387,8 +405,8 @@ pub extern "C-unwind" fn corosync_cfg_replyto_shutdown(
     flags: ShutdownReplyFlags,
 ) -> cs_error_t {
     Session::status(cfg_handle, |cfg| match cfg.reply_to_shutdown(flags != 0) {
-        // Programs do not expect this error, because corosync's library ignores the daemon's
-        // result.
+        // The daemon answers so if no shutdown is in progress. Programs do not expect this error,
+        // because corosync's library ignores the daemon's result.
         Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_ACCESS))) => Ok(()),
         replied => replied,
     })

@@ -1,4 +1,17 @@
-//! Functions for sessions, keys and lists of keys.
+//! libcmap's C functions that connect, and that get, set and list the keys of corosync's
+//! configuration map.
+//!
+//! Each function checks the program's pointers, and leaves the rest to shared code. A `Session` is
+//! the connection to the corosync daemon that a handle stands for. `Session::request` and
+//! `Session::status` let a closure send a request on it, and wait for the reply. The closure runs
+//! again after each wait, but the request is sent once. `store` writes a result to an output
+//! pointer, and refuses NULL.
+//!
+//! `with_value` asks the daemon for a key's value of at most a given length, and lends the reply to
+//! a closure. With the length 0, it fetches only the value's type and length. In
+//! `with_value(...)?`, the `?` handles the request's error, and leaves the closure's own `Result`.
+//!
+//! The doc comments of the exported functions become `corosync/cmap.h`.
 
 use super::numbers::Number;
 use super::service::{LibCmap, Session};
@@ -36,6 +49,7 @@ const NUMBER_LEN: usize = 16;
 /// `handle` must be NULL or writable.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn cmap_initialize(handle: *mut cmap_handle_t) -> cs_error_t {
+    // 0 is `CMAP_MAP_ICMAP`, the map with the configuration.
     // SAFETY: this function's contract covers the pointers.
     unsafe { cmap_initialize_map(handle, 0) }
 }
@@ -74,6 +88,7 @@ pub unsafe extern "C-unwind" fn cmap_initialize_map(
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn cmap_finalize(handle: cmap_handle_t) -> cs_error_t {
     let finalized = Session::finalize(handle);
+    // Free the connection's subscriptions to changes of keys (trackers).
     if finalized == CsError::CS_OK {
         status(|| {
             TRACKERS.remove_if(|tracker| tracker.callback.session == handle);
@@ -218,9 +233,11 @@ pub unsafe extern "C-unwind" fn cmap_set(
     value_len: usize,
     r#type: ValueType,
 ) -> cs_error_t {
+    // The type must fit into the request's one byte, and the value must not be NULL.
     let (Ok(kind), false) = (u8::try_from(r#type), value.is_null()) else {
         return CsError::CS_ERR_INVALID_PARAM;
     };
+    // No Rust slice may be longer than `isize::MAX` bytes.
     if isize::try_from(value_len).is_err() {
         return CsError::CS_ERR_TOO_BIG;
     }
@@ -306,7 +323,8 @@ pub unsafe extern "C-unwind" fn cmap_dec(
     unsafe { with_key(handle, key_name, |cmap, key| cmap.adjust(key, -1)) }
 }
 
-/// The error for a value whose type or length does not match what the program asked for.
+/// Returns the error for a key whose value has another type or length than the program has asked
+/// for. The program sees `CS_ERR_INVALID_PARAM`.
 fn mismatch() -> Error {
     ReplyError::Rejected(CsError::CS_ERR_INVALID_PARAM).into()
 }
@@ -334,6 +352,7 @@ pub unsafe extern "C-unwind" fn cmap_get(
     value_len: *mut usize,
     r#type: *mut ValueType,
 ) -> cs_error_t {
+    // Find the size of the program's buffer. Without a buffer, only length and type are fetched.
     let capacity = match (value.is_null(), value_len.is_null()) {
         (true, _) => 0,
         (false, true) => return CsError::CS_ERR_INVALID_PARAM,
@@ -375,7 +394,9 @@ unsafe fn copy(value: &[u8], target: *mut c_void) {
     unsafe { ptr::copy_nonoverlapping(value.as_ptr(), target.cast(), value.len()) };
 }
 
-/// Reads a key into `target`. The value must have exactly the type `T`, and is never converted.
+/// Reads the number that is stored under a cmap key into `target`. This does the work of
+/// `cmap_get_uint32` and its siblings. The value must have exactly the type `T`, and is never
+/// converted.
 ///
 /// # Safety
 ///
@@ -428,6 +449,7 @@ pub unsafe extern "C-unwind" fn cmap_get_string(
         Ok(key) => key,
         Err(error) => return error,
     };
+    // The first request asks only for the string's length.
     let len = Session::request(handle, |cmap| {
         cmap.with_value(key, 0, |found| match found.value_type {
             value_type::TEXT => usize::try_from(found.value_len).map_err(|_| mismatch()),
@@ -438,6 +460,7 @@ pub unsafe extern "C-unwind" fn cmap_get_string(
         Ok(len) => len,
         Err(error) => return error,
     };
+    // The second request fetches the string. The key may have changed its type meanwhile.
     Session::status(handle, |cmap| {
         cmap.with_value(key, len, |found| {
             if found.value_type != value_type::TEXT {

@@ -1,4 +1,9 @@
-//! The getters and setters for each numeric type.
+//! libcmap's C functions that get and set a key of one numeric type, such as `cmap_get_uint32`.
+//!
+//! Each key in corosync's configuration map has a value with a type code. All getters call
+//! `get_number` and all setters `set_number`, which take the code from the Rust type of the value,
+//! through the trait `Number`. The functions are written out, because cbindgen generates
+//! `corosync/cmap.h` from this file without expanding macros.
 
 use super::calls::{cmap_set, get_number};
 use super::types::cmap_handle_t;
@@ -13,6 +18,8 @@ pub(super) trait Number {
     const TYPE: u8;
 }
 
+/// Implements `Number` for each pair of a Rust type and its cmap type code. For example, `u32: U32`
+/// gives `u32` the code `value_type::U32`.
 macro_rules! numbers {
     ($($number:ty: $name:ident),+) => {
         $(impl Number for $number {

@@ -1,4 +1,12 @@
 //! Decodes libcmap's events, and passes each event to the callback of its tracker.
+//!
+//! The shared loop in `dispatch.rs` does the work of `cmap_dispatch`, and calls this file's
+//! `Service` for each event. `take_event` copies the event from the connection to the stack and
+//! decodes it, with signals and cancellation blocked. `call_back` then converts it to C arguments
+//! and calls the program.
+//!
+//! A *tracker* is a program's subscription to changes of a key. Each event carries a *cookie*,
+//! which is its tracker's handle in `TRACKERS`.
 
 use super::trackers::{Callback, TRACKERS};
 use super::types::{CMAP_KEYNAME_MAXLEN, cmap_notify_value};
@@ -8,8 +16,11 @@ use quorate_client::raw::{
 };
 use quorate_client::{Cmap, Error};
 
+/// Stands for libcmap in the code that the libraries share. The type only carries the
+/// implementation of `Service`.
 pub(super) struct LibCmap;
 
+/// What a handle of libcmap refers to: the connection to the daemon.
 pub(super) type Session = session::Session<LibCmap>;
 
 impl Service for LibCmap {
@@ -52,9 +63,11 @@ impl Service for LibCmap {
     }
 
     fn call_back(handle: u64, (): &(), (event, callback): Self::Event<'_>) {
+        // Discard the event if its tracker has been deleted, or belongs to another connection.
         let Some(callback) = callback.filter(|callback| callback.session == handle) else {
             return;
         };
+        // Copy the key's name, to terminate it with a NUL.
         let mut key = [0; CMAP_KEYNAME_MAXLEN + 1];
         key[..event.name.len()].copy_from_slice(event.name);
         let to_c = |value_type: u32, bytes: &[u8]| cmap_notify_value {

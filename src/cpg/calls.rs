@@ -1,4 +1,16 @@
-//! Functions for sessions and groups.
+//! libcpg's C functions that connect, join and leave a process group, query it, and run callbacks.
+//!
+//! Each function checks the program's pointers, and leaves the rest to shared code. A `Session` is
+//! the connection to the corosync daemon that a handle stands for. `Session::request` and
+//! `Session::status` let a closure send a request on it, and wait for the reply. The closure runs
+//! again after each wait, but the request is sent once. `store` writes a result to an output
+//! pointer, and refuses NULL.
+//!
+//! Joining, leaving and finalizing use `status` directly, which repeats a closure in the same way.
+//! Their `GroupCall` records the request's progress and picks the connection, because a handle can
+//! have a second one after a fork: see `replacement.rs`.
+//!
+//! The doc comments of the exported functions become `corosync/cpg.h`.
 
 use super::iterations::free_iterations;
 use super::replacement::{GroupCall, replace_if_retired};
@@ -18,6 +30,8 @@ use quorate_ffi::cancellation_point;
 use std::ptr;
 use std::slice;
 
+/// A set of callbacks that are all NULL, for a program that passes none. `cpg_initialize` also
+/// starts from it, and fills in its two callbacks.
 const NO_CALLBACKS: cpg_model_v1_data = cpg_model_v1_data {
     model: 1,
     cpg_deliver_fn: None,
@@ -80,6 +94,7 @@ pub unsafe extern "C-unwind" fn cpg_model_initialize(
     model_data: *mut cpg_model_data_t,
     context: *mut c_void,
 ) -> cs_error_t {
+    // 1 is `CPG_MODEL_V1`, the only version of the callback structure.
     if model != 1 {
         return CsError::CS_ERR_INVALID_PARAM;
     }
@@ -135,6 +150,8 @@ pub extern "C-unwind" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
 /// `fd` must be NULL or writable.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cs_error_t {
+    // Once the program knows the descriptor, the handle must keep its connection. So this is the
+    // last chance to replace a connection that a forked child has made unable to join.
     let descriptor = || {
         // A failure is ignored, because the first connection's descriptor is still valid.
         let _ = replace_if_retired(handle);
@@ -191,6 +208,7 @@ pub unsafe extern "C-unwind" fn cpg_join(
         Err(error) => return error,
     };
     cancellation_point();
+    // Open a second connection if a forked child has made the first unable to join.
     if let Err(error) = replace_if_retired(handle) {
         return error;
     }
@@ -312,6 +330,7 @@ pub unsafe extern "C-unwind" fn cpg_max_atomic_msgsize_get(
     handle: cpg_handle_t,
     size: *mut u32,
 ) -> cs_error_t {
+    // `Session::fd` is called only to check the handle.
     // SAFETY: this function's contract covers `size`.
     unsafe { store(size, || Session::fd(handle).map(|_| CPG_ATOMIC_MAX as u32)) }
 }
@@ -330,6 +349,7 @@ pub unsafe extern "C-unwind" fn cpg_flow_control_state_get(
     handle: cpg_handle_t,
     flow_control_enabled: *mut FlowControlState,
 ) -> cs_error_t {
+    // `Session::fd` is called only to check the handle. 0 is `CPG_FLOW_CONTROL_DISABLED`.
     // SAFETY: this function's contract covers `flow_control_enabled`.
     unsafe { store(flow_control_enabled, || Session::fd(handle).map(|_| 0)) }
 }

@@ -1,19 +1,27 @@
-//! Owns the heap buffers in which dispatches receive large messages.
+//! Owns the heap buffers in which `cpg_dispatch` calls receive large messages.
 //!
-//! A buffer must outlive the callback that reads it, including the destructors that run when the
-//! callback throws or its thread is cancelled. The dispatch cannot free the buffer then, because
-//! its frames must have no destructors (see [`quorate_ffi`]). The session cannot own the buffer
-//! either, because the callback may finalize the session.
+//! Each dispatch has a *small buffer* of about 8 KiB on its stack. A larger message needs a buffer
+//! on the heap, which must outlive the callback that reads it, including the destructors that run
+//! when the callback throws or its thread is cancelled. The dispatch cannot free the buffer then,
+//! because its frames must have no destructors (see [`quorate_ffi`]). The session cannot own the
+//! buffer either, because the callback may finalize the session.
 //!
-//! So the process owns the buffers and lends them out. Each loan records the stack address of the
-//! borrowing dispatch. A dispatch that returns frees its buffer. A dispatch that was left in any
-//! other way is known to be over once another borrower occupies that address, and its buffer is
-//! freed then. A loop that catches exceptions, or a series of threads that reuse a stack, therefore
-//! keeps only one buffer.
+//! So the process owns the buffers and lends them out. Each *loan* records its *borrower*: the
+//! dispatch's handle, and the address of its small buffer. A dispatch whose callback returns frees
+//! its heap buffer. A dispatch that was left in any other way is taken to be over once another
+//! borrower occupies that address, and its buffer is freed then. A loop that catches exceptions, or
+//! a series of threads that reuse a stack, therefore keeps only one buffer:
 //!
-//! Coroutines that copy their stacks, such as Python's greenlets, can have several live dispatches
-//! at one address. To protect coroutines that dispatch different handles, a borrower never frees
-//! the buffer of another open handle.
+//! ```text
+//! dispatch at address A   borrows buffer 1; the callback throws, so the loan remains
+//! dispatch at address A   frees buffer 1, borrows buffer 2; the callback returns; frees buffer 2
+//! ```
+//!
+//! On ordinary stacks, two live dispatches never share an address. Coroutines that copy their
+//! stacks, such as Python's greenlets, are the exception. To protect coroutines that dispatch
+//! different handles, a borrower never frees the buffer of another open handle. The rest is up to
+//! the program: while such a coroutine is suspended in a callback that still needs its message, the
+//! handle must stay open and no other coroutine may dispatch it. See `docs/differences.md`.
 
 use std::ptr::{self, NonNull};
 
@@ -23,6 +31,8 @@ use quorate_ffi::Mutex;
 use crate::handles::try_box;
 use crate::per_process::PerProcess;
 
+/// The heap buffers that this process has lent to `cpg_dispatch` calls for large messages, and has
+/// not freed yet.
 static LOANS: PerProcess<Mutex<Vec<Loan>>> =
     PerProcess::new(Mutex::new(Vec::new()), || Mutex::new(Vec::new()));
 
@@ -40,15 +50,17 @@ impl Borrower {
         Self { handle, address }
     }
 
-    /// Returns whether the `cpg_dispatch` call `earlier` is known to be over, because this call
-    /// occupies the same stack memory. Returns false if `earlier` has another handle that is still
-    /// open, because it may then be a suspended coroutine.
+    /// Returns whether the `cpg_dispatch` call `earlier` counts as over, because this call occupies
+    /// the same stack memory. Returns false if `earlier` has another handle that is still open,
+    /// because it may then be a suspended coroutine.
     fn replaces(self, earlier: Self, is_open: fn(u64) -> bool) -> bool {
         let overlaps = self.address.abs_diff(earlier.address) < size_of::<CpgSmallBuffer>();
         overlaps && (self.handle == earlier.handle || !is_open(earlier.handle))
     }
 }
 
+/// A heap buffer for a large message, and the `cpg_dispatch` call that uses it. Dropping the loan
+/// frees the buffer.
 struct Loan {
     borrower: Borrower,
     /// The heap buffer that is lent to a `cpg_dispatch` call for a large message. It is a raw
@@ -80,12 +92,16 @@ pub(super) unsafe fn borrow<'a>(
     is_open: fn(u64) -> bool,
 ) -> Option<&'a mut CpgBuffer> {
     let mut loans = LOANS.get().ok()?.lock();
+    // Removing a loan from the list frees its buffer.
     loans.retain(|loan| !borrower.replaces(loan.borrower, is_open));
     loans.try_reserve(1).ok()?;
     let mut buffer = NonNull::from(Box::leak(try_box(CpgBuffer::new()).ok()?));
     loans.push(Loan { borrower, buffer });
-    // SAFETY: only a borrower with an overlapping small buffer can end this loan, and two live
-    // variables never overlap.
+    // SAFETY: the loan ends when this borrower calls `free`, or when a borrower with an overlapping
+    // small buffer replaces it. On ordinary stacks, that overlap proves that this borrower is over.
+    // Coroutines that copy their stacks can overlap while both are live. `replaces` then spares the
+    // loan if the program keeps this handle open and dispatches it in no other coroutine, which is
+    // the limit that the module's comment states.
     Some(unsafe { buffer.as_mut() })
 }
 

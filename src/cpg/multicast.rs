@@ -1,4 +1,15 @@
-//! Functions that send messages.
+//! The C functions that send a message to the members of a process group.
+//!
+//! A message of up to `CPG_ATOMIC_MAX` bytes (almost 1 MiB) is one request to the daemon. A longer
+//! message is sent in fragments, which the receivers' libraries put together again. Only one thread
+//! at a time may send fragments on a handle.
+//!
+//! `status` runs a closure with signals and cancellation blocked, and runs it again after each wait
+//! for the daemon. Progress that must survive a wait is therefore kept outside of the closure, in a
+//! `GroupCall` and a `Sending`.
+//!
+//! The `cpg_zcb_*` functions are corosync's "zero-copy buffer" interface. Here they use plain
+//! `malloc` memory and send it like any other message.
 
 use super::replacement::GroupCall;
 use super::service::Session;
@@ -46,6 +57,7 @@ pub unsafe extern "C-unwind" fn cpg_mcast_joined(
     iovec: *const iovec,
     iov_len: c_uint,
 ) -> cs_error_t {
+    // Turn the C array into an iterator over byte slices, and add up their lengths.
     let parts = match iov_len {
         0 => &[],
         _ if iovec.is_null() => return CsError::CS_ERR_INVALID_PARAM,
@@ -58,6 +70,7 @@ pub unsafe extern "C-unwind" fn cpg_mcast_joined(
     // SAFETY: by this function's contract; parts without bytes, which may be NULL, are left out.
     let bytes = |part: &iovec| unsafe { slice::from_raw_parts(part.iov_base.cast(), part.iov_len) };
     let parts = parts.map(bytes);
+    // A message that fits into one request needs neither fragments nor the sender's lock.
     if total <= CPG_ATOMIC_MAX {
         cancellation_point();
         let call = GroupCall::default();
@@ -88,6 +101,8 @@ impl Drop for Sending {
     }
 }
 
+/// Sends the concatenation of `parts`, which is too long for one request, to the handle's group in
+/// fragments. First waits until no other thread sends fragments on this handle.
 #[inline(always)]
 fn multicast_large<'p>(
     handle: cpg_handle_t,
@@ -96,12 +111,16 @@ fn multicast_large<'p>(
 ) -> cs_error_t {
     cancellation_point();
     let call = GroupCall::default();
+    // If the thread is cancelled during a wait, the box drops `Sending`, which unlocks.
     let mut sending = CleanupBox::none();
     let sent = status(|| {
         let session = Session::of(handle)?;
         let link = call.link(&session);
+        // The box is empty until this call has taken the lock.
         if sending.get().is_none() {
             if !session.state.sender_lock.try_lock() {
+                // This line never returns `Ok`. `restart` fails with `Pending`, so that `status`
+                // waits and runs this closure again, unless the call has timed out.
                 return Ok(link.restart(LOCK_RETRY_INTERVAL)?);
             }
             sending.insert(Sending {
@@ -109,9 +128,11 @@ fn multicast_large<'p>(
                 message: CpgOutgoing::default(),
             });
         }
+        // The box is still empty if `insert` could not allocate.
         let Sending { message, .. } = sending.get().ok_or(Failure::NoMemory)?;
         Ok(Cpg::from(link).multicast_fragments(message, guarantee, parts.clone())?)
     });
+    // Drop `Sending`, and thereby unlock.
     sending.release();
     sent
 }

@@ -1,7 +1,13 @@
 //! Gives a handle a second connection when the first connection can no longer join a group.
 //!
 //! That happens when a forked child has joined a group through the inherited connection and then
-//! finalized its handle. The connection is then [retired](Cpg::is_retired).
+//! finalized its handle. The connection is then [retired](Cpg::is_retired):
+//!
+//! ```text
+//! parent   cpg_initialize, fork     both processes share the connection
+//! child    cpg_join, cpg_finalize   the connection stays open in the parent, but is retired
+//! parent   cpg_join                 opens the second connection, the replacement, and joins by it
+//! ```
 //!
 //! The replacement is used for joining, leaving, messages and events. Queries and iterations stay
 //! on the first connection, which remains open, so that other threads can complete their calls.
@@ -30,6 +36,7 @@ pub(super) struct Replacement {
 }
 
 impl Replacement {
+    /// Returns the handle's second connection, or `None` if it has only its original one.
     #[inline(always)]
     pub(super) fn get(&self) -> Option<&Connection> {
         self.connection.get().map(Box::as_ref)
@@ -56,6 +63,10 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
         return Ok(());
     }
     let callbacks = guarded(|| Ok(Session::of(handle)?.callbacks))?;
+    // Connect without a first request. The last closure receives the new connection, and installs
+    // it unless another thread has set `is_final` meanwhile. A dispatch must then poll the new
+    // descriptors, and deliver no more of the events that were copied in advance from the first
+    // connection: `withdraw_offer` invalidates those copies.
     Session::connect(
         &callbacks,
         |_| Ok(()),
@@ -81,6 +92,7 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
 #[derive(Default)]
 pub(super) struct GroupCall {
     call: Call,
+    /// Whether the request goes over the handle's second connection. The first attempt decides.
     uses_replacement: OnceCell<bool>,
 }
 

@@ -1,4 +1,14 @@
 //! Decodes libcpg's events, reassembles large messages, and runs the program's callbacks.
+//!
+//! The shared loop in `dispatch.rs` does the work of `cpg_dispatch`, and calls this file's
+//! `Service` for each event. `take_event` copies the event from the connection to the stack and
+//! decodes it, with signals and cancellation blocked. `call_back` then converts it to C arguments
+//! and calls the program.
+//!
+//! An event of up to about 8 KiB fits into the *small buffer* on the stack. A larger one goes into
+//! a heap buffer that `loans.rs` lends to the dispatch (the *borrower*) until the callback has
+//! returned. A message of more than about 1 MiB arrives as several *fragments*, and the last one
+//! delivers it.
 
 use super::loans::{self, Borrower};
 use super::replacement::Replacement;
@@ -14,7 +24,8 @@ use quorate_ffi::catch_panic;
 use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicU64, Ordering::*};
 
-/// The maximum length of a member list in the daemon's events.
+/// The most processes in each list of an event that reports a change of a group: the members, those
+/// that left, and those that joined.
 const MEMBERS_MAX: usize = 384;
 
 const ZERO_ADDRESS: cpg_address = cpg_address {
@@ -23,14 +34,21 @@ const ZERO_ADDRESS: cpg_address = cpg_address {
     reason: 0,
 };
 
+/// Stands for libcpg in the code that the libraries share. The type only carries the implementation
+/// of `Service`.
 pub(super) struct LibCpg;
 
+/// What a handle of libcpg refers to: the connection to the daemon, the program's callbacks, and
+/// the `State`.
 pub(super) type Session = session::Session<LibCpg>;
 
+/// What libcpg keeps for each handle, besides the connection and the program's callbacks.
 #[derive(Default)]
 pub(super) struct State {
+    /// The group that the handle has joined, and the long messages that have arrived only in part.
     pub(super) client: CpgState,
     pub(super) sender_lock: SenderLock,
+    /// The second connection, if a forked child has made the first unable to join a group.
     pub(super) replacement: Replacement,
 }
 
@@ -40,7 +58,8 @@ pub(super) struct State {
 pub(super) struct SenderLock(AtomicU64);
 
 impl SenderLock {
-    /// Takes the lock for the calling thread. Returns false if another thread holds the lock.
+    /// Takes the right to send a fragmented message for the calling thread, without waiting.
+    /// Returns false if another thread of this process holds it.
     pub(super) fn try_lock(&self) -> bool {
         let me = Self::this_thread();
         let owner = self.0.load(Relaxed);
@@ -54,6 +73,8 @@ impl SenderLock {
         self.0.store(0, Release);
     }
 
+    /// Returns the calling thread's owner id for a `SenderLock`: its address in the low bits, and
+    /// its process's depth in the tree of forks above them.
     fn this_thread() -> u64 {
         process::this_thread() as u64 | u64::from(process::generation()) << THREAD_BITS
     }
@@ -102,6 +123,7 @@ impl Service for LibCpg {
         buffer: &'a mut CpgSmallBuffer,
     ) -> Result<Taken<Self::Event<'a>>, Error> {
         let borrower = Borrower::new(handle, buffer);
+        // `large_buffer` is called only for an event that needs the heap, and notes that in `loan`.
         let mut loan = None;
         let large_buffer = || {
             loan = Some(borrower);
@@ -110,8 +132,10 @@ impl Service for LibCpg {
         };
         let call = Call::new();
         let cpg = Cpg::from(Resumable::new(Self::event_connection(session), &call));
+        // Take the event while holding the lock on the handle's partly received messages.
         let take = |fragments: &mut _| cpg.try_next_small_event(buffer, large_buffer, fragments);
         let taken = session.state.client.with_fragments(take);
+        // Without an event there is no `call_back`, which would free the heap buffer.
         if loan.is_some() && !matches!(taken, Ok(Taken::Event(_))) {
             // SAFETY: no event refers to the buffer.
             unsafe { loans::free(borrower) };
@@ -127,12 +151,15 @@ impl Service for LibCpg {
         // SAFETY: `take_event` and `decode_ahead` both initialize the event.
         run_callback(handle, callbacks, unsafe { event.assume_init() });
         if let Some(borrower) = loan {
+            // `catch_panic` also blocks signals and cancellation, as `free` requires.
             // SAFETY: the callback has returned, so the event is no longer in use.
             let _ = catch_panic(|| unsafe { loans::free(borrower) });
         }
     }
 }
 
+/// Converts a cpg event to C arguments, and calls the program's callback for that kind of event,
+/// unless it is NULL.
 #[inline(always)]
 fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>) {
     match event {
@@ -162,6 +189,8 @@ fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>)
         } => {
             if let Some(change) = callbacks.cpg_confchg_fn {
                 let group = name(group);
+                // Convert the three lists to C arrays on the stack. A heap allocation would leak if
+                // the callback never returned.
                 let mut lists = [[ZERO_ADDRESS; MEMBERS_MAX]; 3];
                 for (to, from) in lists.iter_mut().zip([members, left, joined]) {
                     for (to, from) in to.iter_mut().zip(from) {
@@ -194,6 +223,7 @@ fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>)
                 unsafe { change(handle, ring, nodes.len() as u32, nodes.as_ptr()) };
             }
         }
+        // A part of a long message has been stored, and the message is not complete yet.
         CpgEvent::Fragment => {}
     }
 }
@@ -210,6 +240,8 @@ pub(super) fn name(bytes: &[u8]) -> cpg_name {
     }
 }
 
+/// Converts a group member, as the daemon sends it, to the C type: its node, its process id, and
+/// the reason for which it joined or left.
 pub(super) fn address(member: &CpgAddress) -> cpg_address {
     cpg_address {
         nodeid: member.nodeid.get(),

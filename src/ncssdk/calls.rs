@@ -1,4 +1,15 @@
-//! The SDK's functions. The functions for event loops are in `dispatch.rs`.
+//! The C functions of Novell's cluster SDK: registering, querying the membership, and cluster-wide
+//! locks. The functions for event loops are in `dispatch.rs`.
+//!
+//! An *epoch* is a numbered membership of the cluster. A set of nodes is a bit mask, in which bit 0
+//! stands for node 1. The *group* consists of all processes of the cluster that use the SDK.
+//!
+//! Each function checks its arguments, and passes a closure to `guarded` or `status`. The closure
+//! calls the process's `Sdk` without blocking, and returns `Step::Done` with a result, or
+//! `Step::Wait`. After a wait it runs again, so its progress is kept in a variable outside of it.
+//!
+//! The doc comments of the exported items become `ncssdk.h`. In them, `[DOC]` marks what follows
+//! Novell's guide, and `[OURS]` what Quorate has decided because the guide leaves it open.
 
 use super::callback_thread;
 use super::codes::{NCS_BAD_PARAMETER, NCS_SUCCESS, NCS_TRYLOCK_HELD, return_code};
@@ -43,10 +54,14 @@ pub unsafe extern "C-unwind" fn NCS_Register(
 ) -> NCS_RETURN {
     // SAFETY: a string has at least its terminating 0.
     let is_named = !AppName.is_null() && unsafe { AppName.read() } != 0;
+    // The name must not be empty, and neither the callback nor `Handle` may be NULL.
     let (true, Some(callback), false) = (is_named, EpochChange, Handle.is_null()) else {
         return NCS_BAD_PARAMETER;
     };
+    // Callbacks will run with the first caller's signal mask. It is read here, because `status`
+    // blocks signals.
     let mask = quorate_ffi::signal_mask::current();
+    // `register` stores the new handle here, and so recognizes a repeated attempt.
     let mut handle = None;
     status(|sdk| {
         if handle.is_none() {
@@ -255,9 +270,9 @@ pub unsafe extern "C-unwind" fn NCS_UnLock(
     unsafe { lock_request(Handle, Key, KeyLen, LockCall::Unlock, None) }.0
 }
 
-/// Locks, tries to lock or unlocks the cluster-wide lock named `Key`, as `call` selects. Returns
-/// the C return code, and a bit mask of nodes: the node of the lock's holder if the code is
-/// `NCS_TRYLOCK_HELD`, and otherwise 0.
+/// Locks, tries to lock or unlocks the cluster-wide lock named `Key`, as `call` selects. `limit` is
+/// the longest wait, for `ncs_timed_lock`. Returns the C return code, and a bit mask of nodes: the
+/// node of the lock's holder if the code is `NCS_TRYLOCK_HELD`, and otherwise 0.
 ///
 /// # Safety
 ///
@@ -276,6 +291,7 @@ unsafe fn lock_request(
     }
     // SAFETY: not NULL, and readable by this function's contract.
     let key = unsafe { std::slice::from_raw_parts(Key.cast::<u8>(), len) };
+    // `sdk.call` stores the request's id here, so that it sends the request only once.
     let mut request = None;
     match guarded(|sdk| sdk.call(call, Handle, key, limit, &mut request)) {
         Ok(()) => (NCS_SUCCESS, 0),

@@ -1,4 +1,12 @@
-//! Dispatching callbacks in the program's event loop.
+//! Lets a program run the SDK's membership callbacks in its own event loop.
+//!
+//! By default, a thread of the library runs them. A program that calls `ncs_fd_get` takes that
+//! over: it polls the returned descriptor, and calls `ncs_dispatch` when a callback is *due*, that
+//! is, queued and not yet run.
+//!
+//! `guarded` runs a closure with signals and cancellation blocked, and repeats it after each
+//! `Step::Wait` until it returns `Step::Done`. The doc comments of the exported items become
+//! `ncssdk.h`, where `[OURS]` marks what Novell's guide does not define.
 
 use super::codes::{NCS_BAD_HANDLE, NCS_BAD_PARAMETER, NCS_SUCCESS, return_code};
 use super::scalars::{NCS_HANDLE, NCS_RETURN};
@@ -59,14 +67,18 @@ pub extern "C-unwind" fn ncs_dispatch(handle: NCS_HANDLE, flags: c_uint) -> NCS_
         return NCS_BAD_PARAMETER;
     }
     loop {
+        // Take the next due callback. If there is none, `NCS_DISPATCH_ALL` gets `None`, and the
+        // other modes wait.
         let next = guarded(|sdk| match sdk.next_callback(handle, Dispatch::Program)? {
             Step::Done(callback) => Ok(Step::Done(Some(callback))),
             Step::Wait(_) if flags == NCS_DISPATCH_ALL => Ok(Step::Done(None)),
             Step::Wait(wait) => Ok(Step::Wait(wait)),
         });
         match next {
-            // A child that was forked in the callback has no handles.
+            // This condition runs the callback, also when a later arm matches. `run_callback`
+            // returns false in a child that was forked in the callback, which has no handles.
             Ok(Some(callback)) if !run_callback(callback) => return NCS_BAD_HANDLE,
+            // The callback has run, and the mode asks for more.
             Ok(Some(_)) if flags != NCS_DISPATCH_ONE => {}
             Ok(_) => return NCS_SUCCESS,
             Err(code) => return return_code(code),

@@ -1,8 +1,13 @@
 //! Notices that the program's threads have ended, as when `main` calls `pthread_exit`.
 //!
-//! The library's threads keep such a process alive, so the callback thread has to handle the
-//! process's signals. The library knows only the thread that has loaded it, and the threads that
-//! have called `NCS_Register`.
+//! The library's threads keep such a process alive. They normally block all signals, so that even
+//! SIGTERM would stay pending for ever. The library's callback thread therefore has to handle the
+//! process's signals from then on.
+//!
+//! This file counts the program's living threads. The library knows only the thread that has loaded
+//! it, and the threads that have called `NCS_Register`. Each of them gets a `ThreadMark`, which
+//! lowers the count when the thread ends. At 0, `reserved_signals` tells the callback thread which
+//! signals to go on blocking. A set of signals is a `u64` with one bit per signal.
 
 use super::session::sdk;
 use super::thread_mark::ThreadMark;
@@ -11,9 +16,12 @@ use libc::c_void;
 use quorate_ffi::{catch_panic, signal_mask};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::SeqCst};
 
+/// What libncssdk knows about the program's own threads, to notice when the last one has ended.
 struct Threads {
+    /// The number of the program's threads that `add_current` has counted and that have not ended.
     living: AtomicU32,
-    /// The signal mask of the thread that has ended last.
+    /// The signals that were blocked in the program's most recently ended thread. Once no thread of
+    /// the program is left, the library keeps these signals blocked.
     last_mask: AtomicU64,
 }
 
@@ -27,14 +35,17 @@ impl Threads {
 }
 
 static THREADS: PerProcess<Threads> = PerProcess::new(Threads::new(), Threads::new);
+/// Marks the program's threads that have been counted, and runs `on_thread_exit` when one ends.
 static MARK: ThreadMark = ThreadMark::new(on_thread_exit);
 
-/// The dynamic linker calls this function when it loads a shared library that contains the SDK.
+/// Suppresses panic messages, and counts the loading thread, usually the main thread, as a living
+/// thread of the program. The dynamic linker calls this function when it loads a shared library
+/// that contains the SDK.
 #[unsafe(no_mangle)]
 extern "C" fn quorate_sdk_loaded() {
     quorate_ffi::silence_panics();
-    // No guard is used: this call cannot panic, and the guard would call functions that the program
-    // may have replaced.
+    // This call runs without `catch_panic`: it cannot panic, and `catch_panic` would call functions
+    // that the program may have replaced.
     add_current();
 }
 
@@ -59,14 +70,18 @@ pub(super) fn reserved_signals() -> u64 {
     }
 }
 
+/// Removes an ending thread from the count of the program's living threads, and records its signal
+/// mask. `mark` is the thread's value of the pthread key whose destructor this is.
 extern "C" fn on_thread_exit(mark: *mut c_void) {
-    // The guard blocks signals, so the mask is read outside of it.
+    // `catch_panic` blocks signals, so the mask is read outside of it.
     let mask = signal_mask::current();
     let _ = catch_panic(|| {
+        // A mark that a forked child has inherited was counted only in the parent.
         if ThreadMark::is_of_this_process(mark) {
             let threads = THREADS.get().ok()?;
             threads.last_mask.store(mask, SeqCst);
             threads.living.fetch_sub(1, SeqCst);
+            // Make the callback thread call `reserved_signals` again.
             sdk().ok()?.wake_waiters();
         }
         Some(())

@@ -1,4 +1,9 @@
-//! This process's SDK session, and the panic and cancellation guard of libncssdk.
+//! Holds this process's state of libncssdk, and runs the C functions' work on it safely.
+//!
+//! A signal handler or a cancellation could make a thread leave a C function halfway, with a lock
+//! held. So the work runs inside a *guard*, which blocks signals and cancellation, and catches
+//! panics. The work is split into *steps* that never block. A step returns either the result or
+//! something to wait for, and the waits and the program's callbacks happen outside of the guard.
 
 use super::codes::{NCS_SUCCESS, return_code};
 use super::scalars::{NCS_HANDLE, NCS_RETURN, UINT32};
@@ -13,8 +18,12 @@ use quorate_ncs::{Callback, Code, Sdk, Wait};
 pub(super) type EpochChange =
     unsafe extern "C-unwind" fn(NCS_HANDLE, UINT32, UINT32, UINT32, UINT32);
 
+/// The state of libncssdk in this process, including the program's registrations and its queued
+/// callbacks. A forked child starts with an empty state.
 static SDK: PerProcess<Sdk<EpochChange>> = PerProcess::new(Sdk::new(), Sdk::new);
 
+/// The result of one non-blocking attempt at an SDK call: the value `T`, something to wait for
+/// before the next attempt, or the error `E`.
 type Progress<T, E> = Result<Step<T, Wait>, E>;
 
 /// Runs the non-blocking closure `step` on the process's SDK state, and repeats it after each wait
@@ -25,6 +34,7 @@ type Progress<T, E> = Result<Step<T, Wait>, E>;
 pub(super) fn guarded<T, E: From<Code>>(
     mut step: impl FnMut(&'static Sdk<EpochChange>) -> Progress<T, E>,
 ) -> Result<T, E> {
+    // `complete` knows only "wait" and "done", so an error becomes a final result.
     let step = || match sdk().map_err(E::from).and_then(&mut step) {
         Ok(Step::Wait(wait)) => Step::Wait(wait),
         Ok(Step::Done(result)) => Step::Done(Ok(result)),
@@ -48,6 +58,8 @@ pub(super) fn status(
     }
 }
 
+/// Returns this process's state of libncssdk. Fails only in a forked child that cannot allocate its
+/// own.
 pub(super) fn sdk() -> Result<&'static Sdk<EpochChange>, Code> {
     SDK.get().map_err(|_| Code::AllocError)
 }
@@ -57,6 +69,7 @@ pub(super) fn sdk() -> Result<&'static Sdk<EpochChange>, Code> {
 /// cancellation, because the callback may throw an exception or end the thread.
 #[inline(always)]
 pub(super) fn run_callback(callback: Callback<EpochChange>) -> bool {
+    // The generation differs between a process and its children, and so reveals a fork.
     let before = catch_panic(process::generation);
     let view = callback.view;
     let function = callback.function;

@@ -1,4 +1,9 @@
 //! Calls a function at the end of each marked thread, whatever ends the thread.
+//!
+//! libncssdk must notice the end of its own callback thread, and of the program's threads. A thread
+//! can return, call `pthread_exit` or be cancelled. In each case, the C library runs the destructor
+//! of every pthread key (a thread-local variable) that is not NULL in that thread. A thread is
+//! therefore *marked* by giving such a key a value.
 
 use libc::{c_void, pthread_key_t};
 use quorate_client::process;
@@ -33,6 +38,8 @@ impl ThreadMark {
             if unsafe { libc::pthread_key_create(&mut key, Some(self.on_thread_exit)) } != 0 {
                 return None;
             }
+            // 0 is a valid key, so 1 is added. If another thread has stored its key first, that key
+            // is used, and this one is deleted.
             let stored = self.key.compare_exchange(0, key + 1, SeqCst, SeqCst);
             if stored.is_err() {
                 // SAFETY: no other thread knows this key.
@@ -45,12 +52,16 @@ impl ThreadMark {
     /// Makes `on_thread_exit` run when the calling thread ends, by giving the pthread key a value
     /// in this thread. Returns `None` if the process is out of memory or of pthread keys.
     pub(super) fn set(&self) -> Option<()> {
+        // The value is a number in the form of a pointer. A generation is never 0, which would mean
+        // "not marked".
         let generation = ptr::without_provenance(process::generation() as usize);
         // SAFETY: the key exists.
         let error = unsafe { libc::pthread_setspecific(self.key()?, generation) };
         (error == 0).then_some(())
     }
 
+    /// Returns whether the calling thread has called `set` in this process, so that
+    /// `on_thread_exit` will report its end.
     pub(super) fn is_set(&self) -> bool {
         // SAFETY: the key exists.
         let mark = self

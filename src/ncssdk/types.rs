@@ -1,4 +1,12 @@
-//! Types and constants of the SDK.
+//! The structures and constants of Novell's cluster SDK.
+//!
+//! Most of them describe a *resource*: a service that Novell's cluster starts by a load script,
+//! stops by an unload script, and moves between nodes. An *alert* is a question about a resource
+//! that an administrator must answer. No function of this library uses resources, but programs that
+//! mention these names still compile.
+//!
+//! The doc comments of the exported items become `ncssdk.h`. In them, `[DOC]` marks what follows
+//! Novell's guide, and `[OURS]` what Quorate has decided because the guide leaves it open.
 
 use super::scalars::{BYTE, NCS_ALERT, NCS_STATE, UINT8, UINT32};
 use std::mem::offset_of;
@@ -100,6 +108,7 @@ pub struct NCS_RESOURCE {
     pub dateAndTime: [BYTE; 24],
 }
 
+// These checks pin sizes and offsets that compiled C programs rely on.
 const _: () = {
     assert!(size_of::<NCS_RESOURCE>() == 776 && align_of::<NCS_RESOURCE>() == 8);
     // cbindgen takes no expressions for an array's length.

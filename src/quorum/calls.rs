@@ -1,4 +1,16 @@
-//! Functions for sessions, requests and events.
+//! libquorum's C functions, by which a program asks whether its node has quorum, and subscribes to
+//! changes.
+//!
+//! Each function checks the program's pointers, and leaves the rest to shared code. A `Session` is
+//! the connection to the corosync daemon that a handle stands for. `Session::request` and
+//! `Session::status` let a closure send a request on it, and wait for the reply. The closure runs
+//! again after each wait, but the request is sent once. `store` writes a result to an output
+//! pointer, and refuses NULL.
+//!
+//! A *model* is a version of the set of callbacks: 0 is `QUORUM_MODEL_V0`, and 1 is
+//! `QUORUM_MODEL_V1`.
+//!
+//! The doc comments of the exported functions become `corosync/quorum.h`.
 
 use super::service::{Callbacks, LibQuorum, Session};
 use super::types::{

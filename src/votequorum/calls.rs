@@ -1,4 +1,13 @@
-//! Functions for sessions, requests and events.
+//! libvotequorum's C functions that connect, read and change the nodes' votes, and run callbacks.
+//! Those for quorum devices are in `qdevice.rs`.
+//!
+//! Each function checks the program's pointers, and leaves the rest to shared code. A `Session` is
+//! the connection to the corosync daemon that a handle stands for. `Session::request` and
+//! `Session::status` let a closure send a request on it, and wait for the reply. The closure runs
+//! again after each wait, but the request is sent once. `store` writes a result to an output
+//! pointer, and refuses NULL.
+//!
+//! The doc comments of the exported functions become `corosync/votequorum.h`.
 
 use super::service::{LibVoteQuorum, NO_CALLBACKS, Session};
 use super::types::{

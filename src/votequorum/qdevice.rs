@@ -1,4 +1,11 @@
-//! Functions for quorum devices.
+//! libvotequorum's C functions for a quorum device (qdevice).
+//!
+//! A quorum device is an outside arbiter that adds votes to one part of a split cluster. A program
+//! on each node, such as corosync-qdevice, speaks for it: the program registers the device under a
+//! name, and then reports the device's vote at intervals, which the API calls *polling*.
+//!
+//! Most functions only check the name and send one request to the daemon, both through `request`.
+//! The doc comments of the exported functions become `corosync/votequorum.h`.
 
 use super::service::Session;
 use super::types::{
@@ -10,7 +17,8 @@ use quorate_client::raw::Resumable;
 use quorate_client::votequorum::RingId;
 use quorate_client::{Error, NAME_LEN, VoteQuorum};
 
-/// Returns the bytes of a device's name, which must be non-empty and shorter than [`NAME_LEN`].
+/// Returns a quorum device's name, which a C program has passed as a string, as a slice without the
+/// NUL. Fails unless the name is non-empty and shorter than [`NAME_LEN`].
 ///
 /// # Safety
 ///
