@@ -19,8 +19,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
 use zerocopy::{FromZeros, IntoBytes};
 
-/// Cfg's event as the daemon sends it, with an unused lifetime. The macro `linked_session!` expects
-/// an event type with a lifetime, although this event borrows nothing.
+/// The cfg service's event as the daemon sends it, under a name with a lifetime parameter. The
+/// event borrows nothing, but the macro `linked_session!` requires such a parameter.
 type AnyEvent<'a> = RawEvent;
 
 /// The size in bytes of cfg's only event, the request to shut down.
@@ -114,7 +114,8 @@ flags! {
 pub enum Event {
     /// A program asks to shut corosync down on this node: answer with [`Cfg::reply_to_shutdown`].
     Shutdown(ShutdownFlags),
-    /// Corosync does not shut down, because a session has not replied in time.
+    /// A requested shutdown of corosync was cancelled, because a session has not answered
+    /// `Event::Shutdown` in time.
     ShutdownTimedOut,
 }
 
@@ -403,7 +404,8 @@ impl<L: Link> Cfg<L> {
         self.status(TryShutdown::new(flags.0).as_bytes(), reply_id::TRY_SHUTDOWN)
     }
 
-    /// Answers [`Event::Shutdown`]: whether corosync may shut down.
+    /// Votes on the shutdown of the local corosync that an [`Event::Shutdown`] has announced. With
+    /// `agree`, corosync may shut down. Otherwise this session vetoes the shutdown.
     ///
     /// # Errors
     ///

@@ -25,14 +25,14 @@ use zerocopy::IntoBytes;
 /// The most keys that [`Cmap::keys`] reads, so that an endless list cannot block the caller.
 const KEYS_MAX: usize = 1 << 16;
 
-/// The size in bytes of the longest value in the map `stats`, which is the name of a process.
-/// Corosync writes such a value into its reply whatever length was requested, so a request for a
-/// statistic must always offer this much room.
+/// The size in bytes of the longest value among corosync's statistics (the keys `stats.*`). That
+/// value is the name of a process. Corosync writes a statistic into its reply whatever buffer size
+/// the request states, so such a request must always state at least this size.
 const STATISTIC_MAX: usize = 16;
 
-/// Marks a connection on which no process has asked the daemon to switch between cmap's
-/// configuration and statistics, so that it is known to use the default map. This is the initial
-/// value of `Connection::shared_word`, which forked processes share.
+/// The initial value of `Connection::shared_word` on a cmap connection. It means that no process
+/// that shares the connection has asked to select a map (configuration or statistics). The
+/// connection is then known to use the default map, the configuration.
 const NEVER_SELECTED: u32 = 0;
 
 /// Defines the enum `Value` and its conversions from a table of cmap's number types. A row
@@ -286,7 +286,8 @@ impl<L: Link> Cmap<L> {
         }
     }
 
-    /// Lends the value of a key to `read`. `room` is the longest acceptable length. With 0, `read`
+    /// Asks the daemon for the value of a key, and passes the reply to `read` without copying it.
+    /// `room` is the length in bytes of the longest value that the caller accepts. With 0, `read`
     /// gets only the value's type and length.
     ///
     /// # Errors

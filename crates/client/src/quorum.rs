@@ -17,7 +17,8 @@ const MODEL_V0: u32 = 0;
 /// ring id, and list the nodes that have joined and left.
 const MODEL_V1: u32 = 1;
 
-/// The size in bytes of the largest event, which lists the members and the joined and left nodes.
+/// The size in bytes of the quorum service's largest event. That event has three lists of node ids:
+/// the members, the nodes that have joined, and those that have left.
 const EVENT_LEN: usize = 64 + 3 * 4 * NODES_MAX;
 
 /// An event of the quorum service, which a session receives after [`Quorum::track`].
@@ -29,7 +30,7 @@ pub enum Event {
         quorate: bool,
         /// The id of the current ring (membership). Before corosync 3.1.0, the id's node is 0.
         ring: RingId,
-        /// The nodes in the ring.
+        /// The nodes that are currently members of the local node's partition.
         members: Vec<NodeId>,
     },
     /// The membership changed. Corosync 3.1.0 and later send this event before [`Self::Quorum`].
@@ -48,6 +49,8 @@ pub enum Event {
 #[doc(hidden)]
 impl From<RawEvent<'_>> for Event {
     fn from(event: RawEvent<'_>) -> Self {
+        // Copy the borrowed lists of plain numbers into vectors of node ids. The quorum events of
+        // both models (versions of the callback interface) become the same variant.
         match event {
             RawEvent::Quorum {
                 quorate,

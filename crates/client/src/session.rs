@@ -308,8 +308,9 @@ impl<E> Taken<E> {
 }
 
 impl Taken<()> {
-    /// Calls `decode` if [`Session::take_known`] has put an event into a buffer, and returns the
-    /// decoded event. An event for which `decode` returns `None` counts as skipped.
+    /// Turns the result of [`Session::take_known`], which says only whether an event was received,
+    /// into a result that contains the event. `decode` is called to parse the received bytes. If it
+    /// returns `None`, the event counts as skipped.
     pub(crate) fn decode<E>(
         self,
         decode: impl FnOnce() -> Result<Option<E>, Error>,
@@ -357,8 +358,9 @@ pub trait Link {
         None
     }
 
-    /// Waits for `delay`, and prepares the link for a further request. A method of a session that
-    /// sends several requests calls this between them.
+    /// Prepares for the next request of an operation that sends several, such as a join that is
+    /// repeated, and lets `delay` pass first. A blocking link sleeps. A non-blocking link fails
+    /// with `IpcError::Pending` unless `delay` is zero.
     ///
     /// # Errors
     ///
@@ -482,8 +484,9 @@ impl Link for Resumable<'_> {
 #[derive(Debug)]
 pub(crate) struct Session<L = Connection> {
     pub(crate) link: L,
-    /// Which newer requests the daemon is known to support. A session that is made from a link has
-    /// `None`, and sends every request, as corosync's C libraries do.
+    /// A cache of which newer requests the daemon supports, because an unknown request crashes an
+    /// old corosync. It is `None` if the session wraps an existing connection. Such a session sends
+    /// every request unchecked, as corosync's C libraries do.
     features: Option<Box<Features>>,
 }
 
@@ -527,10 +530,11 @@ impl<L: Link> Session<L> {
         Err(ReplyError::Rejected(CsError::CS_ERR_NOT_SUPPORTED).into())
     }
 
-    /// Discards events of unknown types, which a newer daemon may send, until one of a known type
-    /// is in `buffer`. `take` writes the next event into the buffer and returns its full length,
-    /// `filled` returns the written bytes, and `is_known` checks their type. A malformed event ends
-    /// the connection.
+    /// Receives the next event of a known type into `buffer`. Discards the events of unknown types
+    /// before it, which a newer daemon may send. A malformed event ends the connection.
+    ///
+    /// `take` writes the next event into the buffer, and returns its full length. `filled` returns
+    /// the written bytes, and `is_known` checks their type.
     pub(crate) fn take_known<B>(
         &self,
         buffer: &mut B,
@@ -568,8 +572,9 @@ impl<L: Link> Session<L> {
         Ok(reply)
     }
 
-    /// Sends a request and checks its reply like [`Self::call`], but leaves the reply in the
-    /// caller's buffer `room`. That saves clearing and copying a large reply.
+    /// Sends a request, receives the reply into the caller's buffer `room`, and returns it as a
+    /// reference to the struct `R`. Fails unless the reply reports success and has this `id`.
+    /// Unlike [`Self::call`], this does not clear and copy a large reply.
     pub(crate) fn call_in<'a, R: FromBytes + KnownLayout + Immutable, const N: usize>(
         &self,
         request: &[u8],

@@ -47,7 +47,8 @@ flags! {
         ALLOW_DOWNSCALE = VOTEQUORUM_INFO_ALLOW_DOWNSCALE;
         /// The node has a quorum device registered.
         QDEVICE_REGISTERED = VOTEQUORUM_INFO_QDEVICE_REGISTERED;
-        /// The node's quorum device is alive: its last poll has not timed out.
+        /// The node's quorum device is alive: it has reported to corosync, by `qdevice_poll`,
+        /// within its timeout.
         QDEVICE_ALIVE = VOTEQUORUM_INFO_QDEVICE_ALIVE;
         /// The node's quorum device casts its votes.
         QDEVICE_CAST_VOTE = VOTEQUORUM_INFO_QDEVICE_CAST_VOTE;
@@ -122,11 +123,13 @@ pub enum Event {
     },
     /// The expected votes changed to this number.
     ExpectedVotes(u32),
-    /// The bytes attached to a node's quorum device changed.
+    /// A node's quorum device has set or cleared its extra information: opaque bytes that programs
+    /// on all nodes can read.
     ExtraInfo {
-        /// The node whose quorum device has set the bytes.
+        /// The node whose quorum device has changed its extra information.
         node: NodeId,
-        /// The bytes; empty if they were cleared.
+        /// The quorum device's new extra information, as opaque bytes. It is empty if the device
+        /// has cleared it.
         info: Vec<u8>,
     },
 }
@@ -284,8 +287,8 @@ impl<L: Link> VoteQuorum<L> {
         self.track_start(0, flags.0)
     }
 
-    /// Requests events like [`Self::track`], but the daemon repeats `context`, a number of the
-    /// caller's choice, in every [`RawEvent`].
+    /// Subscribes to votequorum's events like [`Self::track`]. The daemon also includes `context`,
+    /// a number of the caller's choice, in every [`RawEvent`].
     ///
     /// # Errors
     ///

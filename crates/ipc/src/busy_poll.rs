@@ -20,14 +20,17 @@ const MAX_SPIN: Duration = Duration::from_micros(50);
 const QUICK_WAIT: Duration = Duration::from_micros(100);
 /// The minimum number of consecutive quick waits (see `QUICK_WAIT`) before the next wait spins.
 const MIN_STREAK: u32 = 4;
-/// A failed spin multiplies the required streak of quick waits by this factor, up to
-/// [`MAX_STREAK`]. A successful spin halves the required streak.
+/// The factor by which busy polling backs off after it has spun in vain. A wait spins only after a
+/// number of consecutive quick waits, and each failed spin multiplies that number by this factor,
+/// up to [`MAX_STREAK`]. A successful spin halves the number.
 const BACKOFF: u32 = 4;
-/// The upper limit for the number of consecutive quick waits that spinning requires.
+/// The most consecutive quick waits that can be required before a wait spins instead of blocking at
+/// once. Each failed spin raises the required number, up to this limit.
 const MAX_STREAK: u32 = 4096;
 
-/// A spin gives up if the clock has not advanced after this many polls. Time is then virtual, as in
-/// a simulation, and the peer answers only when this thread blocks.
+/// The number of polls after which a busy-polling thread stops spinning if the clock has not
+/// advanced at all. Time is then virtual, as in a simulation, and the peer answers only when this
+/// thread blocks.
 const FROZEN_CLOCK_POLLS: u64 = 32;
 
 /// Decides from the lengths of recent waits whether the next wait for the peer's message spins
@@ -39,8 +42,8 @@ pub(crate) struct BusyPoll {
     /// The number of consecutive quick waits (`streak`) after which the next wait spins before it
     /// blocks.
     needed: u32,
-    /// The duration of the longest wait in the current streak. A spin stops after this time,
-    /// because blocking would have been no slower.
+    /// The duration of the longest among the recent consecutive quick waits for the peer. A spin
+    /// stops after this time, because blocking would have been no slower.
     longest: Duration,
 }
 
@@ -80,8 +83,9 @@ impl BusyPoll {
         Ok(found)
     }
 
-    /// Repeats `poll` until it returns a value, for at most `limit`. Adapts the required streak of
-    /// quick waits to the success or failure of this spin.
+    /// Busy-polls: repeats `poll` until it returns a value, for at most `limit`. Returns `None` if
+    /// the time runs out. After such a failure, more consecutive quick waits are required before
+    /// the next spin. After a success, fewer are required.
     ///
     /// # Errors
     ///
@@ -114,8 +118,9 @@ impl BusyPoll {
         self.streak >= self.needed
     }
 
-    /// Records that a wait has blocked for `time`, and whether the wait has `found` a result. A
-    /// quick, successful wait extends the streak, and any other wait ends the streak.
+    /// Records that a wait for the peer has blocked for `time`, and whether it has `found` a
+    /// message. Quick, successful waits are counted, and enough of them in a row make later waits
+    /// spin. Any other wait resets the count.
     pub(crate) fn record_wait(&mut self, time: Duration, found: bool) {
         if found && time < QUICK_WAIT {
             self.streak += 1;
@@ -131,14 +136,15 @@ impl BusyPoll {
         self.longest = Duration::ZERO;
     }
 
-    /// Encodes the state as words for shared memory, so that all threads and forked processes that
-    /// use a connection have one history of waits.
+    /// Encodes the statistics of recent waits as three integers, for `restore`. They are kept in
+    /// shared memory, so that all threads and forked processes that use a connection decide alike
+    /// whether to spin.
     pub(crate) fn save(&self) -> [u32; 3] {
         [self.streak, self.needed, self.longest.subsec_nanos()]
     }
 
-    /// Rebuilds the history of waits from the words that [`Self::save`] has returned. All zeros
-    /// yield the initial state.
+    /// Rebuilds the statistics of recent waits, which decide whether the next wait spins, from the
+    /// integers that [`Self::save`] has returned. All zeros yield the initial state.
     pub(crate) fn restore([streak, needed, longest]: [u32; 3]) -> Self {
         Self {
             streak,

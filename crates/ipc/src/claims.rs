@@ -22,15 +22,18 @@
 
 use crate::atomic::{AtomicU64, Ordering};
 
-/// The bits of the shared word that count the events of the current offer that threads have claimed
-/// (taken for delivery).
+/// The bit mask of the counter of events that threads have taken for delivery (claimed) from the
+/// current batch of copied events. The counter is part of an atomic word that all users of a
+/// connection share.
 const CLAIMED: u64 = 0xff;
 const OFFERED_SHIFT: u32 = 8;
-/// The bits of the shared word that count the offered events: those that were copied out of the
-/// ring, for threads to take without the lock.
+/// The bit mask of the counter of events in the current batch (offer), which were copied out of the
+/// ring buffer for threads to take without the lock. The counter is part of an atomic word that all
+/// users of a connection share.
 const OFFERED: u64 = 0xff << OFFERED_SHIFT;
-/// The position of the lowest bit of the `OfferNumber`, the serial number of a batch of copied
-/// events, in the shared 64-bit word. The number fills all bits from there up.
+/// The bit position at which the serial number of the current batch of copied events
+/// (`OfferNumber`) starts in a connection's atomic 64-bit word. The number fills all bits from
+/// there up. The bits below count the batch's events.
 const NUMBER_SHIFT: u32 = 16;
 
 /// The serial number of an offer, which is a batch of events copied out of a connection's ring. The
@@ -66,8 +69,9 @@ pub(crate) fn claim(word: &AtomicU64, offer: OfferNumber) -> Option<usize> {
     None
 }
 
-/// Returns whether `offer`, a batch of copied events, is still the current one in `word` and has an
-/// event that no thread has claimed.
+/// Returns whether a thread can still take an event from the batch of copied events with the serial
+/// number `offer`. `word` is the atomic that counts the taken events. Returns false if all are
+/// taken, or the batch was withdrawn or replaced.
 pub(crate) fn is_open(word: &AtomicU64, offer: OfferNumber) -> bool {
     has_unclaimed(word.load(Ordering::Relaxed), offer)
 }
@@ -77,26 +81,30 @@ fn has_unclaimed(word: u64, offer: OfferNumber) -> bool {
     word >> NUMBER_SHIFT == offer.0 && word & CLAIMED < (word & OFFERED) >> OFFERED_SHIFT
 }
 
-/// Ends the current offer of copied events, so that further calls of `claim` fail. Keeps the count
-/// of claimed events, because these must still be removed from the ring.
+/// Stops threads from taking further events from the current batch of copied events, so that
+/// `claim` fails. `word` keeps its count of the events that were taken, because these must still be
+/// removed from the ring buffer.
 pub(crate) fn withdraw(word: &AtomicU64) {
     word.fetch_and(!OFFERED, Ordering::Release);
 }
 
-/// Returns how many of the currently offered events threads have claimed for delivery. That many
-/// events must be removed from the ring without being delivered again.
+/// Returns how many events threads have taken for delivery from the current batch of copied events.
+/// The originals of that many events must be removed from the ring buffer without being delivered
+/// again.
 pub(crate) fn claimed(word: &AtomicU64) -> u32 {
     (word.load(Ordering::Relaxed) & CLAIMED) as u32
 }
 
-/// Resets the count of claimed events to 0. Call this after `withdraw`, once the events that
-/// threads have claimed for delivery are removed from the ring.
+/// Finishes a batch of copied events: resets the count in `word` of the copies that threads have
+/// taken for delivery. Call this after `withdraw`, once the originals of these events have been
+/// removed from the ring buffer.
 pub(crate) fn settle(word: &AtomicU64) {
     word.fetch_and(!CLAIMED, Ordering::Release);
 }
 
-/// Returns whether no batch of copied events is outstanding: threads can take no more copies, and
-/// the events whose copies they took have left the ring. The caller holds the connection's lock.
+/// Returns whether the last batch of copied events is finished. Threads can then take no more
+/// copies, and the originals of the taken copies have been removed from the ring buffer. The caller
+/// holds the connection's lock.
 #[inline(always)]
 pub(crate) fn is_settled(word: &AtomicU64) -> bool {
     word.load(Ordering::Relaxed) & (OFFERED | CLAIMED) == 0

@@ -14,8 +14,8 @@ impl Endpoint {
     }
 }
 
-/// Keeps old callers compiling that busy-poll for events. A wait for events never spins, so
-/// `expects_event` is always false and `poll_event` does nothing.
+/// Stubs of the former methods that busy-polled for events, so that old callers still compile. A
+/// wait for events never spins, so `expects_event` is always false and `poll_event` does nothing.
 #[doc(hidden)]
 impl Connection {
     pub fn expects_event(&self) -> bool {

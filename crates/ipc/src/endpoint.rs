@@ -60,11 +60,13 @@ impl Service {
 pub(crate) enum Daemon {
     /// The system's corosync, which runs as root.
     System,
-    /// A daemon of the program's user, or a daemon of root in `QUORATE_RUN_DIR`. The client treats
-    /// such a daemon as a simulated node.
+    /// A daemon that the client treats as a node of a simulated cluster. It runs as the program's
+    /// own user, or as root with its sockets in `QUORATE_RUN_DIR`.
     Simulated,
-    /// A daemon of an unknown user, whose files are accessed by system calls. In a rootless
-    /// container, the kernel reports the same id for the machine's root and for all other users.
+    /// A daemon whose user the client cannot determine. This happens in a rootless container, where
+    /// the kernel reports the same id for the machine's root and for all other users. It also
+    /// happens if a sandbox refuses `getsockopt` on a socket in `QUORATE_RUN_DIR`. The client does
+    /// not map such a daemon's files, but accesses them by system calls.
     UnknownUser,
 }
 
@@ -206,12 +208,12 @@ pub(crate) fn is_trusted_owner(uid: u32) -> bool {
     uid == 0 || uid == sys::effective_uid()
 }
 
-/// Returns whether the kernel reports the machine's root as `uid`. In a user namespace that does
-/// not map root, root appears as the overflow id.
+/// Returns whether `uid` is the id under which this process sees the machine's root user. In a user
+/// namespace that does not map root, that is the overflow id instead of 0.
 ///
-/// The id is read from the owner of a directory that belongs to root. `/proc/self/uid_map` does not
-/// help, because it describes only the innermost of nested namespaces. A sandbox may lack `/proc`,
-/// but it must have corosync's `/dev/shm`.
+/// The function compares `uid` with the owners of `/proc` and `/dev/shm`, which belong to root. A
+/// sandbox may lack `/proc`, but it must have corosync's `/dev/shm`. `/proc/self/uid_map` does not
+/// help, because it describes only the innermost of nested namespaces.
 fn may_be_root(uid: u32) -> bool {
     let has_owner = |path| sys::stat(path).is_some_and(|status| status.st_uid == uid);
     [c"/proc", c"/dev/shm"].into_iter().any(has_owner)

@@ -10,7 +10,7 @@ pub enum Error {
     /// A system call failed.
     #[error("{what}: {source}")]
     System {
-        /// The operation, for example "connect".
+        /// The name of the system call or operation that has failed, for example "connect".
         what: &'static str,
         /// The error that the system call returned.
         source: io::Error,
@@ -86,5 +86,5 @@ impl Error {
     }
 }
 
-/// The `what` of an [`Error::System`] that `connect(2)` has caused.
+/// The name under which an [`Error::System`] reports a failed `connect(2)`, in its field `what`.
 pub(crate) const CONNECT: &str = "connect";

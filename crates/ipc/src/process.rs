@@ -32,19 +32,21 @@ static GENERATION: AtomicU32 = AtomicU32::new(1);
 /// The number of forks by this process and, before it was forked, by its ancestors.
 static FORKS: AtomicU32 = AtomicU32::new(0);
 
-/// The ids of this process and of its nearest ancestors, indexed by generation modulo the array's
-/// length. An id is 0 if it is unknown.
+/// The process ids of this process and of its nearest ancestors, so that a forked child can check
+/// whether they have ended. The index is a process's depth in the tree of forks (its generation),
+/// modulo the array's length. An id is 0 if it is unknown.
 static ANCESTORS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
-/// For each process in [`ANCESTORS`], the kernel's id of the thread that has forked last. While
-/// that thread runs, a child knows without reading `/proc` that the process is alive.
+/// For each process in `ANCESTORS`, the kernel's id of the thread that has last called `fork` in
+/// it. While that thread runs, a child knows without reading `/proc` that this ancestor is alive.
 static FORKING_THREADS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 
-/// Whether the fork handlers are registered.
+/// Whether `watch_forks` has succeeded in registering the `pthread_atfork` handlers that count
+/// forks. It is unset before the first call.
 static HAS_HANDLERS: OnceBool = OnceBool::new();
 
-/// Registers the fork handlers that maintain [`generation`], by which the library notices that it
-/// runs in a forked child, unless they are registered already. Returns false if memory is out.
-/// `_Fork` and the raw system call run no handlers. Internal to Quorate.
+/// Registers `pthread_atfork` handlers that count forks, so that the library notices when it runs
+/// in a forked child: see [`generation`]. Only the first call registers them. Returns false if
+/// memory is out. `_Fork` and the raw system call run no handlers. Internal to Quorate.
 #[doc(hidden)]
 pub fn watch_forks() -> bool {
     extern "C" fn prepare() {
@@ -72,13 +74,14 @@ pub fn keep_connections_from_children() -> Result<(), Error> {
     close_on_fork::enable_in_this_thread()
 }
 
-/// Returns the entry of [`ANCESTORS`] that holds the id of this process or of an ancestor, selected
-/// by its depth in the tree of forks.
+/// Returns the slot of `ANCESTORS` that stores the process id of this process or of one of its
+/// ancestors. `generation` selects the process by its depth in the tree of forks.
 fn ancestor(generation: u32) -> &'static AtomicU32 {
     &ANCESTORS[generation as usize % ANCESTORS.len()]
 }
 
-/// Records this process's id, so that its descendants can find out whether this process has ended.
+/// Stores `id`, the calling process's id, in the table `ANCESTORS`. Forked descendants inherit the
+/// table, and use the id to find out whether this process has ended.
 pub(crate) fn record_own_id(id: u32) {
     ancestor(generation()).store(id, Ordering::Relaxed);
 }
@@ -101,8 +104,9 @@ pub fn generation() -> u32 {
     }
 }
 
-/// A snapshot of the process's number of forks and its depth in the tree of forks. A connection
-/// takes one when it opens, to detect later that other processes share it.
+/// A snapshot of how often the process has forked, and of its depth in the tree of forks. A
+/// connection takes one when it opens. Comparing it with the current values shows whether forked
+/// children share the connection, and whether the caller is such a child.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Forks {
     forks: u32,
@@ -116,28 +120,32 @@ impl Forks {
         Self { forks, generation }
     }
 
-    /// Returns whether it is certain that no fork has happened since the snapshot.
+    /// Returns true if neither this process nor an ancestor has forked since this value was
+    /// created. Returns false if forks cannot be counted, because no fork handlers are registered.
     #[inline(always)]
     pub(crate) fn is_unforked(&self) -> bool {
         FORKS.load(Ordering::Relaxed) == self.forks && HAS_HANDLERS.get() == Some(true)
     }
 
-    /// Returns the [`generation`] (the depth in the tree of forks) of the process in which this
-    /// value was created.
+    /// Returns the depth in the tree of forks of the process that has created this value. A forked
+    /// child has a different [`generation`], and can thus tell that it has only inherited the
+    /// value.
     pub(crate) fn generation(&self) -> u32 {
         self.generation
     }
 
-    /// Returns whether all ancestors of this process, back to the ancestor that took the snapshot,
-    /// are known to have ended.
+    /// Returns whether the process that created this value is known to have ended, and so is every
+    /// process in the chain of forks between it and the caller. Returns false in the creator
+    /// itself.
     pub(crate) fn have_ancestors_ended(&self) -> bool {
         self.ancestors()
             .is_some_and(|mut ancestors| ancestors.all(has_ended))
     }
 
-    /// Returns whether this process must clean up what `process` did with a shared connection, such
-    /// as joining a group. That is so if `process` is known to have ended. If it is an ancestor,
-    /// all nearer ancestors must have ended too, because they inherit that duty first.
+    /// Returns whether the caller must clean up after the process with the id `process`, for
+    /// example leave a group that it has joined by a shared connection. That requires that
+    /// `process` is known to have ended. If it is an ancestor of the caller, all processes between
+    /// the two must have ended too, because they inherit that duty first.
     pub(crate) fn is_heir_of(&self, process: u32) -> bool {
         let ancestors = self.ancestors().into_iter().flatten();
         let mut heirs = ancestors
@@ -146,9 +154,9 @@ impl Forks {
         has_ended(process) && heirs.all(has_ended)
     }
 
-    /// Returns the process ids of this process's ancestors, from the one that created this value
-    /// down to the parent. Returns `None` if this process created the value, or if `ANCESTORS` is
-    /// too short for all these ancestors.
+    /// Returns the process ids in the chain of forks that leads to the caller: first the process
+    /// that created this value, and last the caller's parent. Returns `None` in the creator itself,
+    /// or if the chain is too long for the table `ANCESTORS`.
     fn ancestors(&self) -> Option<impl Iterator<Item = u32>> {
         let generations = self.generation..generation();
         let are_recorded = (1..ANCESTORS.len()).contains(&generations.len());

@@ -75,9 +75,10 @@ pub(crate) const HEADER_LEN: usize = 8244;
 /// Appends and reads the chunks (messages) of a ring that a client shares with its daemon. Hides
 /// whether the ring is mapped or accessed by system calls. Indexes count 32-bit words.
 pub(crate) trait SharedRing {
-    /// Returns the ring's length in words.
+    /// Returns the capacity of the ring buffer, in 32-bit words.
     fn size(&self) -> usize;
-    /// Returns whether a chunk with a payload of `len` bytes fits at the producer's index `at`.
+    /// Returns whether the ring buffer has room for a message of `len` bytes at the write position
+    /// `at`, which counts 32-bit words.
     fn has_room(&self, at: usize, len: usize) -> Result<bool, Error>;
     /// Writes a chunk (a message with its header) at index `at`, and increments the semaphore that
     /// counts unread chunks. Also stores `next` as the shared write index, if that requires no
@@ -127,8 +128,10 @@ pub(crate) fn next(at: usize, len: usize, words: usize) -> usize {
     advance(at, chunk_words(len), words)
 }
 
-/// Checks the two words of a chunk's header, and returns the payload's length. The chunk must be
-/// committed, have at most `max` bytes, and fit into a ring of `words` words.
+/// Validates the header of a message in a ring buffer, and returns the message's length in bytes.
+/// `len` and `magic` are the header's two words. Fails unless `magic` marks the message as
+/// completely written, and the message has at most `max` bytes and fits into a ring of `words`
+/// 32-bit words.
 #[inline(always)]
 pub(crate) fn payload_len(len: u32, magic: u32, max: usize, words: usize) -> Result<usize, Error> {
     if magic != COMMITTED {
@@ -158,8 +161,9 @@ pub(crate) fn consume(
     Ok(chunk.len)
 }
 
-/// Appends a chunk at `at` and advances that index, or fails if the ring is full. Splits the
-/// payload in two, so that tests cover messages in several parts.
+/// Writes a message into a ring buffer at position `at` and advances `at`, for tests and fuzzing.
+/// Fails if the ring is full. Splits the payload in two, so that tests cover messages in several
+/// parts.
 #[cfg(any(test, fuzzing, loom))]
 pub(crate) fn produce(ring: &impl SharedRing, at: &mut usize, payload: &[u8]) -> Result<(), Error> {
     if !ring.has_room(*at, payload.len())? {
@@ -172,9 +176,9 @@ pub(crate) fn produce(ring: &impl SharedRing, at: &mut usize, payload: &[u8]) ->
     Ok(())
 }
 
-/// Returns whether a payload of `len` bytes fits at the write index `at`, if the consumer is at
-/// `read` in a ring of `words` words. Equal indexes can mean a full or an empty ring, so `pending`
-/// is then asked whether the ring contains a chunk.
+/// Returns whether a message of `len` bytes fits into a ring buffer of `words` 32-bit words. `at`
+/// is the writer's position, and `read` is the reader's. Equal positions can mean a full or an
+/// empty ring, so `pending` is then called to tell whether the ring contains an unread message.
 #[inline(always)]
 pub(crate) fn fits(
     len: usize,
@@ -195,14 +199,15 @@ pub(crate) fn fits(
     Ok(free * 4 >= len + CHUNK_MARGIN)
 }
 
-/// A ring whose words this process accesses directly, as atomics. Every such ring is a
-/// [`SharedRing`].
+/// Gives direct access to the parts of a ring buffer in this process's memory, as atomics: the two
+/// indexes, the semaphore and the data. Every type with this trait is also a [`SharedRing`], which
+/// reads and writes whole messages.
 pub(crate) trait Words {
     fn write_index(&self) -> &AtomicU32;
     fn read_index(&self) -> &AtomicU32;
     fn semaphore(&self) -> &AtomicU64;
     fn words(&self) -> &[AtomicU32];
-    /// Wakes one waiter of the semaphore.
+    /// Wakes one thread that waits for a message on the ring buffer's semaphore.
     fn wake(&self);
 }
 
@@ -222,8 +227,8 @@ fn store_payload(words: &[AtomicU32], at: usize, payload: Parts<'_>) {
     }
 }
 
-/// Appends the `len` bytes of payload of the chunk at index `at` to `room`, for a chunk that wraps
-/// around at the end of the ring.
+/// Copies a message that wraps around the end of the ring buffer into `room`, in two pieces. `at`
+/// is the position of the message's header in `words`, and `len` is the payload's length in bytes.
 #[cold]
 fn load_around(words: &[AtomicU32], at: usize, len: usize, room: &mut RecvBuf<'_>) {
     let from = advance(at, CHUNK_HEADER_WORDS, words.len());
@@ -232,8 +237,9 @@ fn load_around(words: &[AtomicU32], at: usize, len: usize, room: &mut RecvBuf<'_
     copy::load(words, len - head, room);
 }
 
-/// Returns the length word and the magic word of the chunk at `at`. The ring may wrap around
-/// between the two.
+/// Returns the two header words of the message at position `at` of a ring buffer: the payload's
+/// length, and the magic number that shows whether the message is complete. The ring may wrap
+/// around between the two.
 #[inline(always)]
 fn header(words: &[AtomicU32], at: usize) -> [&AtomicU32; CHUNK_HEADER_WORDS] {
     [&words[at], words.get(at + 1).unwrap_or(&words[0])]

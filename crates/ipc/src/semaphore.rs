@@ -11,12 +11,14 @@
 
 use crate::atomic::{AtomicU64, Ordering};
 
-/// The amount that one waiting thread adds to the semaphore's word.
+/// The amount that a thread adds to the semaphore's 64-bit word to register as a waiter. The count
+/// of waiters starts at bit 32.
 const WAITER: u64 = 1 << 32;
 /// The bits of the semaphore's word that count the waiting threads.
 const WAITERS: u64 = !ODD & !0 << 32;
-/// The bit of the semaphore's word that is set after an odd number of calls of [`post`]. It shows
-/// whether a process that was killed while sending had posted.
+/// The highest bit of the semaphore's 64-bit word, which each increment by [`post`] toggles. If a
+/// process is killed while it sends a request, the bit shows whether it had already incremented the
+/// semaphore.
 const ODD: u64 = 1 << 63;
 
 /// The most attempts at one compare-and-swap of the semaphore. Without a limit, a peer could make
@@ -63,8 +65,8 @@ pub(crate) fn forget_waiters(word: &AtomicU64) {
     }
 }
 
-/// Replaces the word atomically by the result of `to`, unless that is `None`. Gives up after
-/// [`TRIES`] attempts.
+/// Updates the semaphore's 64-bit word by compare-and-swap. `to` computes the new word from the
+/// current one, or returns `None` to leave it unchanged. Gives up after [`TRIES`] attempts.
 #[cold]
 fn change(word: &AtomicU64, to: impl Fn(u64) -> Option<u64>) {
     let mut seen = word.load(Ordering::Relaxed);
@@ -77,17 +79,19 @@ fn change(word: &AtomicU64, to: impl Fn(u64) -> Option<u64>) {
     }
 }
 
-/// Increments the semaphore, and returns whether there is a waiter to wake.
+/// Increments the semaphore like `sem_post`, and returns whether a thread waits for it, which the
+/// caller must then wake.
 ///
-/// Also toggles the highest bit, so that [`posts_are_odd`] shows after a crash whether the post
-/// happened. The peer reads only the value.
+/// Also toggles the word's highest bit, so that [`posts_are_odd`] shows whether a killed process
+/// got as far as this increment. The peer reads only the semaphore's value.
 #[inline(always)]
 pub(crate) fn post(word: &AtomicU64) -> bool {
     word.fetch_add(ODD | 1, Ordering::Release) & WAITERS != 0
 }
 
-/// Returns whether [`post`] was called an odd number of times. A caller that counts its posts can
-/// so tell whether a killed process has made the last one.
+/// Returns whether [`post`] has incremented the semaphore an odd number of times. By comparing that
+/// with its own count of sent requests, a caller can tell whether a process was killed before or
+/// after its increment.
 pub(crate) fn posts_are_odd(word: &AtomicU64) -> bool {
     word.load(Ordering::Relaxed) & ODD != 0
 }

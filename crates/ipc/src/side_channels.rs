@@ -29,18 +29,22 @@ pub const PROBE_MESSAGE_SIZE: u32 = (64 << 10) - 8;
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Hint {
-    /// This `poll` is a client library's own [`sleep`], and not a wait of the program.
+    /// Tells the simulator that this `poll` is a client library's internal [`sleep`], and not a
+    /// wait that the program has asked for.
     Sleep = 0x51ee0,
-    /// The client library has refused a multicast, because of flow control or a full ring.
+    /// Tells the simulator that the client library has refused the program's multicast, because the
+    /// daemon throttles requests (flow control) or the ring buffer is full.
     RefusedMulticast = 0x51ee8,
-    /// The program has called a function of libncssdk that it may be calling in a polling loop. The
-    /// simulator charges virtual time for such calls, so that the loop does not stop the clock.
+    /// Tells the simulator that the program has called a libncssdk function that programs may call
+    /// in a polling loop. The simulator advances its virtual clock for such calls, because the
+    /// clock would otherwise stand still during the loop.
     SdkQuery = 0x51ef0,
 }
 
 impl Hint {
-    /// Sends this message to the library that the simulator preloads into programs, by a call of
-    /// `poll` without descriptors. Without that library, this has no effect.
+    /// Passes this hint to the simulator's `LD_PRELOAD` library, which intercepts `poll`. Calls
+    /// `poll` without descriptors, with the hint as the array's address. Outside of a simulation,
+    /// this has no effect.
     pub fn give(self) {
         pause::poll_nothing(self as usize, 0);
     }
@@ -67,9 +71,9 @@ impl CallbackSet {
     /// other than Quorate's C libraries sends this value.
     pub const UNKNOWN: Self = Self(0);
 
-    /// The constant upper three bytes of a valid set of callbacks. The set is sent in a padding
-    /// field of libqb's handshake, and this pattern tells it from the garbage that other clients
-    /// leave there. The lowest byte has a bit for each callback.
+    /// A magic number in the upper three bytes of a `CallbackSet`, which marks the value as valid.
+    /// The lowest byte has a bit for each callback that the program has set. The value is sent in a
+    /// padding field of libqb's handshake, where other clients leave garbage.
     const MARK: u32 = 0xca11_ba00;
 
     /// Creates the mask from one flag for each of a service's callbacks, which is true if the
@@ -80,8 +84,8 @@ impl CallbackSet {
         Self(Self::MARK | bits.fold(0, |bits, is_set| (bits << 1) | u32::from(*is_set)))
     }
 
-    /// Returns whether the callback at this position is set, or `None` if the client has sent no
-    /// mask.
+    /// Returns whether the client's program has set the callback with index `position` among its
+    /// service's callbacks. Returns `None` if the client has not reported its callbacks.
     #[must_use]
     pub fn contains(self, position: usize) -> Option<bool> {
         (self.0 & !0xff == Self::MARK).then_some(self.0 & (1 << position) != 0)

@@ -278,7 +278,8 @@ impl<'a> GetReply<'a> {
         reply.pad_to(Self::FIXED_LEN).finish()
     }
 
-    /// Decodes the reply to a [`Get`] request that has stated a buffer size of `room` bytes.
+    /// Decodes the daemon's reply with a key's value. `room` is the buffer size that the [`Get`]
+    /// request has stated. If it is 0, the result has only the value's length and type.
     ///
     /// # Errors
     ///

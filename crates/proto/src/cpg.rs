@@ -44,8 +44,8 @@ requests! {
         JOIN = 0: Join[168] {
             group: &'a [u8] as GroupName,
             pid: u32 as Word,
-            /// With 1, the daemon also reports the present nodes of the ring (the cluster's
-            /// membership), by an [`Event::TotemConfchg`].
+            /// The options of the join. With 1, the daemon also sends an [`Event::TotemConfchg`]
+            /// that lists the cluster's current member nodes.
             flags: u32 as Word,
         };
         /// Ends the client's membership of a process group.
@@ -187,9 +187,10 @@ impl Field for GroupName {
     }
 }
 
-/// The layout of the group's name in an [`IterInit`] request. Corosync's C library leaves the name
-/// uninitialized unless the next field is [`iter_kind::ONE_GROUP`], so decoding looks at that field
-/// first.
+/// The layout of the group's name in an [`IterInit`] request, which starts a listing of groups or
+/// members. The name is valid only if the request's next field, `kind`, is
+/// [`iter_kind::ONE_GROUP`]. Otherwise corosync's C library leaves it uninitialized, so decoding
+/// checks `kind` first.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
 struct IterGroup(GroupName);
@@ -209,9 +210,9 @@ impl Field for IterGroup {
     }
 }
 
-/// The bytes of a multicast request that follow the request header: an unused error code, and the
-/// requested delivery order. The error code is there because a multicast begins with a reply's
-/// header, which is a request's header plus that code.
+/// The layout of the requested delivery order in a multicast request, with an unused error code
+/// before it. The error code is there because a multicast begins with the header of a reply, which
+/// is a request's header plus that code.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
 struct Guarantee {

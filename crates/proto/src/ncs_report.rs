@@ -84,13 +84,15 @@ pub enum ReportKind {
         /// the call concerns no lock.
         key: String,
     },
-    /// The thread's call of libncssdk returns the result with this name, such as `NCS_SUCCESS`.
+    /// The reporting thread returns from a libncssdk function. The string is the name of the
+    /// result, such as `NCS_SUCCESS`.
     Return(String),
-    /// The thread runs the program's callback for a new epoch (a new membership). The numbers are
-    /// the callback's arguments `GroupEpoch`, `Members`, `FailedMask` and `MasterMask`.
+    /// The reporting thread runs the program's callback for a change of the membership, which
+    /// libncssdk calls a new epoch. The numbers are the callback's arguments `GroupEpoch`,
+    /// `Members`, `FailedMask` and `MasterMask`.
     Epoch([u32; 4]),
-    /// A thread of the library has unfinished work, although it may be asleep: it runs a callback,
-    /// or must repeat a request.
+    /// One of libncssdk's own threads has begun work: it runs a callback, or must repeat a request.
+    /// The work counts as unfinished until the thread reports `Idle`, even while the thread sleeps.
     Busy,
     /// A thread of the library has finished the work that it reported with [`Self::Busy`].
     Idle,

@@ -106,10 +106,13 @@ pub enum Event<'a> {
 impl<'a> Event<'a> {
     /// Encodes the event as the daemon sends it.
     ///
-    /// Corosync counts eight bytes for the last list length, but starts the lists after four of
-    /// them. So that length is unpadded here, and every event ends with four unused bytes.
+    /// An event's fixed part ends with the length of a list of nodes. Corosync counts eight bytes
+    /// for that field, but starts the node ids after four of them. So that length is unpadded here,
+    /// and every event ends with four unused bytes.
     pub fn encode(&self) -> Vec<u8> {
         let len = |list: &[u32]| list.len() as u32;
+        // Write the fixed fields, which end with the lengths of the lists, and then the node ids.
+        // The last length is a plain `u32`, and its four bytes of padding follow the lists.
         match *self {
             Self::Notification {
                 quorate,

@@ -48,7 +48,8 @@ impl HandleReply {
     }
 }
 
-/// The reply id with which corosync can reject any request, whichever id the client expects.
+/// The `header.id` of a reply that carries only an error code. Corosync can reject any request with
+/// such a reply, whichever id the client expects.
 const STATUS: i32 = 0;
 
 /// The reason why a message from the daemon yields no result.
@@ -188,9 +189,9 @@ impl<'a> Decoder<'a> {
         self.list(count)
     }
 
-    /// Reads a count in the layout `Len`, and returns the count and the offset of the list that
-    /// follows. The decoder only has shared access to the message, so a caller that needs a mutable
-    /// list passes this result to [`list_mut`].
+    /// Reads the length of a list in the message, and returns the number of elements and the byte
+    /// offset at which they start. `Len` is the layout of the length field. Pass the result to
+    /// [`list_mut`] to borrow the list mutably, which the decoder cannot do itself.
     pub(crate) fn list_position<Len>(&mut self) -> Result<(usize, usize), ReplyError>
     where
         Len: for<'b> Field<Value<'b> = u32>,

@@ -79,7 +79,8 @@ requests! {
         /// minority partition quorate.
         MASTER_WINS = 9: MasterWins[280] {
             name: &'a [u8] as DeviceName<1>,
-            /// Non-zero turns the mode `master_wins` on, and 0 turns it off.
+            /// Non-zero lets the quorum device's vote make a partition quorate that has too few
+            /// votes otherwise (the mode `master_wins`). 0 turns that mode off.
             allow: u32 as Word,
         };
         /// Publishes the extra information of the local quorum device (since libvotequorum 8.1.0).
@@ -108,9 +109,9 @@ impl SetExtraInfo {
     }
 }
 
-/// The field of a [`SetExtraInfo`] request that holds the length of the bytes which a quorum device
-/// publishes. The request counts eight bytes for this field, but the published bytes start after
-/// four of them. So the request ends with four unused bytes.
+/// The layout of the length field in a [`SetExtraInfo`] request, by which a quorum device publishes
+/// opaque bytes. The request's size counts eight bytes for this field, but the published bytes
+/// start after four of them. So the request ends with four unused bytes.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
 struct ExtraInfoField(Word);
@@ -294,8 +295,9 @@ impl ExtraInfoReply {
         reply.pad_to(Self::EMPTY_LEN).finish()
     }
 
-    /// Returns the extra information, given that `len` bytes of the reply were received. Returns
-    /// `None` if the reply states more information than was received.
+    /// Returns the bytes that the quorum device has published. `len` is the number of bytes of this
+    /// reply that were received. Returns `None` if the reply's length field claims more data than
+    /// that.
     pub fn info(&self, len: usize) -> Option<&[u8]> {
         let start = std::mem::offset_of!(Self, data);
         let end = start.checked_add(self.len as usize)?;
@@ -366,6 +368,8 @@ pub enum Event<'a> {
 impl<'a> Event<'a> {
     /// Encodes the event as the daemon sends it.
     pub fn encode(&self) -> Vec<u8> {
+        // Write the fields in the order of corosync's C struct, and then the list, if any. Only
+        // `Quorum` has a field before `context`. `finish` stores the total size in the header.
         match self {
             Self::Quorum {
                 context,

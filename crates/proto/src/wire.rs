@@ -29,8 +29,9 @@ pub(crate) trait Field: IntoBytes + Immutable {
     /// Reads the field that begins at byte offset `at` of a message.
     fn read(message: &[u8], at: usize) -> Result<Self::Value<'_>, Fault>;
 
-    /// Returns how many bytes follow the message's fixed part (its C struct) because of the field
-    /// at offset `at`. Only a field that holds the length of variable data returns more than 0.
+    /// Returns the length in bytes of the variable data that belongs to the field at offset `at`,
+    /// such as a multicast's payload. That data follows the message's fixed part (its C struct).
+    /// Returns 0 for a field without such data.
     fn tail(_message: &[u8], _at: usize) -> u64 {
         0
     }
@@ -198,7 +199,8 @@ pub enum Fault {
 pub struct BadRequest {
     /// What is wrong with the request.
     pub fault: Fault,
-    /// Whether the client expects no reply to this kind of request, so that none may be sent.
+    /// True if the malformed request is of a kind that never gets a reply, such as cpg's multicast.
+    /// The daemon must then not send an error reply either.
     pub(crate) silent: bool,
 }
 

@@ -39,9 +39,10 @@ impl CpgBuffer {
         self.message = Vec::new();
     }
 
-    /// Decodes a copy of an event that is still queued, so that libcpg can deliver a backlog in a
-    /// batch. Returns `None` unless the event is a message that was sent whole. Other events must
-    /// be taken one by one, because they can change the session's unfinished messages.
+    /// Decodes a copy of a cpg event that is still queued, so that libcpg can deliver many messages
+    /// in a batch. Returns `None` unless the event is a message that was sent whole. Other events
+    /// must be taken one by one, because they can affect the reassembly of long messages from their
+    /// fragments.
     #[doc(hidden)]
     pub fn decode_ahead(bytes: &mut [u8]) -> Option<CpgEvent<'_>> {
         let RawEvent::Deliver { .. } = RawEvent::decode(bytes).ok()?? else {
@@ -77,9 +78,10 @@ impl CpgBuffer {
         Ok(())
     }
 
-    /// Returns the bytes of the last event, and the vector in which to store a long message if this
-    /// event is its last fragment. A NUL is written behind the event, because programs read a
-    /// message as a string, which usually works with corosync's own library.
+    /// Returns the buffer's two parts: the bytes of the event that was received last, and the
+    /// vector for a long message that is reassembled from fragments. Also writes a NUL behind the
+    /// event, because programs read a message as a string, which usually works with corosync's own
+    /// library.
     pub(super) fn parts(&mut self) -> (&mut [u8], &mut Vec<u8>) {
         let (event, rest) = self.words.as_mut_bytes().split_at_mut(self.len);
         if let Some(next) = rest.first_mut() {

@@ -23,10 +23,10 @@ use zerocopy::IntoBytes;
 /// Marks a connection by which no process has joined a group yet. This is the initial value of
 /// `Connection::shared_word`, which later holds the id of the process that has joined.
 const NEVER_JOINED: u32 = 0;
-/// Marks a connection that can join no more, because a forked child has joined a group by it and
-/// then finalized the session. It is stored in `Connection::shared_word` in place of the member's
-/// process id. The value is neither a process id, nor the negative number that `getpid` returns if
-/// a sandbox refuses the call.
+/// The value of `Connection::shared_word` for a connection that can no longer join a group. That
+/// happens when a forked child has joined by the inherited connection, and then finalized the
+/// session. The word normally holds the member's process id. This value is neither a process id,
+/// nor the negative number that `getpid` returns if a sandbox refuses the call.
 const RETIRED: u32 = 1 << 31;
 
 /// The delay before a request that ends a session is repeated, while the daemon applies flow
@@ -38,7 +38,9 @@ const RETRY: Duration = Duration::from_millis(10);
 #[derive(Debug, Default)]
 pub struct CpgFinalizing(Cell<Step>);
 
-/// The next request that ending a cpg session requires. `Start` leads to one of four sequences:
+/// The request that `Cpg::try_finalize` sends next, to end a cpg session. Forked processes may
+/// share the connection, so the requests depend on which process calls and which is the group's
+/// member. `Start` leads to one of four sequences:
 ///
 /// ```text
 /// this process may close the connection     AnnounceClose
@@ -50,17 +52,19 @@ pub struct CpgFinalizing(Cell<Step>);
 enum Step {
     #[default]
     Start,
-    /// This process will close the connection, and tells the daemon so by a `Finalize` request.
+    /// Send a `Finalize` request, which tells the daemon that the connection is about to close.
+    /// This step is for the process that may close the connection.
     AnnounceClose,
     /// Send a `Leave` request for the group member with this process id. A forked child must do so,
     /// because the connection stays open in other processes.
     Leave(u32),
-    /// Send a `Finalize` request after the member has left its group. That makes corosync forget
-    /// the member's process id and its group, although the connection stays open.
+    /// Send a `Finalize` request after a forked child has left its group. Corosync then forgets the
+    /// child's process id and group, although the connection stays open in other processes.
     Retire,
-    /// Send a query, whose reply proves that corosync has read the messages sent before it. This is
-    /// for a process that leaves the group's member in place. The connection may still close when
-    /// this process exits, and corosync would then discard the messages that it has not read.
+    /// Send a harmless query, whose reply proves that corosync has read all earlier multicasts.
+    /// This step is for a forked child that must not leave the group, because another process has
+    /// joined it. The connection may still close when the child exits, and corosync would then
+    /// discard the messages that it has not read.
     Flush,
     Done,
 }
@@ -134,8 +138,10 @@ impl<L: Link> Cpg<L> {
         word.store(std::process::id(), Ordering::Relaxed);
     }
 
-    /// Decides how this process ends the session, from whether it may close the connection and from
-    /// which process has joined `group`.
+    /// Returns the first request with which this process ends the cpg session. A process that may
+    /// close the connection tells the daemon so. A forked child leaves `group` if it is responsible
+    /// for the member. If another process is the member, the child only waits until the daemon has
+    /// read its messages.
     fn first_step(&self, group: &[u8]) -> Step {
         let connection = self.session.link.connection();
         if connection.is_own() {
@@ -171,8 +177,8 @@ impl<L: Link> Cpg<L> {
     }
 }
 
-/// Returns whether the error means that the daemon accepts no requests now, or has not yet
-/// completed the join. Both pass with time.
+/// Returns whether a request has failed only for the moment, and should be repeated. That is so if
+/// the daemon accepts no requests now, or has not yet completed this process's join of its group.
 fn is_busy(error: &Error) -> bool {
     match error {
         Error::Reply(_) => matches!(

@@ -25,20 +25,24 @@ const RETRY: Duration = Duration::from_millis(1);
 #[derive(Debug, Default)]
 pub struct CpgJoining(Cell<JoinStep>);
 
-/// Says which request an attempt to join a group sends next. If the daemon answers `Join` with
-/// `CS_ERR_BUSY`, two queries check whether this process is still in the group that it has left.
-/// Then follows either `Join` again or `LastJoin`.
+/// The request that `Cpg::try_join` sends next. Usually one `Join` suffices. The daemon answers it
+/// with `CS_ERR_BUSY` while this process is still leaving its previous group. Two queries then
+/// check whether that group still lists the process. If so, `Join` is repeated, and otherwise
+/// `LastJoin` follows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum JoinStep {
     #[default]
     Join,
-    /// The daemon is busy with the group that the connection has left. Ask for the local node's id,
-    /// which is needed to find this process among that group's members.
+    /// Ask the daemon for the local node's id. This follows a join that has failed with
+    /// `CS_ERR_BUSY`. The id is needed to look for this process among the members of its previous
+    /// group.
     LocalNode,
-    /// Ask whether the group that the connection has left still lists this process on this node.
+    /// Ask the daemon for the members of the group that this process has left, to see whether the
+    /// process is still among them. The field is the local node's id.
     Members(NodeId),
-    /// The group that was left no longer lists this process, so try to join once more. A daemon
-    /// that is still busy will stay so, by a defect of corosync 3.0.3 and later.
+    /// Send the join request one last time, because this process's previous group no longer lists
+    /// it. If the daemon still answers `CS_ERR_BUSY`, the join fails: by a defect of corosync 3.0.3
+    /// and later, that answer would never change.
     LastJoin,
 }
 
@@ -56,8 +60,9 @@ impl<L: Link> Cpg<L> {
         self.join_with(group.as_ref(), INITIAL_TOTEM_CONFCHG)
     }
 
-    /// Joins a group like [`Self::join`], but requests the event with the cluster's current nodes
-    /// only if `flags` is 1.
+    /// Joins a group like [`Self::join`], but lets the caller choose the request's flags. With 1,
+    /// the session also receives an `Event::TotemConfchg` that lists the cluster's current nodes.
+    /// With 0, it does not.
     ///
     /// # Errors
     ///
@@ -136,8 +141,9 @@ impl<L: Link> Cpg<L> {
         self.state.leave(self, group.as_ref())
     }
 
-    /// Leaves a group that the caller has joined by [`Self::try_join`]. `group` must be the joined
-    /// group, or else the daemon keeps the member for ever.
+    /// Asks the daemon to remove this process from `group`, and repeats the request while the
+    /// daemon is busy. `group` must be the name that was passed to [`Self::try_join`]. With another
+    /// name, the daemon keeps the process as a member for ever.
     ///
     /// # Errors
     ///

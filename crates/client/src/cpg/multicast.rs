@@ -24,7 +24,8 @@ pub const CPG_ATOMIC_MAX: usize = MAX_MSG_SIZE - 1024;
 /// The interval between attempts to send a fragment that the daemon does not accept.
 const RETRY: Duration = Duration::from_millis(10);
 
-/// How often a fragment that the daemon does not accept is repeated, as in corosync's library.
+/// The most times that a fragment of a long message is sent again while the daemon does not accept
+/// it. Corosync's library has the same limit.
 const MAX_TRIES: u32 = 100;
 
 /// `cpg_guarantee_t`: the order of delivery that a sender requests for a message. Corosync ignores
@@ -53,9 +54,9 @@ pub struct CpgOutgoing {
     sent: usize,
     /// Failed attempts to send the current fragment.
     tries: u32,
-    /// Whether an attempt to send the current fragment is under way and waiting. The next attempt
-    /// then skips the check whether the daemon throttles requests (flow control), because the
-    /// fragment may have been sent already, with its reply outstanding.
+    /// True while the request with the current fragment has passed the check for flow control (the
+    /// daemon's throttling), but has returned `IpcError::Pending`. Resuming the request must skip
+    /// that check, because the fragment may have been sent already and only its reply be missing.
     is_admitted: bool,
 }
 
@@ -220,8 +221,9 @@ impl<L: Link> Cpg<L> {
         }
     }
 
-    /// Makes or resumes one attempt to send the fragment in `message.request`. Fails without
-    /// sending if the daemon applies flow control.
+    /// Sends the current fragment of a long message, which is encoded in `message.request`, and
+    /// takes the daemon's reply. After `IpcError::Pending`, the next call resumes the same request.
+    /// Fails without sending if the daemon throttles requests (flow control).
     fn send_fragment(&self, message: &mut CpgOutgoing) -> Result<(), Error> {
         if !message.is_admitted {
             self.session.link.connection().check_flow_control()?;
@@ -235,8 +237,10 @@ impl<L: Link> Cpg<L> {
 }
 
 impl CpgOutgoing {
-    /// Returns whether to send the current fragment again after this error. A rejected first
-    /// fragment is not repeated, because the program loses nothing by starting again.
+    /// Returns whether the current fragment of a long message should be sent again after `error`.
+    /// That is so after flow control or `CS_ERR_TRY_AGAIN`, up to `MAX_TRIES` times. A first
+    /// fragment is not repeated after `CS_ERR_TRY_AGAIN`, because the program loses nothing by
+    /// starting again.
     fn may_retry(&self, error: &Error) -> bool {
         let is_stopped = matches!(error, Error::Ipc(IpcError::FlowControl));
         let is_rejected = is_rejection(error, CsError::CS_ERR_TRY_AGAIN);

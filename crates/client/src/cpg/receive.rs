@@ -13,8 +13,8 @@ use quorate_ipc::client::{RecvArray, RecvBuf};
 use quorate_proto::ReplyError;
 use quorate_proto::cpg::{Event as RawEvent, Message};
 
-/// The size in bytes up to which an event is received on the stack. That is enough for a message of
-/// 8 KiB, or for a change of a hundred members.
+/// The size in bytes of the buffer on the stack into which small cpg events are received. That is
+/// enough for a message of 8 KiB, or for a membership change of a group with a hundred members.
 const SMALL: usize = 8 * 1024 + 256;
 
 /// A buffer for a cpg event of up to about 8 KiB, which lets `Cpg::try_next_small_event` receive
@@ -86,8 +86,9 @@ impl<L: Link> Cpg<L> {
         })
     }
 
-    /// Calls `take` until it has written an event of a known type into `buffer`, and decodes that
-    /// event. A fragment goes into `fragments`, and a message that it completes into `buffer`.
+    /// Receives the session's next event into `buffer` and decodes it, skipping events of unknown
+    /// types. `take` fetches one event from the connection. A fragment of a long message is stored
+    /// in `fragments`, and the last fragment puts the whole message into `buffer`.
     fn next<'a>(
         &self,
         buffer: &'a mut CpgBuffer,
@@ -169,9 +170,10 @@ fn is_known(event: &mut [u8]) -> Result<bool, ReplyError> {
     Ok(RawEvent::decode(event)?.is_some())
 }
 
-/// Decodes a cpg event of a known type, and updates the unfinished messages in `fragments`. If the
-/// event is the last fragment of a message, `keep` must store that message where the result can
-/// borrow it, or return `None` if memory has run out.
+/// Decodes the bytes of a cpg event, or returns `None` if its type is unknown. The fragments of
+/// long messages are collected in `fragments`. After a message's last fragment, `keep` gets the
+/// whole message. It must store the message where the result can borrow it, or return `None` if
+/// memory has run out.
 fn decode<'a>(
     event: &'a mut [u8],
     fragments: &mut CpgFragments,

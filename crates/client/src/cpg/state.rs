@@ -41,7 +41,8 @@ impl CpgState {
         Ok(())
     }
 
-    /// Leaves the joined group, whatever name is given. Corosync accepts a request with another
+    /// Leaves the group that the session has joined. The name `given` is validated, but sent only
+    /// if no joined group is known. The reason is that corosync accepts a request with a wrong
     /// name, and then keeps the member for ever.
     ///
     /// # Errors
@@ -62,9 +63,9 @@ impl CpgState {
         self.with_group(|joined| cpg.try_finalize(progress, joined.unwrap_or_default()))
     }
 
-    /// Lends the session's partly received messages to `take_event`, which may add a fragment to
-    /// them. The lock covers the whole call, so that concurrent threads store the fragments in
-    /// order.
+    /// Calls `take_event` with the fragments that have arrived so far of the session's long
+    /// messages, so that it can add another. A mutex is held for the whole call, so that concurrent
+    /// threads store the fragments in order.
     pub fn with_fragments<T>(&self, take_event: impl FnOnce(&mut CpgFragments) -> T) -> T {
         match self.fragments.lock() {
             Some(mut fragments) => take_event(&mut fragments),

@@ -16,9 +16,9 @@ pub(crate) enum Feature {
     /// The request that selects model 1 of the quorum service's events, which list the nodes that
     /// have joined and left, since corosync 3.1.0.
     QuorumModel1,
-    /// The requests for the state of a node's links and for events about shutdowns, since corosync
-    /// 3.1.1. No cmap key tells 3.1.1 and 3.1.2 from 3.1.0, so these two count as lacking the
-    /// feature.
+    /// The cfg requests that ask for the state of a node's links, and that subscribe to shutdown
+    /// events. Corosync has them since 3.1.1. But versions 3.1.1 and 3.1.2 are treated as lacking
+    /// them, because their cmap keys look the same as those of 3.1.0.
     NodeStatusAndTracking,
     /// The requests that set and get the bytes attached to a quorum device (its extra information).
     /// No release of corosync has them yet.

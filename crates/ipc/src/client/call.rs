@@ -52,9 +52,8 @@ const REPLY_GRACE: Duration = Duration::from_millis(10);
 /// message.
 pub(super) const OOM_RETRY_DELAY: Duration = Duration::from_millis(5);
 
-/// The longest time between the starts of two waits for a reply on a connection for which the
-/// second wait may still busy-poll. For less frequent calls, spinning costs more CPU time than it
-/// saves.
+/// A wait for a reply may busy-poll only if the connection's previous wait began at most this long
+/// ago. For less frequent requests, spinning costs more CPU time than it saves.
 const MAX_SPIN_GAP: Duration = Duration::from_millis(1);
 
 /// The progress of a request between two attempts of a non-blocking function such as
@@ -62,7 +61,8 @@ const MAX_SPIN_GAP: Duration = Duration::from_millis(1);
 /// two attempts.
 #[derive(Debug)]
 pub struct Call {
-    /// Whether the call has made no attempt yet, so that `deadline` has yet to be computed.
+    /// True until the first attempt to send the request. That attempt computes `deadline` from the
+    /// connection's timeout.
     is_new: Cell<bool>,
     deadline: Cell<Option<Instant>>,
     /// How long the call blocks next, before it checks again that the connection still works. The
@@ -73,16 +73,19 @@ pub struct Call {
     /// Whether the call is registered with the transport as a waiter, so that the daemon's next
     /// reply wakes it.
     waits: Cell<bool>,
-    /// When the call began to block, so that busy polling can adapt to the length of the wait.
+    /// When this call began to block for its reply. The length of that wait is recorded, to decide
+    /// whether later waits spin instead of blocking.
     blocked: Cell<Option<Instant>>,
-    /// Whether the call has decided to busy-poll for its reply, which [`Connection::advance`] then
-    /// does once.
+    /// Whether this call is to spin for its reply before it blocks. [`Connection::advance`] spins
+    /// once after the flag is set, without holding the connection's lock.
     spins: Cell<bool>,
-    /// Whether the call has had to wait for an earlier call on the connection to get its reply.
-    /// More calls may then be waiting, and this call must wake the next.
+    /// Whether this call had to wait before it could send, because an earlier request on the
+    /// connection was unanswered. More calls may then be waiting behind it, and it must wake the
+    /// next when it has its own reply.
     contended: Cell<bool>,
-    /// The ticket (request number) of another call whose reply this call has found unread. That
-    /// other call gets [`REPLY_GRACE`] to take the reply, before this call moves the reply away.
+    /// The number of another call's request whose reply has arrived but was not taken, which keeps
+    /// this call from sending. The other call gets [`REPLY_GRACE`] to take its reply. If the same
+    /// reply is still there afterwards, this call sets it aside.
     unread_ticket: Cell<Option<u32>>,
 }
 
@@ -102,8 +105,8 @@ impl Call {
         }
     }
 
-    /// Sets the deadline to `timeout` from now. Every attempt to advance the call does this, but
-    /// only the first has an effect.
+    /// Starts the request's timeout: sets its deadline to `timeout` from now. Only the first call
+    /// has an effect, so a non-blocking function can call this each time that it is repeated.
     #[inline(always)]
     pub(super) fn start(&self, timeout: Option<Duration>) {
         if self.is_new.replace(false) {
@@ -118,8 +121,9 @@ impl Call {
         self.deadline.set(None);
     }
 
-    /// Prepares the call for another request, and keeps the deadline. Unless `delay` is zero, fails
-    /// with [`Error::Pending`] so that the caller waits before it sends the request.
+    /// Resets this value so that it can track another request, under the same deadline. Unless
+    /// `delay` is zero, fails with [`Error::Pending`], which makes the caller wait that long before
+    /// it sends the request.
     ///
     /// # Errors
     ///
@@ -140,8 +144,9 @@ impl Call {
         self.ticket.get()
     }
 
-    /// Marks a request that has no reply as sent, so that the call's next attempt does not send it
-    /// again. The number 0 that `ticket` then returns has no meaning.
+    /// Records that a request without a reply, such as a multicast, has been sent. Repeating the
+    /// non-blocking send then does not send it twice. `ticket` returns `Some(0)` afterwards, which
+    /// is not a request number.
     pub(super) fn sent_without_reply(&self) {
         self.ticket.set(Some(0));
     }
@@ -210,10 +215,10 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Copies the reply to the request with the number `ticket` into `reply`, and returns its
-    /// length. `announced` is the result of waking the daemon for that request: if it is an error,
-    /// that error is returned instead. After a timeout, marks the call as given up, so that the
-    /// next call discards the late reply.
+    /// Copies the reply to request number `ticket` into `reply`, and returns its length.
+    /// `announced` is the result of sending the daemon the wake-up byte for that request. If that
+    /// has failed, its error is returned instead. After a timeout, records that nobody waits for
+    /// the reply any more, so that the next call discards it.
     #[inline(always)]
     pub(super) fn reply(
         &mut self,
@@ -264,8 +269,9 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Ends this call's wait after a reply was taken, and wakes the next call that waits to send
-    /// its request on the connection. `found` is false if the reply belongs to another call.
+    /// Lets the next request onto the connection after a reply was taken: wakes one thread that
+    /// waits to send. Also unregisters this call as a waiter for a reply. `found` is false if the
+    /// taken reply belongs to another call.
     #[inline(always)]
     fn end_turn(&self, found: bool) {
         if self.call.waits.get() {
@@ -277,8 +283,9 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Unregisters this call as a waiter for a reply, and records the wait's length for busy
-    /// polling. `found` says whether the call's own reply has arrived.
+    /// Ends this call's wait for a reply, so that the daemon need not wake it any more. Records how
+    /// long it has blocked, which decides whether later waits spin. `found` says whether the call's
+    /// own reply has arrived.
     #[cold]
     fn stop_waiting(&self, found: bool) {
         self.transport.end_wait();
@@ -289,8 +296,9 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Continues a call whose reply was not there: returns [`Error::Pending`] to make the caller
-    /// busy-poll or block, or takes the reply if it has just arrived.
+    /// Prepares the wait for a reply that was missing when the call looked for it. Fails with
+    /// [`Error::Pending`], which makes the caller spin or block and then try again. If the reply
+    /// has arrived meanwhile, takes it and returns its length instead.
     #[inline(never)]
     fn wait_or_receive(&mut self, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         // Before the call's first wait, decide whether to spin or to block.
@@ -323,17 +331,19 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Records that a wait for a reply begins, and returns whether the previous wait was long ago.
-    /// For infrequent calls, spinning would cost more CPU time than it saves.
+    /// Stores the current time as the start of the connection's latest wait for a reply. Returns
+    /// whether the previous wait began more than `MAX_SPIN_GAP` ago. For such infrequent requests,
+    /// spinning would cost more CPU time than it saves.
     fn record_wait_start(&self) -> bool {
         let now = self.conn.start.elapsed().as_micros() as u32;
         let last = self.state.last_wait.swap(now, Ordering::Relaxed);
         now.wrapping_sub(last) > MAX_SPIN_GAP.as_micros() as u32
     }
 
-    /// Registers the call as a waiter for the connection's next reply, but does not block. Returns
-    /// `Some` with the [`Error::Pending`] or [`Error::TimedOut`] that the caller must pass on, or
-    /// `None` if the reply has arrived. Fails if the daemon has ended.
+    /// Arranges for the daemon's next reply to wake this call, but does not block. Returns `None`
+    /// if the reply is already there. Otherwise returns the error that the caller must pass on:
+    /// [`Error::Pending`], which describes the wait, or [`Error::TimedOut`]. Fails if the daemon
+    /// has ended.
     fn wait_for_reply(&self) -> Result<Option<Error>, Error> {
         // The first wait skips the check for the daemon's exit, because the daemon has just
         // accepted the request.
@@ -363,8 +373,9 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Waits until the replies to all earlier requests have been taken. If a thread has abandoned
-    /// an earlier call, or was killed, this call takes that call's reply.
+    /// Checks that this call may send its request, which requires that the replies to all earlier
+    /// requests have been taken. Until then, fails with `Error::Pending`. If an earlier caller has
+    /// given up, was killed or is slow, this call takes that caller's reply out of the way.
     #[cold]
     fn wait_for_turn(&mut self) -> Result<(), Error> {
         while self.state.awaits_reply() {
@@ -405,9 +416,9 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Takes the reply to another call out of the transport, so that this call can send its
-    /// request. With `for_caller`, stores the reply in the `KeptReplies` under `ticket`, its
-    /// request's number, because that call may still continue. Otherwise the reply is discarded.
+    /// Dequeues the reply to another thread's request, so that this call can send its own. With
+    /// `for_caller`, stores the reply in the `KeptReplies` under its request's number `ticket`,
+    /// because that thread may still come for it. Otherwise the reply is discarded.
     fn keep_reply(&mut self, ticket: u32, for_caller: bool) -> Result<(), Error> {
         let (transport, conn) = (self.transport, self.conn);
         let broken = |error| conn.mark_broken(error);

@@ -16,8 +16,9 @@ use crate::handshake::{ConnectionResponse, TYPE_SHM, TYPE_SOCKET};
 pub(super) enum Channel {
     /// Rings in mapped files, which is the usual case.
     Mmap(Rings<MmapRing>),
-    /// Rings that are accessed by system calls. The daemon's user is unknown, so the daemon is not
-    /// trusted to leave mapped files intact.
+    /// Ring buffers whose files are read and written by system calls instead of being mapped. This
+    /// is for a daemon whose user is unknown: it might truncate a mapped file, which would crash
+    /// the client with SIGBUS.
     File(Rings<FileRing>),
     /// Datagram sockets, for a corosync that is configured to use them.
     Datagrams(Datagrams),

@@ -21,8 +21,9 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use zerocopy::{FromZeros, IntoBytes};
 
-/// Returns the smallest message size limit with which a service works. A daemon must grant at least
-/// this limit, unless the client has asked for less.
+/// Returns the size in bytes of the messages that a connection must be able to carry for this
+/// service to work. The limit that the daemon grants in the handshake must not be lower, unless the
+/// client has asked for less.
 fn min_msg_size(service: Service) -> u32 {
     match service {
         // Every member must be able to receive the largest multicast.
@@ -42,7 +43,8 @@ pub struct Connecting {
     /// node.
     is_system: bool,
     options: Options,
-    /// Holds the deadline of the handshake.
+    /// Tracks the timeout for the daemon's response to the connection request. Only the deadline of
+    /// this `Call` is used.
     call: Call,
     /// The daemon's response as far as it has arrived. The 12 KiB are on the heap, because the
     /// thread's stack may be small.

@@ -45,8 +45,8 @@ pub(super) fn open(field: &[u8], suffix: &str, daemon: Daemon) -> Result<(File, 
 /// them itself, which it cannot do after a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Removal {
-    /// The client unlinks each file right after opening it. No other process can then open and
-    /// truncate the file, and no crash leaves the file behind.
+    /// The client unlinks each of the connection's shared-memory files right after opening it. No
+    /// other process can then open and truncate the file, and no crash leaves the file behind.
     AtOnce,
     /// The client unlinks the files when the connection closes. This is used under a seccomp
     /// filter, which may allow only what corosync's own libraries do.
@@ -68,8 +68,9 @@ impl Cleanup {
         }
     }
 
-    /// Registers one of the connection's shared files, as [`open`] has returned it, for removal.
-    /// Unlinks the file now or when the connection closes, as the [`Removal`] says.
+    /// Remembers the path of one of the connection's shared-memory files, so that the file is
+    /// removed when the connection closes. With `Removal::AtOnce`, also unlinks the file now.
+    /// `file` and `path` are the results of [`open`].
     pub(super) fn add(&mut self, file: &File, path: PathBuf) -> Result<(), Error> {
         if self.removal == Removal::AtOnce && sys::is_at(file, &path) {
             let _ = fs::remove_file(&path);

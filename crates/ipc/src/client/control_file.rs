@@ -42,8 +42,9 @@ impl ControlFile {
         Ok(())
     }
 
-    /// Maps the file that counts a datagram connection's messages, or sets up access by system
-    /// calls unless the daemon is the system's corosync. The file must have passed [`Self::check`].
+    /// Sets up access to the shared file that counts a datagram connection's messages. The file of
+    /// the system's corosync is mapped, and that of any other daemon is accessed by system calls.
+    /// The file must have passed [`Self::check`].
     pub(super) fn attach(file: File, daemon: Daemon) -> Result<Self, Error> {
         match daemon {
             Daemon::System => {

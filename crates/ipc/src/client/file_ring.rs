@@ -79,9 +79,11 @@ impl Ring for FileRing {
         })
     }
 
-    /// Returns the futex condition on which to wait for the next message, or `None` if one is in
-    /// the ring. Registers the client as a waiter of the ring's semaphore only once, until the
-    /// connection ends. The client waits most of the time, and needless wake-ups by the daemon cost
+    /// Prepares to wait for the daemon's next message. Returns the futex condition to wait for, or
+    /// `None` if a message is already in the ring buffer.
+    ///
+    /// The client registers as a waiter of the ring's semaphore once, and stays registered until
+    /// the connection ends. It waits most of the time, and needless wake-ups by the daemon cost
     /// less than registering for each wait.
     fn start_wait(&self) -> Result<Option<Until>, Error> {
         if !self.waits.swap(true, Ordering::Relaxed) {
@@ -94,17 +96,19 @@ impl Ring for FileRing {
 
     fn forget_waiters(&self) {}
 
-    /// Always fails, because this kind of ring cannot tell whether a killed process had posted the
-    /// semaphore for its request. The daemon decrements the semaphore at some later time, so the
-    /// semaphore's value does not show that.
+    /// Would tell whether a process that was killed while sending had made its request visible to
+    /// the daemon, by incrementing the semaphore. Always fails, because a ring that is accessed by
+    /// system calls keeps no record of that. The semaphore's value does not show it, because the
+    /// daemon decrements that at some later time.
     fn is_posted(&self, _: u32) -> Result<bool, Error> {
         Err(Error::Protocol(
             "a process was killed while it sent a request",
         ))
     }
 
-    /// Checks and decrements the semaphore in two system calls. These cannot race, because only the
-    /// client decrements, one thread at a time.
+    /// Decrements the ring buffer's count of unread messages (its semaphore) if that is positive,
+    /// and returns whether it was. The check and the decrement are two system calls. They cannot
+    /// race, because only the client decrements, one thread at a time.
     fn try_wait(&self) -> Result<bool, Error> {
         let has_chunk = self.has_chunk()?;
         if has_chunk {
@@ -139,8 +143,9 @@ impl SharedRing for FileRing {
         Ok(has_room)
     }
 
-    /// Writes a chunk and posts the semaphore. Does not publish the write index, which in libqb
-    /// only the producer reads.
+    /// Writes a message into the ring buffer at position `at`, and increments the semaphore that
+    /// counts unread messages. Does not update the shared write index, because in libqb only the
+    /// writer reads that.
     fn append(&self, at: usize, payload: Parts<'_>, _: usize) -> Result<(), Error> {
         let mut start = [0; HEAD_LEN];
         start[..4].copy_from_slice(&(parts_len(payload) as u32).to_ne_bytes());

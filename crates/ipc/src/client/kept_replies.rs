@@ -18,8 +18,9 @@ pub(super) fn buffer_len(max_msg_size: usize) -> usize {
     max_msg_size.max(128 << 10)
 }
 
-/// The index of the replies that were set aside for slow callers. The replies' bytes are in a
-/// separate buffer. All methods require the connection's lock.
+/// A table of the daemon's replies that were set aside, because the threads that had asked for them
+/// were slow and another thread needed the connection. Each entry says where a reply's bytes are in
+/// a separate buffer. All methods require the connection's lock.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(super) struct KeptReplies([Slot; CAPACITY]);
@@ -30,7 +31,8 @@ pub(super) struct KeptReplies([Slot; CAPACITY]);
 struct Slot {
     /// The number of the request that the reply answers.
     ticket: AtomicU32,
-    /// The reply's offset in the buffer.
+    /// The byte offset at which this reply starts in the connection's buffer of replies that were
+    /// set aside.
     start: AtomicU32,
     /// The reply's length in bytes, or 0 if the slot is free.
     len: AtomicU32,
@@ -79,8 +81,9 @@ impl KeptReplies {
         }
     }
 
-    /// Frees the slot of the reply to the request with the number `ticket`, and returns the reply's
-    /// place in the buffer. The bytes stay valid until the next [`Self::insert`].
+    /// Looks up the reply that was set aside for request number `ticket`, and removes it from the
+    /// table. Returns its byte range in the connection's buffer of such replies, or `None` if it is
+    /// not there. The bytes stay valid until the next [`Self::insert`].
     pub(super) fn remove(&self, ticket: u32) -> Option<Range<usize>> {
         let slot = self.used().find(|slot| get(&slot.ticket) == ticket)?;
         let range = slot.range();
@@ -92,8 +95,9 @@ impl KeptReplies {
         self.0.iter().filter(|slot| get(&slot.len) != 0)
     }
 
-    /// Returns the lowest offset at which `len` bytes overlap no kept reply. These bytes may extend
-    /// beyond the end of the buffer.
+    /// Finds room for another reply in the buffer of replies that were set aside. Returns the
+    /// lowest offset at which `len` bytes overlap no stored reply. The caller must check that they
+    /// do not extend beyond the end of the buffer.
     fn first_gap(&self, len: usize) -> usize {
         let mut start = 0;
         loop {

@@ -58,9 +58,9 @@ use std::time::{Duration, Instant};
 use sys::Until;
 use transport::Transport;
 
-/// How often a forked child that waits for events checks whether another of its threads has closed
-/// the connection. The closing thread must not end that wait by shutting down the socket, which the
-/// parent still uses.
+/// How often a forked child interrupts its wait for events, to check whether another of its threads
+/// has closed the connection. Closing normally ends such a wait by shutting down the socket. A
+/// child must not do that, because its parent still uses the socket.
 pub const CLOSE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long dropping a connection waits for the daemon to read the messages that were sent.
@@ -104,13 +104,15 @@ pub struct Connection {
     busy_poll: bool,
     /// When the connection was made. Times in the shared state count from this moment.
     start: Instant,
-    /// The fork counters when the connection was made, which show whether other processes share it.
+    /// A snapshot of the process's fork counters from when it connected. It shows later whether the
+    /// process has forked since, so that other processes share the connection.
     forks: Forks,
     /// Whether to report multicasts that flow control refuses, so that a simulated node can log
     /// them. Set only for a program's own connections to such a node, not for libncssdk's.
     reports_refusals: bool,
-    /// The [`process::generation`] (the depth in the tree of forks) of the process that has last
-    /// sent a request without a reply, or 0. On drop, that process waits for the daemon to read the
+    /// Identifies the process that has last sent a request without a reply, such as a multicast, by
+    /// its depth in the tree of forks ([`process::generation`]). It is 0 if there was no such
+    /// request. When that process drops the connection, it waits for the daemon to read the
     /// request. A forked child inherits a copy of this value.
     sender: AtomicU32,
     /// Whether this process has called [`Self::close`].
@@ -203,10 +205,10 @@ impl Connection {
         Ok(len)
     }
 
-    /// Sends a request that corosync must answer before the client disconnects, and waits for the
-    /// reply.
+    /// Sends a request and waits for its reply, if necessary beyond the timeout. This is for a
+    /// request that corosync must answer before the client disconnects.
     ///
-    /// The timeout applies only while a disconnection would still cancel the request. Once the
+    /// The call times out only while disconnecting would still cancel the request. Once the
     /// system's corosync would execute the request anyway, the call waits until the reply arrives
     /// or the daemon ends.
     ///
@@ -218,9 +220,9 @@ impl Connection {
         complete(|| self.advance_patiently(&call, request, reply))
     }
 
-    /// Sends a request and takes its reply without blocking, like `advance`, but drops the timeout
-    /// once corosync would execute the request even after a disconnection. This is the non-blocking
-    /// form of [`Self::call_patiently`].
+    /// Sends a request and takes its reply as far as is possible without blocking, like `advance`.
+    /// Unlike `advance`, it stops timing out once disconnecting could no longer cancel the request
+    /// in corosync. This is the non-blocking form of [`Self::call_patiently`].
     ///
     /// # Errors
     ///
@@ -241,9 +243,9 @@ impl Connection {
         result
     }
 
-    /// Makes one attempt at a call, without blocking: writes the request unless `call` has done so
-    /// already, notifies the daemon, and tries to take the reply. Releases the lock between these
-    /// three parts.
+    /// Sends a request and tries to take its reply, without blocking. Writes the request unless
+    /// `call` shows that an earlier attempt has done so, wakes the daemon, and looks for the reply.
+    /// Releases the connection's lock between these three parts.
     #[inline(always)]
     fn step(&self, call: &Call, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         with_transport!(&self.channel, transport => {
@@ -299,9 +301,9 @@ impl Connection {
         Err(self.flow_control_error())
     }
 
-    /// Returns the error for a request that the daemon does not accept now. A daemon that has ended
-    /// neither lifts its flow control nor empties the ring, so the program must then not be told to
-    /// try again.
+    /// Returns the error for a request that the daemon does not accept now: `FlowControl` if the
+    /// daemon runs, and `Disconnected` if it has ended. A dead daemon never resumes reading
+    /// requests, so the program must not be told to try again.
     #[cold]
     fn flow_control_error(&self) -> Error {
         match self.has_daemon_ended() {
@@ -349,8 +351,9 @@ impl Connection {
         sent
     }
 
-    /// Writes a request that has no reply, unless `call` has done so already, and notifies the
-    /// daemon.
+    /// Sends a request that has no reply, such as a multicast, and wakes the daemon. Never blocks.
+    /// `call` remembers that the request was written, so that an attempt after `Error::Pending`
+    /// does not write it twice.
     #[inline]
     fn try_send(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
         check_size(parts_len(request), self.max_msg_size)?;
@@ -382,9 +385,9 @@ impl Connection {
         complete(|| self.try_take_event_or_end(&mut event))
     }
 
-    /// Takes the next queued event like [`Self::take_event`], or detects that the daemon has ended,
-    /// but never blocks. Fails with [`Error::Pending`] while another process is stopped in the
-    /// middle of a call.
+    /// Takes the next queued event like [`Self::take_event`], but never blocks. If no event is
+    /// queued, also checks whether the daemon has ended, and fails if so. Fails with
+    /// [`Error::Pending`] while the connection's lock is held by a process that is stopped.
     ///
     /// # Errors
     ///
@@ -447,8 +450,9 @@ impl Connection {
         wait(left)
     }
 
-    /// Returns whether an event is known to be queued, without a system call. The event can be
-    /// taken once the daemon's notification byte for it has arrived on the socket.
+    /// Returns whether shared memory shows a queued event. Makes no system call, so it can miss an
+    /// event. The daemon also sends a wake-up byte on the socket for each event, and the event can
+    /// be taken only once that byte has arrived.
     pub fn has_event(&self) -> bool {
         with_transport!(&self.channel, t => t.has_event())
     }
@@ -493,11 +497,12 @@ impl Connection {
         Ok(Wait::Nothing)
     }
 
-    /// Wakes the daemon: sends a notification byte for each request in the ring that has none yet.
+    /// Wakes the daemon: sends one byte on the socket for each request in the ring buffer that has
+    /// had none yet.
     ///
-    /// A process that has not forked does this without the lock. The woken daemon preempts a client
-    /// on the same CPU, and other threads would then wait for the lock. Processes that share the
-    /// connection do need the lock: see [`Transport::notify`] in `shm.rs`.
+    /// A process that has not forked does this without the connection's lock. The woken daemon
+    /// preempts a client on the same CPU, and other threads would then wait for the lock. Processes
+    /// that share the connection do need the lock: see [`Transport::notify`] in `shm.rs`.
     #[inline(always)]
     fn announce<T: Transport>(&self, transport: &T, call: &Call) -> Result<(), Error> {
         let is_shared = !self.forks.is_unforked();
@@ -530,8 +535,9 @@ impl Connection {
         self.mark_broken(error)
     }
 
-    /// Returns the [`Error::Pending`] with which to wait after a send would have blocked, or the
-    /// error that ends the call instead.
+    /// Decides how a call goes on after a send to the daemon would have blocked. Returns an
+    /// [`Error::Pending`] that makes the caller wait for room in the socket, or briefly for kernel
+    /// memory. Returns another error if the daemon has hung up or the call has timed out.
     #[cold]
     fn pause_for_room<T: Transport>(&self, transport: &T, call: &Call) -> Error {
         let fd = transport.send_fd(self.setup.as_fd());
@@ -585,9 +591,9 @@ impl Connection {
         }
     }
 
-    /// Returns whether this process should wait before it closes the connection, because a living
-    /// daemon has yet to read a request without a reply, such as a multicast. That applies only to
-    /// the process that has sent such a request, or to its successor after `daemon(3)`.
+    /// Returns whether closing the connection now would lose a request without a reply, such as a
+    /// multicast, that the running daemon has not read yet. It is true only in the process that has
+    /// sent such a request, or in the child that has taken over from it by `daemon(3)`.
     fn has_unread_messages(&self) -> Result<bool, Error> {
         self.check_usable()?;
         let has_messages = with_transport!(&self.channel, transport => {
@@ -627,8 +633,10 @@ impl Connection {
         }
     }
 
-    /// Makes every later call fail, and wakes waiters. Returns the error to report, which is
-    /// [`Error::Closed`] if this process has closed the connection.
+    /// Marks the connection as unusable after `error`, so that later calls fail. If this process
+    /// owns the connection, also shuts down the socket, which wakes the threads that poll it.
+    /// Returns the error to report: `error`, or [`Error::Closed`] if this process has closed the
+    /// connection.
     #[cold]
     fn mark_broken(&self, error: Error) -> Error {
         if matches!(error, Error::Closed) || self.closed.load(Ordering::Acquire) {
@@ -645,16 +653,18 @@ impl Connection {
         error
     }
 
-    /// Returns whether this process may shut the connection down for all processes that share it,
-    /// which ends the program's polls. That is true in the process that connected, and in a
-    /// descendant whose ancestors with the connection have all ended, as after `daemon(3)`.
+    /// Returns whether this process owns the connection, and so may shut its socket down. A
+    /// shutdown affects all forked processes that share the socket, and ends their polls. The owner
+    /// is the process that has connected. A descendant becomes the owner when all its ancestors
+    /// with the connection have ended, as after `daemon(3)`.
     pub fn is_own(&self) -> bool {
         process::generation() == self.forks.generation() || self.forks.have_ancestors_ended()
     }
 
-    /// Returns whether this process may undo what process `pid` did with the connection, such as
-    /// joining a group. That is true if `pid` is this process, or if `pid` is known to have ended
-    /// and no living ancestor of this process has taken over from `pid`.
+    /// Returns whether this process may clean up after process `pid`, for example leave a group
+    /// that `pid` has joined by this connection. That is true if `pid` is this process. It is also
+    /// true if `pid` is known to have ended, unless a process in the chain of forks between the two
+    /// is still alive.
     pub fn acts_for(&self, pid: u32) -> bool {
         pid == std::process::id() || self.forks.is_heir_of(pid)
     }

@@ -37,7 +37,8 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// The maximum number of events that `Connection::offer_events` copies at once.
+    /// The most queued events that `Connection::offer_events` copies out of the ring buffer as one
+    /// batch.
     pub const MAX_EVENTS: usize = shm::MAX_NOTIFY_BYTES - 1;
 
     /// Reserves the next event of the copied batch for the caller to deliver, and returns its index
@@ -48,8 +49,8 @@ impl Offer {
         claims::claim(&self.state.get().claims, self.number)
     }
 
-    /// Returns whether `claim` can still return one of the copied events: the offer is neither used
-    /// up nor withdrawn.
+    /// Returns whether this batch still has a copied event that `claim` can return. It has none
+    /// after all were taken, or after the batch was cancelled (withdrawn).
     pub fn is_open(&self) -> bool {
         claims::is_open(&self.state.get().claims, self.number)
     }
@@ -90,17 +91,17 @@ impl Connection {
         Some(Offer { state, number })
     }
 
-    /// Returns whether the daemon may be a node of a simulated cluster. Such a node regards all
-    /// events in the ring as unread. So a caller that delivers copies of queued events must call
-    /// [`Self::remove_claimed_events`] for each.
+    /// Returns whether the daemon may be a node of a simulated cluster. Such a node counts an event
+    /// as unread until it is removed from the ring buffer. So a caller that delivers copies of
+    /// queued events must call [`Self::remove_claimed_events`] for each.
     #[doc(hidden)]
     pub fn is_simulated(&self) -> bool {
         self.daemon == Daemon::Simulated
     }
 
-    /// Removes those events from the ring buffer whose copies threads have taken from an [`Offer`],
-    /// so that the daemon sees now that they were read. The offer's other copies can still be
-    /// taken.
+    /// Removes the events from the ring buffer that threads have already taken as copies from a
+    /// batch (an [`Offer`]). The daemon then sees that they were read. The batch's other copies can
+    /// still be taken.
     #[doc(hidden)]
     pub fn remove_claimed_events(&self) -> Result<(), Error> {
         let Channel::Mmap(rings) = &self.channel else {
@@ -109,8 +110,8 @@ impl Connection {
         rings.remove_claimed(&*self.lock(&Call::new())?)
     }
 
-    /// Stops threads from delivering any more of the event copies in the connection's current
-    /// [`Offer`]: `Offer::claim` then fails. Events that no thread has taken stay queued.
+    /// Cancels the current batch of copied events (an [`Offer`]), so that `Offer::claim` returns no
+    /// more of them. The events that no thread has taken stay queued on the connection.
     #[doc(hidden)]
     pub fn withdraw_offer(&self) {
         claims::withdraw(&self.state.get().claims);

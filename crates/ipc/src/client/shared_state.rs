@@ -28,15 +28,16 @@ use zerocopy::FromZeros;
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(crate) struct SharedState {
-    /// The number of replies taken. Also the futex on which a call waits until the previous call
-    /// has its reply.
+    /// The number of the daemon's replies that were taken from the connection. Only one request may
+    /// be unanswered at a time, so a thread with a further request waits on this word as a futex.
     pub(super) received: AtomicU32,
-    /// 1 if a call may be waiting for the previous call to get its reply. Whoever takes that reply
-    /// must then wake the waiting call.
+    /// 1 if a thread may be waiting to send a request, because an earlier request's reply has not
+    /// been taken yet; otherwise 0. Whoever takes that reply must then wake the waiting thread.
     pub(super) contended: AtomicU32,
     /// The number of sent requests that expect a reply.
     pub(super) sent: AtomicU32,
-    /// The thread that waits for the outstanding reply, or 0 if that thread has timed out.
+    /// The `pthread_self` of the thread that has sent the latest request that expects a reply. It
+    /// is 0 after that thread has timed out, so that the next call discards the late reply.
     pub(super) caller: AtomicUsize,
     /// The index, in words, at which the next request is written to the request ring.
     pub(super) write_index: AtomicU32,
@@ -44,47 +45,55 @@ pub(crate) struct SharedState {
     pub(super) reply_index: AtomicU32,
     /// The index, in words, of the next event in the event ring.
     pub(super) event_index: AtomicU32,
-    /// The number of requests written to the ring.
+    /// The number of requests, with or without a reply, that were written to the ring buffer for
+    /// requests. Each of them has incremented (posted) the ring's semaphore once.
     pub(super) posts: AtomicU32,
-    /// The number of requests whose notification byte, which wakes the daemon, was sent or is about
-    /// to be. Changed without the lock.
+    /// The number of requests for which the client has sent the daemon a wake-up byte on the
+    /// socket, or is about to. The daemon expects one such byte per request. Changed without the
+    /// lock.
     pub(super) announced: AtomicU32,
     /// The number of the daemon's notification bytes (one for each event) that were peeked at and
     /// are still in the socket.
     pub(super) peeked_bytes: AtomicU32,
-    /// How many of the notification bytes in `peeked_bytes` belong to events that were already
-    /// taken.
+    /// The number of wake-up bytes that are still in the socket although their events were already
+    /// taken. The daemon sends one byte per event, and the client removes the bytes in batches.
+    /// These bytes are part of `peeked_bytes`.
     pub(super) used_bytes: AtomicU32,
     /// The number of events removed from the ring.
     pub(super) removed_events: AtomicU32,
-    /// The value of `removed_events` when the current batch of events (an [`super::Offer`]) was
-    /// copied out of the ring. The difference between the two is the number of the batch's events
-    /// that threads have taken and that have been removed from the ring.
+    /// The value that `removed_events` had when the client last copied a batch of queued events (an
+    /// [`super::Offer`]) for delivery without the lock. `removed_events` minus this value tells how
+    /// many of the batch's events have been removed from the ring buffer since.
     pub(super) removed_before_offer: AtomicU32,
-    /// Counts how many queued events were copied out of the ring as a batch, and how many of these
-    /// threads have taken for delivery, so that each is delivered once: see [`crate::claims`].
-    /// Changed without the lock.
+    /// Two packed counters that ensure that each event is delivered once: how many queued events
+    /// were copied out of the ring buffer as a batch, and how many of these copies threads have
+    /// taken. The word also holds the batch's serial number: see [`crate::claims`]. Changed without
+    /// the lock.
     pub(super) claims: AtomicU64,
-    /// The [`RingOp`] that has begun and is not committed yet. If its process is killed, the next
-    /// holder of the lock finishes or undoes the operation.
+    /// The kind of change to a ring buffer that is in progress, as the number of a [`RingOp`], or 0
+    /// for none. If a process is killed during the change, the next holder of the lock finishes or
+    /// undoes it.
     operation: AtomicU32,
-    /// The position in its ring that the unfinished `operation` leads to. Completing the operation
-    /// copies it to `write_index`, `reply_index` or `event_index`. It is stored in advance, so that
-    /// another process can do that if this one is killed.
+    /// The value that `write_index`, `reply_index` or `event_index` gets when the current change of
+    /// a ring buffer (`operation`) is complete. It is stored in advance, so that another process
+    /// can complete the change if this one is killed.
     next_index: AtomicU32,
-    /// The values that the counters must have after the unfinished `operation`: `posts` and `sent`
-    /// for a request, `received` for a reply, and `removed_events` for an event. They are stored in
-    /// advance, so that another process can complete the operation if this one is killed.
+    /// The values that the message counters get when the current change of a ring buffer
+    /// (`operation`) is complete. These are `posts` and `sent` for a request, `received` for a
+    /// reply, and `removed_events` for an event. They are stored in advance, so that another
+    /// process can complete the change if this one is killed.
     counters: [AtomicU32; 2],
-    /// The history of waits for replies, which decides whether the next wait busy-polls.
+    /// Records how quickly the daemon has replied lately. After enough quick replies, the next wait
+    /// for a reply spins before it blocks.
     pub(super) reply_poll: SharedBusyPoll,
     /// When a call last had to wait for its reply, in microseconds since the connection was made.
     pub(super) last_wait: AtomicU32,
     /// A value that the code of a service shares among forked processes, such as which of them has
     /// joined a cpg group. This crate only hands it out, by [`super::Connection::shared_word`].
     pub(super) service_word: AtomicU32,
-    /// The replies that a later call has moved out of the ring, because their callers were slow to
-    /// take them.
+    /// Lists the replies that were set aside because the threads that had asked for them were slow
+    /// to take them. A later call has moved them out of the ring buffer, in order to send its own
+    /// request.
     pub(super) kept: KeptReplies,
 }
 
@@ -95,7 +104,8 @@ pub(crate) struct SharedState {
 pub(super) struct SharedBusyPoll([AtomicU32; 3]);
 
 impl SharedBusyPoll {
-    /// Decodes the [`BusyPoll`], applies `update` to it, and stores it again.
+    /// Lets `update` change the shared record of recent waits, which decides whether the next wait
+    /// spins. Loads it as a [`BusyPoll`], stores it back afterwards, and returns `update`'s result.
     pub(super) fn change<T>(&self, update: impl FnOnce(&mut BusyPoll) -> T) -> T {
         let mut busy_poll = BusyPoll::restore(self.0.each_ref().map(get));
         let result = update(&mut busy_poll);
@@ -146,9 +156,10 @@ impl SharedState {
         compiler_fence(Ordering::SeqCst);
     }
 
-    /// Stores the index and the counters that `begin` has recorded, after the ring was changed, and
-    /// clears the record. Idempotent, so that recovery can repeat a commit during which a process
-    /// was killed.
+    /// Completes a change of a ring buffer that `begin` has recorded: stores the ring's new index
+    /// and the new message counts, and clears the record. Call this after the ring was changed.
+    /// Calling it twice is harmless, so recovery can repeat a commit during which a process was
+    /// killed.
     #[inline(always)]
     pub(super) fn commit(&self, operation: RingOp) {
         compiler_fence(Ordering::SeqCst);
@@ -192,21 +203,21 @@ impl SharedState {
         (recorded.unwrap_or(RingOp::None), next)
     }
 
-    /// Returns the number of requests that were written to the ring before the one that a killed
-    /// process was appending. Recovery needs the number to tell whether the daemon can see that
-    /// request.
+    /// Returns how many requests had been written to the ring buffer when a process began to append
+    /// another and was killed. Recovery compares the number with the ring's semaphore, to tell
+    /// whether the daemon can see that last request.
     pub(super) fn posts_before(&self) -> u32 {
         get(&self.counters[0]).wrapping_sub(1)
     }
 
-    /// Discards the record of the operation that a killed process has begun. The caller has found
-    /// that the operation did not change the ring.
+    /// Forgets the change of a ring buffer that a killed process had recorded by `begin`, and keeps
+    /// the old indexes and counters. The caller must have found that the change never took effect.
     pub(super) fn undo(&self) {
         set(&self.operation, RingOp::None as u32);
     }
 
-    /// Returns how many requests have had their notification byte sent, which wakes the daemon, and
-    /// how many more requests still need that byte.
+    /// Returns two counts of requests: those for which the client has sent the daemon a wake-up
+    /// byte, and those that still need one. The daemon expects one byte on the socket per request.
     #[inline(always)]
     pub(super) fn unannounced(&self) -> (u32, u32) {
         let announced = self.announced.load(Ordering::Acquire);
@@ -214,10 +225,10 @@ impl SharedState {
         (announced, posts.wrapping_sub(announced))
     }
 
-    /// Adds `count` to the number of requests for which a wake-up byte goes to the daemon, so that
-    /// no other thread sends these bytes too. `announced` is the counter's old value, as
+    /// Counts the wake-up bytes of `count` more requests as sent to the daemon, so that no other
+    /// thread sends them too. Sends nothing itself. `announced` is the previous count, as
     /// `unannounced` has returned it. Returns false, and changes nothing, if another thread has
-    /// changed the counter since.
+    /// changed the count since.
     #[inline(always)]
     pub(super) fn announce(&self, announced: u32, count: u32) -> bool {
         let next = announced.wrapping_add(count);
@@ -226,8 +237,9 @@ impl SharedState {
             .is_ok()
     }
 
-    /// Returns the number of events that may be taken from the ring, because the daemon's
-    /// notification byte for them was seen on the socket.
+    /// Returns how many events the client may take from the ring buffer without looking at the
+    /// socket again. The daemon sends a wake-up byte on the socket for each event, and the client
+    /// takes an event only after it has seen that byte.
     #[inline(always)]
     pub(super) fn announced_events(&self) -> u32 {
         get(&self.peeked_bytes).saturating_sub(get(&self.used_bytes))

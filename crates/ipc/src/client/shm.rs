@@ -52,9 +52,9 @@ const CONNECTED: u32 = 2;
 /// The maximum number of notification bytes that one system call sends, peeks at or receives. Such
 /// a byte tells the peer's `poll` that one more message is in a ring.
 pub(super) const MAX_NOTIFY_BYTES: usize = 64;
-/// The number of requests that the daemon may have left unread before the client checks for room in
-/// the socket, which carries one wake-up byte per request. From this number on, a request waits
-/// until the socket is writable. A socket of the default size holds 278 single bytes on x86-64, and
+/// The number of unread requests from which the client checks that the socket is writable before it
+/// sends another. Each request also puts a wake-up byte into the socket, and below this number that
+/// byte is expected to fit. A socket of the default size holds 278 single bytes on x86-64, and
 /// corosync reads up to 50 requests before it takes their bytes. [`send_notifications`] enlarges a
 /// smaller socket.
 const MAX_BACKLOG: u32 = 224;
@@ -101,8 +101,9 @@ pub(crate) trait Ring: SharedRing + Sized {
     /// killed before they could call [`Self::end_wait`].
     fn forget_waiters(&self);
 
-    /// Returns whether a process that was killed while appending a chunk had posted the semaphore.
-    /// `posts` is the number of posts before that chunk.
+    /// Returns whether the daemon can see a request that a process was writing when it was killed.
+    /// That is so if the process had incremented (posted) the ring buffer's semaphore. `posts` is
+    /// the number of requests that were written before that one.
     fn is_posted(&self, posts: u32) -> Result<bool, Error>;
 
     /// Wakes all threads that wait for the ring's semaphore, without adding a chunk.
@@ -111,7 +112,8 @@ pub(crate) trait Ring: SharedRing + Sized {
 
 /// The words in the request ring's header that tell whether the daemon can accept a request.
 pub(crate) struct RingStatus {
-    /// The ring's reference count, which the daemon changes when it ends.
+    /// The number of users of the request ring buffer. It is 2 while both the client and the daemon
+    /// use the ring, and any other value means that the connection has ended.
     pub(super) references: u32,
     /// The daemon's level of flow control, or 0 if flow control is off.
     pub(super) flow_control: u32,
@@ -119,7 +121,8 @@ pub(crate) struct RingStatus {
     pub(super) backlog: u32,
 }
 
-/// Checks that the size in the ring's header, in words, matches the size that the client computed.
+/// Checks that a ring buffer has the size that the handshake implies. `words` is the size that the
+/// ring's header file states, in 32-bit words. `data_len` is the expected size in bytes.
 pub(super) fn check_ring_size(words: u32, data_len: usize) -> Result<(), Error> {
     if words as usize == data_len / 4 {
         Ok(())
@@ -166,7 +169,8 @@ impl<R: Ring> Rings<R> {
         })
     }
 
-    /// Takes the next event out of the ring. The ring's semaphore must be positive.
+    /// Copies the daemon's next event into `event`, removes it from the ring buffer, and returns
+    /// its length. The caller must have checked that the ring contains an event.
     #[inline(always)]
     fn take(&self, state: &SharedState, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
         let at = get(&state.event_index) as usize;
@@ -181,11 +185,12 @@ impl<R: Ring> Rings<R> {
         Ok(Some(chunk.len))
     }
 
-    /// Copies a backlog of events from the ring buffer into `buf`, so that threads can deliver the
-    /// copies without the lock. Returns the number with which a thread then claims each event, or
-    /// `None` if no event was copied. Copies only events whose notification byte was seen on the
-    /// socket, except the last of them, and stops at one that does not fit or that `accept`
-    /// rejects. See [`super::Connection::offer_events`].
+    /// Copies several queued events from the ring buffer into `buf`, so that threads can deliver
+    /// the copies without the lock. Returns the batch's serial number, which a thread needs to take
+    /// a copy, or `None` if no event was copied. See [`super::Connection::offer_events`].
+    ///
+    /// Only events whose wake-up byte was seen on the socket are copied, and the last of them is
+    /// left out. Copying stops at an event that does not fit or that `accept` rejects.
     pub(super) fn offer<'a>(
         &self,
         state: &SharedState,
@@ -223,8 +228,9 @@ impl<R: Ring> Rings<R> {
         Some(claims::offer(&state.claims, count))
     }
 
-    /// Stops threads from claiming the events that `offer` has copied, and removes those that were
-    /// claimed from the ring. The ring then starts with the first event that no thread has taken.
+    /// Ends the batch of events that `offer` has copied: threads can take no more copies, and the
+    /// events that they have taken are removed from the ring buffer. The ring then starts with the
+    /// first event that no thread has taken.
     #[inline(always)]
     fn end_offer(&self, state: &SharedState) -> Result<(), Error> {
         if !claims::is_settled(&state.claims) {
@@ -235,9 +241,9 @@ impl<R: Ring> Rings<R> {
         Ok(())
     }
 
-    /// Removes the events from the ring whose copies threads have claimed for delivery since the
-    /// last `offer`. If the process is killed meanwhile, the next call of this function continues
-    /// the work.
+    /// Removes the events from the ring buffer that threads have already taken as copies from the
+    /// last batch (see `offer`), so that they are not delivered twice. If the process is killed
+    /// meanwhile, the next call of this function continues the work.
     #[inline(always)]
     pub(super) fn remove_claimed(&self, state: &SharedState) -> Result<(), Error> {
         let removed = get(&state.removed_events).wrapping_sub(get(&state.removed_before_offer));
@@ -247,9 +253,10 @@ impl<R: Ring> Rings<R> {
         Ok(())
     }
 
-    /// Returns whether a process that was killed while it took the chunk (message) at index `at`
-    /// had already decremented the ring's semaphore. The chunk may still be in the ring. After a
-    /// decrement, the semaphore is lower than the number of committed chunks, or the ring is empty.
+    /// Returns whether a killed process had decremented the semaphore for the message that it was
+    /// taking from position `at` of a ring buffer. Recovery must not decrement it twice. The
+    /// semaphore counts the unread messages, so the function compares it with the messages in the
+    /// ring. After a decrement, the semaphore is lower than their number, or the ring is empty.
     fn was_decremented(&self, ring: &R, at: usize) -> Result<bool, Error> {
         // Retry after a mismatch, because the daemon posts just after it has written a chunk.
         for _ in 0..10 {
@@ -273,9 +280,9 @@ impl<R: Ring> Rings<R> {
     }
 }
 
-/// Returns whether the socket holds a notification byte for an event that was not taken yet, or
-/// `None` at the end of the stream. The daemon sends one such byte for each event. The bytes of
-/// untaken events stay in the socket.
+/// Returns whether the daemon has signalled an event that the client has not taken yet, or `None`
+/// if the daemon has closed the socket. The daemon signals each event by one byte on the socket.
+/// The bytes of untaken events are only peeked at, so that the socket stays readable.
 fn peek_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<Option<bool>, Error> {
     if state.announced_events() > 0 {
         return Ok(Some(true));
@@ -293,7 +300,8 @@ fn peek_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<Opt
     }
 }
 
-/// Reads and discards the notification bytes that [`peek_notifications`] has seen in the socket.
+/// Reads and discards the daemon's wake-up bytes (one per event) that [`peek_notifications`] has
+/// seen, so that they no longer keep the socket readable.
 fn remove_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<(), Error> {
     let count = (get(&state.peeked_bytes) as usize).min(MAX_NOTIFY_BYTES);
     // Clear the counters first, because the process may be killed: an extra byte in the socket is

@@ -29,8 +29,9 @@ pub(super) trait Transport {
     /// Returns the level at which the daemon throttles requests, or 0 if flow control is off.
     fn flow_control(&self) -> Result<u32, Error>;
 
-    /// Sends a request, and counts it in `state.sent` if it `has_reply`. Returns false, and sends
-    /// nothing, if the socket is full. Call `notify` next, to wake the daemon.
+    /// Sends a request to the daemon without blocking. If the request expects a reply
+    /// (`has_reply`), also increments `state.sent`. Returns false, and sends nothing, if the socket
+    /// is full. Call `notify` next, to wake the daemon.
     fn send(
         &self,
         state: &SharedState,
@@ -39,19 +40,20 @@ pub(super) trait Transport {
         has_reply: bool,
     ) -> Result<bool, Error>;
 
-    /// Wakes the daemon by one byte on `setup` for each request that has had no such byte. Returns
-    /// false if the socket is full.
+    /// Wakes the daemon so that it reads new requests: sends one byte on the stream socket `setup`
+    /// for each request that has had none yet. Datagrams need no such byte. Returns false if the
+    /// socket is full.
     fn notify(&self, state: &SharedState, setup: BorrowedFd<'_>) -> Result<bool, Error>;
 
-    /// Returns whether the daemon would hang if the client gave up on a wake-up byte that
-    /// [`Self::notify`] could not send. Corosync expects one byte on the socket for each request
-    /// that it has read, and serves nobody until that has arrived.
+    /// Returns whether the daemon may be stuck waiting for a wake-up byte that [`Self::notify`]
+    /// could not send. Corosync expects one byte on the socket for each request that it has read,
+    /// and serves nobody until that byte has arrived.
     fn can_block_daemon(&self, _: &SharedState) -> bool {
         false
     }
 
-    /// Returns whether corosync would execute the last request even if the client disconnected now.
-    /// That is so once corosync has read the request from the ring, and always with datagrams,
+    /// Returns whether it is too late to cancel the last request by disconnecting. With ring
+    /// buffers, it is too late once corosync has read the request. With datagrams it always is,
     /// because corosync reads queued datagrams before it notices that their sender has left.
     fn is_irrevocable(&self) -> Result<bool, Error> {
         Ok(!Self::HAS_RINGS || self.unread_requests()? == 0)
@@ -71,8 +73,8 @@ pub(super) trait Transport {
     /// the reply's length.
     fn receive(&self, state: &SharedState, buf: &mut RecvBuf<'_>) -> Result<Option<usize>, Error>;
 
-    /// Prepares a wait for a reply and returns what to wait for, or `None` if the reply has
-    /// arrived.
+    /// Prepares to wait for the daemon's next reply, but does not block. Returns the condition to
+    /// wait for, such as a futex change or a readable socket, or `None` if the reply has arrived.
     fn start_wait(&self) -> Result<Option<Until>, Error>;
 
     /// Ends the wait for a reply that [`Self::start_wait`] has prepared.
@@ -89,7 +91,8 @@ pub(super) trait Transport {
     /// Returns whether an event is known to be queued, without a system call or the lock.
     fn has_event(&self) -> bool;
 
-    /// Checks whether an event can be taken, after `poll` has reported `ready` for the connection.
+    /// Returns whether an event from the daemon is queued and can be taken. Call this after `poll`
+    /// on the connection's descriptors, with its result in `ready`.
     fn find_event(
         &self,
         state: &SharedState,

@@ -15,8 +15,9 @@ use std::os::unix::net::UnixStream;
 
 impl Server {
     /// Accepts up to [`MAX_ACCEPTS`] clients, round-robin from the listening sockets whose ids are
-    /// in `ready`. Making room for them may complete an older client's handshake, which `authorize`
-    /// then decides and `events` reports.
+    /// in `ready`. If too many handshakes are incomplete, the server closes an older client, or
+    /// answers its handshake if that has arrived. `authorize` then admits or refuses that client,
+    /// and `events` reports its new connection.
     pub(super) fn accept_clients(
         &mut self,
         mut ready: BTreeSet<u64>,

@@ -45,11 +45,12 @@ pub(super) struct Connection {
     /// The events that are not in their ring yet, because the ring is full or `Server::hold_events`
     /// keeps them back.
     events: VecDeque<Vec<u8>>,
-    /// The total size of `replies` and `events`, which must not exceed `queue_limit`.
+    /// The total size in bytes of the messages in `replies` and `events`. If it would exceed
+    /// `queue_limit`, the client is disconnected.
     queued_bytes: usize,
     queue_limit: usize,
-    /// The number of events in the ring whose notification byte, which wakes the client's `poll`,
-    /// did not fit into the socket.
+    /// The number of wake-up bytes that the server still has to send, because the client's socket
+    /// was full. The server sends one such byte for each event, to wake the client's `poll`.
     unsent_notifications: usize,
     /// The number of requests that were taken from the ring and have not been replied to.
     unanswered: usize,
@@ -65,9 +66,11 @@ pub(super) struct Connection {
 pub(super) enum Output {
     Reply(Vec<u8>),
     Event(Vec<u8>),
-    /// Starts (true) or stops (false) keeping replies out of their ring.
+    /// With true, keeps the connection's replies queued in the server, to simulate a slow daemon.
+    /// With false, sends them to the client again.
     HoldReplies(bool),
-    /// Starts (true) or stops (false) keeping events out of their ring.
+    /// With true, keeps the connection's events queued in the server, to simulate a slow daemon.
+    /// With false, sends them to the client again.
     HoldEvents(bool),
     Close,
 }
@@ -77,9 +80,10 @@ pub(super) enum Output {
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub(super) requests: Vec<Vec<u8>>,
-    /// The total size of `requests`.
+    /// The total size in bytes of the messages in `requests`.
     pub(super) bytes: usize,
-    /// Whether a limit has ended the batch, so that the ring may contain more requests.
+    /// Whether the server has stopped reading at its limit on the number or size of requests, so
+    /// that the client's ring buffer may contain more.
     pub(super) more: bool,
 }
 
@@ -189,8 +193,9 @@ impl Connection {
         self.flush()
     }
 
-    /// Appends a message to the queue that `queue` selects. Fails if the connection's queues would
-    /// exceed their limit.
+    /// Queues a reply or event in the server until it can be written to the client's ring buffer.
+    /// `queue` selects the connection's queue of replies or of events. Fails if both queues
+    /// together would exceed their limit in bytes.
     fn enqueue(
         &mut self,
         bytes: Vec<u8>,
@@ -229,8 +234,9 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns whether a message waits for room in a ring. The server must then retry, because the
-    /// client gives no notice when it makes room.
+    /// Returns whether a reply or event is still queued in the server because the client's ring
+    /// buffer is full. The server must then retry, because the client gives no notice when it makes
+    /// room.
     pub(super) fn is_blocked(&self) -> bool {
         let replies = !self.replies_held && !self.replies.is_empty();
         replies || (!self.events_held && !self.events.is_empty())
@@ -249,7 +255,8 @@ impl Connection {
         self.queued_bytes
     }
 
-    /// Returns the size of the queued messages and the number of unsent notification bytes.
+    /// Returns what the server still has to send to this client: the size in bytes of the queued
+    /// replies and events, and the number of wake-up bytes that did not fit into the socket.
     /// Comparing two results shows whether [`Self::flush`] has sent anything.
     pub(super) fn unsent(&self) -> (usize, usize) {
         (self.queued_bytes, self.unsent_notifications)
@@ -336,8 +343,9 @@ impl Server {
         self.output(conn, Output::Reply(bytes));
     }
 
-    /// Marks a request that has no reply, such as cpg's multicast, as answered. Otherwise
-    /// `is_drained` would count the request as in flight for ever.
+    /// Counts one of the connection's requests as answered, without sending anything. Call this for
+    /// a request that never gets a reply, such as cpg's multicast. Otherwise `is_drained` would
+    /// report for ever that a request is in flight.
     pub fn skip_reply(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get_mut(&conn.0) {
             connection.skip_reply();

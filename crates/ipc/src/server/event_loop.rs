@@ -110,8 +110,9 @@ impl Server {
         }
     }
 
-    /// Runs `act` on a connection, and then updates the server's total of queued bytes and its sets
-    /// of connections that have something left to send. Disconnects the client if `act` fails.
+    /// Runs `act`, such as sending a reply, on connection `id`, and disconnects the client if that
+    /// fails. Then updates the server's records: the total size of the queued messages, and which
+    /// connections must be retried because their ring buffer or socket is full.
     pub(super) fn update_connection(
         &mut self,
         id: u64,
@@ -152,8 +153,9 @@ impl Server {
         self.limit_queued_bytes();
     }
 
-    /// If all queues together exceed their limit, disconnects the client that has the longest queue
-    /// among the clients with a full ring.
+    /// Disconnects one client if the replies and events that are queued for all clients exceed
+    /// `Limits::queued_bytes_in_all`. Among the clients whose ring buffer is full, chooses the one
+    /// with the most queued bytes.
     fn limit_queued_bytes(&mut self) {
         if self.queued <= self.limits.queued_bytes_in_all {
             return;

@@ -56,8 +56,9 @@ fn message_size(service: Service) -> RangeInclusive<u32> {
     }
 }
 
-/// Returns an upper bound for the size in bytes of a service's requests. While this much room is
-/// left in the request ring, the server need not publish its read index.
+/// Returns an upper bound for the size in bytes of a service's requests. While this much of a
+/// client's ring buffer is free, the server can put off returning the space of the requests that it
+/// has read, which saves system calls.
 pub(super) fn largest_request(service: Service) -> usize {
     match service {
         // 4,096 bytes of extra information.

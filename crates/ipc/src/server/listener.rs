@@ -21,8 +21,8 @@ pub(super) struct Listener {
     pub(super) service: Service,
     socket: UnixListener,
     path: PathBuf,
-    /// The device and inode numbers of the socket file, so that a successor's file at `path` is not
-    /// removed.
+    /// The device and inode numbers of the socket file that this listener has created. The file at
+    /// `path` is removed only if they still match, because another server may have replaced it.
     identity: (u64, u64),
     /// A descriptor in reserve. When descriptors run out, closing this one lets the server accept
     /// and refuse a client.
@@ -83,8 +83,9 @@ impl Listener {
         }
     }
 
-    /// Accepts and at once closes a client for which no descriptor is free, by using the spare
-    /// descriptor. Otherwise epoll would report the waiting client forever.
+    /// Turns away one waiting client when the process has run out of descriptors. Closes a
+    /// descriptor that is kept in reserve, accepts the client and closes its socket at once.
+    /// Otherwise epoll would report the waiting client forever.
     fn refuse_one(&mut self) {
         if self.spare.take().is_some() {
             let _ = self.socket.accept();
@@ -174,8 +175,9 @@ impl Server {
         }
     }
 
-    /// Returns whether `id` is a paused listening socket, or a connection that was made through
-    /// such a socket. An epoll result from before the pause may still contain the id.
+    /// Returns whether the server must ignore the socket `id`, because `set_paused` simulates a
+    /// hung daemon there. That applies to a paused listening socket, and to the connections that
+    /// were made through it. An epoll result from before the pause may still contain the id.
     pub(super) fn is_paused(&self, id: u64) -> bool {
         let pending = || self.pending.get(id).map(|pending| pending.listener);
         let connection = || self.connections.get(&id).map(|conn| conn.listener);

@@ -33,22 +33,27 @@ use crate::error::Error;
 /// and closes that wait for [`Server::release`].
 #[derive(Debug, Default)]
 pub(super) struct Lockstep {
-    /// The accepted clients whose handshake has not been read.
+    /// The clients whose sockets were accepted, and that wait for `Server::poll` to read and answer
+    /// their connection request (handshake).
     arrived: Vec<AcceptedClient>,
-    /// The requests that clients have left in their rings when they disconnected.
+    /// The requests that were still unread when their clients disconnected. The next `Server::poll`
+    /// returns them.
     last_requests: Vec<ServerEvent>,
     /// The replies, events and other outputs that wait for [`Server::release`], by connection id
     /// and oldest first.
     held: BTreeMap<u64, VecDeque<Output>>,
-    /// Describes the replies, events and other actions that were deferred (added to `held`) since
-    /// [`Server::take_held`] last reported them.
+    /// One entry for each reply, event or other action that the server has deferred since the last
+    /// call of [`Server::take_held`], which returns this list. The actions themselves are in
+    /// `held`.
     new: Vec<Held>,
     /// The id of the client process that the last [`Server::poll`] has woken, by answering its
     /// handshake or sending what did not fit before.
     woken: Option<u32>,
 }
 
-/// A client whose socket was accepted in lockstep, and whose handshake has not been read yet.
+/// A new client whose socket was accepted, but whose connection request (handshake) has not been
+/// read yet. In lockstep, the mode for reproducible runs, `Server::poll` answers such clients one
+/// at a time.
 #[derive(Debug)]
 struct AcceptedClient {
     /// The id of the process that has connected.
@@ -80,9 +85,9 @@ pub enum HeldKind {
     Event,
     /// Closes the connection.
     Close,
-    /// Starts or stops keeping a connection's replies or events from its client, as a call of
-    /// [`Server::hold_replies`] or [`Server::hold_events`] has asked. Stopping lets the queued
-    /// messages through.
+    /// Pauses or resumes the delivery of a connection's replies or events, as a call of
+    /// [`Server::hold_replies`] or [`Server::hold_events`] has asked. Resuming sends the messages
+    /// that were queued meanwhile.
     Switch,
 }
 
@@ -107,8 +112,9 @@ impl Server {
         new.map(std::mem::take).unwrap_or_default()
     }
 
-    /// Returns the event that the next [`Self::release`] would send on a connection, or `None` if
-    /// the next deferred output is not an event.
+    /// Returns the bytes of the event that the next [`Self::release`] would send to a client. In
+    /// lockstep, the mode for reproducible runs, all output waits for `release`. Returns `None` if
+    /// nothing waits for this connection, or if the oldest waiting output is not an event.
     #[must_use]
     pub fn held_event(&self, conn: ConnId) -> Option<&[u8]> {
         match self.lockstep.as_ref()?.held.get(&conn.0)?.front()? {
@@ -117,8 +123,9 @@ impl Server {
         }
     }
 
-    /// Carries out the oldest reply, event or other output that lockstep has deferred for a
-    /// connection, which may wake the client. Does nothing if the connection has ended.
+    /// Lets a connection's oldest deferred output through: sends a reply or event, closes the
+    /// connection, or pauses or resumes delivery. That may wake the client. Output is deferred only
+    /// in lockstep, the mode for reproducible runs. Does nothing if the connection has ended.
     pub fn release(&mut self, conn: ConnId) {
         let lockstep = self.lockstep.as_mut();
         let held = lockstep.and_then(|lockstep| lockstep.held.get_mut(&conn.0));
@@ -154,7 +161,8 @@ impl Server {
         readable.copied().map(ConnId)
     }
 
-    /// Carries out a reply, event or other output at once, or in lockstep defers it until
+    /// Sends a reply or event to a client, or carries out another `Output` such as closing the
+    /// connection. In lockstep, the mode for reproducible runs, the action is instead queued until
     /// [`Self::release`].
     pub(super) fn output(&mut self, conn: ConnId, output: Output) {
         let (Some(lockstep), Some(connection)) =
@@ -211,10 +219,10 @@ impl Server {
         }
     }
 
-    /// Records all new clients, requests and disconnects for the next `poll` without answering
-    /// them, by repeating [`Self::collect_input`] until no client's socket is ready. Returns
-    /// whether a descriptor is readable that was passed to `watch`, `watch_unreported` or
-    /// `watch_side_channel`.
+    /// Records all new clients, requests and disconnects for the next `poll`, without answering
+    /// them. Asks epoll and calls [`Self::collect_input`] until no client's socket is ready.
+    /// Returns whether one of the caller's own descriptors is readable: those that it has passed to
+    /// `watch`, `watch_unreported` or `watch_side_channel`.
     pub(super) fn collect_all_input(&mut self) -> Result<bool, Error> {
         loop {
             self.ready = self.poller.wait(Some(Duration::ZERO))?;
@@ -225,11 +233,13 @@ impl Server {
         }
     }
 
-    /// Accepts the new clients and notes the requests and disconnects that epoll has reported,
-    /// without answering any of them. Leaves the other descriptors in `self.ready`, and returns
-    /// whether there was anything to collect.
+    /// Records what clients have done, for the next `poll`, without answering them. Goes through
+    /// the descriptors that epoll has reported in `self.ready`: accepts new clients, and notes
+    /// requests and disconnects. Other descriptors stay in `self.ready`. Returns whether any was
+    /// handled.
     ///
-    /// Notification bytes are read at once, because libqb's client spins on a full socket.
+    /// The bytes by which a client signals its requests are read at once, because libqb's client
+    /// spins on a full socket.
     pub(super) fn collect_input(&mut self) -> bool {
         let reported = std::mem::take(&mut self.ready);
         let (mut arrived, mut requests) = (Vec::new(), Vec::new());
@@ -258,10 +268,10 @@ impl Server {
         self.ready.len() < reported.len()
     }
 
-    /// Does the work of `Server::poll` in lockstep: returns all requests and disconnects that
-    /// `collect_input` has noted, ordered by connection. If there are none, wakes at most one
-    /// client instead, by answering its handshake or refilling its ring. `authorize` admits or
-    /// refuses a new client.
+    /// Returns the requests and disconnects that `collect_input` has recorded, ordered by
+    /// connection. This is `Server::poll` in lockstep, the mode for reproducible runs. If there are
+    /// none, wakes at most one client instead: answers its handshake, or sends it messages that did
+    /// not fit into its ring buffer before. `authorize` admits or refuses a new client.
     pub(super) fn poll_in_lockstep(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
@@ -288,9 +298,10 @@ impl Server {
         events
     }
 
-    /// Reads and answers one handshake, and returns the id of the client's process. For a
-    /// reproducible order, a new client is chosen by the lowest listener id, and then by the oldest
-    /// process.
+    /// Reads the connection request (handshake) of one waiting client, and admits or refuses the
+    /// client. Returns the client's process id, or `None` if no client waits. For a reproducible
+    /// order, a new client is chosen by the lowest id of its listening socket, and then by the
+    /// oldest process.
     fn answer_handshake(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
@@ -325,8 +336,9 @@ impl Server {
         self.paused.contains(&listener) && self.listeners.contains_key(&listener)
     }
 
-    /// Finds the first client that has made room in its full ring or socket, and sends it what did
-    /// not fit before. Returns the id of that client's process.
+    /// Sends one client the messages or wake-up bytes that did not fit into its ring buffer or
+    /// socket before. Chooses the first client that has made room since, and returns its process
+    /// id. Returns `None` if nothing could be sent.
     pub(super) fn refill_ring(&mut self) -> Option<u32> {
         // Flush one connection after another, and stop at the first where something was sent.
         self.blocked.clone().into_iter().find_map(|id| {

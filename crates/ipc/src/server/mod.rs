@@ -92,8 +92,8 @@ const MAX_DISCONNECTS: usize = 8;
 /// The token (the number by which epoll reports a descriptor) of descriptors that were passed to
 /// [`Server::watch`]. The server's own sockets use their ids as tokens, which start at 1.
 const WATCHED: u64 = 0;
-/// The number by which epoll reports descriptors that were passed to [`Server::watch_unreported`].
-/// These end a `Server::wait` without affecting its result.
+/// The epoll token of the descriptors that were passed to [`Server::watch_unreported`]. Such a
+/// descriptor ends a `Server::wait` when it is readable, but does not make it return true.
 const UNREPORTED: u64 = u64::MAX;
 /// The number by which epoll reports the descriptor that was passed to
 /// [`Server::watch_side_channel`], on which clients send reports outside of libqb's protocol.
@@ -135,12 +135,13 @@ pub struct Server {
     /// The size in bytes of the replies and events that all connections have yet to write to their
     /// rings.
     queued: usize,
-    /// The ids of the connections whose socket is polled for writability, because notification
-    /// bytes did not fit.
+    /// The ids of the connections whose socket was too full for the bytes that wake the client for
+    /// its events. epoll reports when these sockets are writable again.
     want_writable: BTreeSet<u64>,
     /// The ids of the listening sockets that [`Server::set_paused`] has paused.
     paused: BTreeSet<u64>,
-    /// Disconnects that the next [`Server::poll`] reports.
+    /// A `ServerEvent::Disconnected` for each connection that has ended other than by `close`,
+    /// until the next [`Server::poll`] returns it.
     ended: Vec<ServerEvent>,
     /// Copies of the messages that were sent, or `None` until [`Server::record_sent`] is called.
     sent: Option<Vec<Sent>>,
@@ -308,8 +309,9 @@ impl Server {
         self.poller.add(fd, WATCHED)
     }
 
-    /// Makes [`Self::wait`] also return when `fd` is readable, but without affecting the result of
-    /// `wait`. This suits a descriptor that the caller reads after every wait anyway.
+    /// Makes [`Self::wait`] also wake up when `fd` is readable. Unlike with `watch`, that does not
+    /// make `wait` return true. This suits a descriptor that the caller reads after every wait
+    /// anyway.
     ///
     /// # Errors
     ///
@@ -365,11 +367,13 @@ impl Server {
         Ok(self.ready.iter().any(|ready| ready.token == WATCHED))
     }
 
-    /// Checks for input without waiting. Returns whether [`Self::poll`] has something to do at
-    /// once, a client has just been sent a delayed message, or a watched descriptor is readable.
+    /// Checks the clients' sockets without waiting, and returns whether there is more work. That is
+    /// so if [`Self::poll`] has something to do at once, or a descriptor that the caller watches is
+    /// readable. It is also so if this call has sent a client a message that did not fit before.
     ///
-    /// In [lockstep](Self::begin_lockstep), the function stores the clients' input for the next
-    /// `poll`, and returns only whether a watched descriptor is readable.
+    /// In [lockstep](Self::begin_lockstep), the mode for reproducible runs, the function stores the
+    /// clients' input for the next `poll`, and returns only whether a watched descriptor is
+    /// readable.
     ///
     /// # Errors
     ///

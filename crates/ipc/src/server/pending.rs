@@ -147,8 +147,8 @@ pub(super) struct PendingConnections {
     pending: BTreeMap<u64, PendingConnection>,
     /// The ids of each process's pending connections.
     by_process: BTreeMap<i32, BTreeSet<u64>>,
-    /// The ids of the pending connections, ordered by the start of their timeout. The connections
-    /// of paused listening sockets are missing.
+    /// The start time and id of each connection whose handshake can time out, oldest first. The
+    /// connections of a paused listening socket are left out, because their timeouts do not run.
     by_age: BTreeSet<(Instant, u64)>,
 }
 
@@ -224,8 +224,9 @@ impl PendingConnections {
         }
     }
 
-    /// Restarts the handshake timeouts of a listening socket's connections at `since`, or stops the
-    /// timeouts if `since` is `None`. Also calls `update` for each of these connections.
+    /// Restarts or stops the handshake timeouts of the clients of one listening socket, when the
+    /// socket is resumed or paused. `since` is the new start time, and `None` stops the timeouts.
+    /// Also calls `update` with each of these connections and its id.
     pub(super) fn set_timers(
         &mut self,
         listener: u64,

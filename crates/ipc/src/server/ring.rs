@@ -104,17 +104,19 @@ fn create(path: &Path) -> Result<File, Error> {
         .map_err(|e| Error::system("open", e))
 }
 
-/// The server's end of the request ring.
+/// Reads one client's requests from the ring buffer that the client shares with the server.
 ///
-/// The client needs the published read index and the semaphore only to compute the free space. To
-/// save system calls, the server updates both late: after at most [`MAX_LAG`] chunks, and always in
-/// time to leave room for the service's largest request. Taken chunks are not marked as consumed. A
-/// client that increments the semaphore without writing therefore makes the server read old
-/// requests again, at most one ring full.
+/// The server reports what it has read by the shared read index and the semaphore, which the client
+/// needs only to compute the free space. To save system calls, the server updates both late: after
+/// at most [`MAX_LAG`] requests, and always in time to leave room for the service's largest
+/// request.
+///
+/// Requests that were read are not marked as consumed. A client that increments the semaphore
+/// without writing therefore makes the server read old requests again, at most one ring full.
 #[derive(Debug)]
 pub(super) struct Consumer {
     files: RingFiles,
-    /// The index, in words, of the next chunk to take.
+    /// The position of the next unread request in the ring buffer, in 32-bit words.
     at: usize,
     /// The number of requests that the server has read, but whose space in the ring it has not yet
     /// returned to the client.
@@ -122,7 +124,8 @@ pub(super) struct Consumer {
     /// The size in 32-bit words of the requests that the server has read, but whose space in the
     /// ring it has not yet returned to the client.
     lag_words: usize,
-    /// The size in bytes of the service's largest request.
+    /// The size in bytes of the largest request that the client's service has. The server returns
+    /// the space of read requests to the client early enough for such a request to fit.
     largest: usize,
 }
 
@@ -137,8 +140,8 @@ impl Consumer {
         })
     }
 
-    /// Returns the number of chunks that the client has written and the server has not taken,
-    /// according to the semaphore. Fails if the ring cannot hold that many.
+    /// Returns the number of requests that the client has written to the ring buffer and the server
+    /// has not read, according to the shared semaphore. Fails if the ring cannot hold that many.
     pub(super) fn waiting(&self) -> Result<usize, Error> {
         let counted = self.files.header.get(COUNT)?;
         let waiting = counted.checked_sub(self.lag_chunks).ok_or(MISCOUNTED)? as usize;
@@ -153,8 +156,8 @@ impl Consumer {
         self.files.data.words() * 4
     }
 
-    /// Takes the next chunk, and returns a copy of its payload. Call this only while chunks are
-    /// [waiting](Self::waiting).
+    /// Takes the client's next request out of the ring buffer, and returns a copy of it. Call this
+    /// only while [waiting](Self::waiting) is above 0.
     pub(super) fn take(&mut self) -> Result<Vec<u8>, Error> {
         let mut first = [0; FIRST_READ];
         self.files.data.read(self.at, &mut first)?;
@@ -182,8 +185,8 @@ impl Consumer {
         Ok(chunk)
     }
 
-    /// Returns the space of the taken chunks to the client, by updating the semaphore and the
-    /// shared read index.
+    /// Lets the client reuse the space in the ring buffer of the requests that the server has read.
+    /// Subtracts them from the shared semaphore, and stores the new read index in the header file.
     fn publish(&mut self) -> Result<(), Error> {
         let chunks = std::mem::take(&mut self.lag_chunks);
         self.lag_words = 0;
@@ -210,10 +213,12 @@ pub(super) struct Producer {
     /// The index, in words, at which the next chunk is written. The client does not need this
     /// index, so it is never published.
     at: usize,
-    /// The client's read index, as the server has last seen it.
+    /// The position in the ring buffer, in 32-bit words, up to which the client had read when the
+    /// server last checked.
     read: usize,
-    /// The ring index at which each unread message ends, oldest first. The client's read index can
-    /// only advance to one of these values.
+    /// For each message that the client has not read, the position in the ring buffer at which it
+    /// ends, in 32-bit words and oldest first. A client that moves its read index to any other
+    /// position violates the protocol.
     ends: VecDeque<u32>,
 }
 
@@ -267,7 +272,8 @@ impl Producer {
         Ok(self.ends.len())
     }
 
-    /// Returns the ring's free space in bytes, by the last known read index.
+    /// Returns the number of free bytes in the ring buffer. Uses the client's read index as the
+    /// server has last seen it, so more may be free by now.
     fn free(&self) -> usize {
         if self.ends.is_empty() {
             return self.files.data.words() * 4;
@@ -276,9 +282,9 @@ impl Producer {
         gap.saturating_sub(1) * 4
     }
 
-    /// Finds out which messages the client has read, from its read index in the ring's header, and
-    /// removes them from `ends`. Fails unless the index is unchanged or at the end of an unread
-    /// message.
+    /// Fetches the client's read index from the ring buffer's header file, and stops counting the
+    /// messages before that index as unread. Fails if the index has moved to a position at which no
+    /// unread message ends.
     fn update_read_index(&mut self) -> Result<(), Error> {
         let index = self.files.header.get_untorn(READ_INDEX)?;
         if index as usize == self.read {

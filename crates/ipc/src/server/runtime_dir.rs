@@ -30,9 +30,9 @@ const PREFIX: &str = "quorate-";
 /// to `rmdir`.
 const STICKY_BIT: u32 = 0o1000;
 
-/// The name of the socket in a server's directory by which commands control a simulated cluster.
-/// Releases before 0.1.4 do not set [`STICKY_BIT`], so their directories are recognized by this
-/// socket.
+/// The file name of the socket through which commands control a simulated cluster. Here it serves
+/// to recognize a server's directory from a release before 0.1.4, which does not mark its directory
+/// with [`STICKY_BIT`].
 const CONTROL_SOCKET: &str = "control";
 
 /// The server's directory, with one subdirectory per connection. Dropping the value removes the
@@ -46,7 +46,8 @@ const CONTROL_SOCKET: &str = "control";
 #[derive(Debug)]
 pub(super) struct RuntimeDir {
     path: PathBuf,
-    /// Whether other users may traverse the directory.
+    /// Whether other users may traverse the server's directory (mode 0711), so that their clients
+    /// can reach the files of their ring buffers.
     open: bool,
     /// The open directory, whose `flock` shows other servers that this server is alive.
     _lock: File,
@@ -241,8 +242,9 @@ fn is_server_name(name: &str) -> bool {
     rest.starts_with("served-") || rest.split_once('-').is_some_and(are_numbers)
 }
 
-/// Returns whether a directory has the mode that servers use, and the sticky bit or a control
-/// socket. The name does not suffice, because a user's directory can be called
+/// Returns whether a directory was created by a Quorate server, and so may be removed once that
+/// server is gone. It must have mode 0700 or 0711, and either the sticky bit or a socket named
+/// `control`. The name does not suffice, because a user's directory can be called
 /// `quorate-20270103-1200` too.
 fn is_made_by_server(path: &Path) -> bool {
     let mode = fs::symlink_metadata(path).map_or(0, |meta| meta.mode() & 0o1777);
@@ -280,8 +282,9 @@ fn make_writable(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Locks a directory that belongs to this user or root, and returns the descriptor that holds the
-/// lock. Returns `None` if another server holds the lock.
+/// Takes the `flock` of a directory that a dead server has left behind, and returns the descriptor
+/// that holds the lock. Returns `None` if a running server holds the lock, or if the directory
+/// belongs neither to this user nor to root.
 fn lock_if_abandoned(path: &Path) -> Option<File> {
     let before = fs::symlink_metadata(path).ok()?;
     if !before.is_dir() || !is_trusted_owner(before.uid()) {

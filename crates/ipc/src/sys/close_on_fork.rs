@@ -22,16 +22,17 @@ use std::sync::atomic::{AtomicPtr, AtomicU64, Ordering::SeqCst};
 use super::lock::map_shared_zeros;
 use crate::error::Error;
 
-/// The number of sockets that the table can list. libncssdk has at most five connections at a time,
-/// with up to three sockets each.
+/// The most sockets that a process can register to be closed in its forked children. libncssdk has
+/// at most five connections at a time, with up to three sockets each.
 const CAPACITY: usize = 64;
 
 /// The sockets that a forked child must close. A zeroed table is empty.
 struct SocketTable {
-    /// The number of forked children that have begun to read `sockets`. If it changes while the
-    /// parent lists a new socket, a child may have missed the entry.
+    /// The number of forked children that have begun to close the sockets in this table. If the
+    /// number changes while the parent adds a new socket, a child may have missed that socket.
     children: AtomicU64,
-    /// Each element is a [`SocketId`], or 0. An element whose socket has been closed is free.
+    /// The sockets that a forked child must close, each as a [`SocketId`]. An element is free if it
+    /// is 0, or if its socket has been closed.
     sockets: [AtomicU64; CAPACITY],
 }
 
@@ -132,8 +133,8 @@ pub(super) fn is_enabled() -> bool {
     table_of_this_thread().is_some()
 }
 
-/// Closes the sockets that the parent has listed, and unmaps the parent's table. The fork handler
-/// calls this in the child.
+/// Closes the inherited sockets that the parent has registered to be closed on `fork`, and unmaps
+/// the table that lists them. The `pthread_atfork` handler calls this in the child.
 pub(crate) fn close_in_child() {
     let address = TABLE.swap(ptr::null_mut(), SeqCst);
     // SAFETY: the child has inherited the mapping.

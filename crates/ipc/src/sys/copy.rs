@@ -14,7 +14,8 @@ use std::mem::MaybeUninit;
 /// `memcpy`.
 const BY_WORDS: bool = cfg!(any(loom, miri));
 
-/// Appends the first `len` bytes of the shared words to `room`, as far as they fit.
+/// Copies the first `len` bytes of `from`, which is memory shared with another process, to the
+/// receive buffer `room`. Bytes that do not fit are left out.
 #[inline(always)]
 pub(crate) fn load(from: &[AtomicU32], len: usize, room: &mut RecvBuf<'_>) {
     // SAFETY: only initialized bytes are written to `to`.
@@ -31,7 +32,8 @@ pub(crate) fn load(from: &[AtomicU32], len: usize, room: &mut RecvBuf<'_>) {
     unsafe { room.advance(len) };
 }
 
-/// Copies `bytes` into the shared words, from the byte `offset` on. Panics if they do not fit.
+/// Copies `bytes` into `to`, which is memory shared with another process, starting at the byte
+/// `offset`. Panics if they do not fit.
 #[inline(always)]
 pub(crate) fn store(to: &[AtomicU32], offset: usize, bytes: &[u8]) {
     let len = bytes.len();

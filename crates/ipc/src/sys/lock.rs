@@ -27,8 +27,8 @@ pub(crate) struct ForkShared<T> {
     /// The length in bytes of the buffer that follows the mutex and the value in the shared
     /// mapping.
     len: usize,
-    /// The number of other clones in this process that refer to the block. Points into a leaked
-    /// box.
+    /// A reference count: the number of other clones in this process that use the same shared
+    /// mapping. Points into a leaked box.
     clones: NonNull<AtomicUsize>,
 }
 
@@ -59,9 +59,9 @@ pub(crate) struct Locked<'a, T> {
 pub(crate) enum LockResult<'a, T> {
     /// The caller holds the lock, and the previous holder has released it normally.
     Taken(Locked<'a, T>),
-    /// The caller holds the lock, but the previous holder's changes may be incomplete. That holder
-    /// was killed, or left by `longjmp` from a signal handler where a sandbox does not allow
-    /// blocking signals.
+    /// The caller now holds the lock, but the previous holder never released it, and may have left
+    /// the data half changed. That holder was killed, or a signal handler has left by `longjmp`.
+    /// The latter is possible only where a sandbox forbids blocking signals.
     Abandoned(Locked<'a, T>),
     /// Another thread or process still holds the lock after [`LOCK_TIMEOUT_NS`].
     Busy,
@@ -93,7 +93,8 @@ impl<T: FromZeros + Sync> ForkShared<T> {
         Ok(shared)
     }
 
-    /// Returns the value without locking, for fields that may be accessed without the lock.
+    /// Returns the value that is shared with forked children, without taking its lock. Use this
+    /// only for fields that may be accessed without the lock.
     #[inline(always)]
     pub(crate) fn get(&self) -> &T {
         // SAFETY: the mapping lives as long as `self`, zeros are a valid `T`, and there is no

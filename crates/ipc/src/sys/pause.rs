@@ -96,8 +96,9 @@ impl Pause {
         }
     }
 
-    /// Marks the wait as [brief](Self::is_brief), so that the caller may keep signals blocked
-    /// during it, and limits it to `BRIEF_TIMEOUT`.
+    /// Returns this wait with its time limit cut to `BRIEF_TIMEOUT`, and marked as
+    /// [brief](Self::is_brief). The mark tells the caller that it may keep signals blocked while it
+    /// waits.
     pub(crate) fn brief(self) -> Self {
         Self {
             limit: self.limit.min(BRIEF_TIMEOUT),
@@ -174,8 +175,9 @@ impl EventWait {
         }
     }
 
-    /// Packs the two descriptors into a nonzero number. A C library stores that number in an
-    /// atomic, so that its dispatch can wait for events without holding on to the connection.
+    /// Packs the two descriptors to poll, for events and for the daemon's exit, into one nonzero
+    /// number. A C library stores that number in an atomic, so that a function such as
+    /// `cpg_dispatch` can wait for events without a reference to the connection.
     pub fn to_bits(self) -> u64 {
         !((self.event as u64) << 32 | self.setup as u64)
     }
@@ -205,9 +207,9 @@ impl EventWait {
     }
 }
 
-/// Sleeps for `time` in [`poll_nothing`], which shows the number `hint` to the simulator's preload
-/// library. Continues after a signal, but not after another error. A thread can leave this function
-/// by exit, cancellation or `longjmp`.
+/// Sleeps for `time` by calling `poll` without descriptors. The number `hint` tells the simulator's
+/// preload library what the sleep is for: see [`poll_nothing`]. Continues after a signal, but not
+/// after another error. A thread can leave this function by exit, cancellation or `longjmp`.
 pub(crate) fn sleep(time: Duration, hint: usize) {
     let end = now().saturating_add(time);
     let mut left = time;
@@ -221,8 +223,9 @@ pub(crate) fn sleep(time: Duration, hint: usize) {
     }
 }
 
-/// Calls `poll` without descriptors, and passes `hint` as the address of the empty array. The
-/// kernel ignores that address, but the simulator's preload library can see it.
+/// Calls `poll` without descriptors, to pass the number `hint` to the simulator's preload library,
+/// which intercepts the call. `hint` is given as the address of the empty array, which the kernel
+/// ignores. Sleeps for `timeout_ms`, and returns the result of `poll`.
 pub(crate) fn poll_nothing(hint: usize, timeout_ms: i32) -> i32 {
     // SAFETY: the count is 0, so nothing is read at the address.
     unsafe { poll(ptr::without_provenance_mut(hint), 0, timeout_ms) }

@@ -10,7 +10,8 @@ use std::mem::{self, MaybeUninit};
 pub struct RecvBuf<'a> {
     /// The part of the buffer that has not been filled yet.
     left: &'a mut [MaybeUninit<u8>],
-    /// The length field of the borrowed [`RecvArray`], if any, which grows as bytes are appended.
+    /// If this cursor writes into a [`RecvArray`], a reference to that array's count of received
+    /// bytes. Appending bytes increases the count.
     filled: Option<&'a mut usize>,
     /// Whether an event that is too long for the buffer is cut off, instead of staying queued.
     truncates: bool,
@@ -34,8 +35,8 @@ impl<'a> RecvBuf<'a> {
         Self { truncates, ..self }
     }
 
-    /// Returns the length of the longest event that may be taken with this buffer. There is no
-    /// limit if the buffer truncates events.
+    /// Returns the length in bytes of the longest event that this buffer accepts. That is the
+    /// remaining capacity, or `usize::MAX` if the buffer is set to cut off longer events.
     #[inline(always)]
     pub(crate) fn longest(&self) -> usize {
         if self.truncates {
@@ -60,8 +61,9 @@ impl<'a> RecvBuf<'a> {
         unsafe { self.advance(len) };
     }
 
-    /// Lets a system call append up to `max_len` bytes. `call` returns the length of the message.
-    /// The bytes are zeroed first, which costs little compared to the system call.
+    /// Lets a system call such as `recv` write up to `max_len` bytes into the unused part of the
+    /// buffer. `call` gets that space and returns the message's length, which is passed on. The
+    /// space is zeroed first, which costs little compared to the system call.
     pub(crate) fn read<E>(
         &mut self,
         max_len: usize,

@@ -13,12 +13,13 @@ use std::sync::LazyLock;
 const ADD: u32 = 1 << 28;
 /// The code of the `FUTEX_WAKE_OP` operation that adds `1 << operand` to a word.
 const ADD_BIT: u32 = ADD | 8 << 28;
-/// The width of the operand in an encoded `FUTEX_WAKE_OP` operation, and also the operand's
-/// position.
+/// The number of bits that the operand (the number to add) has in an encoded `FUTEX_WAKE_OP`
+/// operation. The operand is also shifted left by this many bits.
 const OPERAND_BITS: u32 = 12;
 
-/// Whether the kernel sign-extends the 12-bit operand of `FUTEX_WAKE_OP`. gVisor does not, so there
-/// the upper bits of a negative operand are added one by one.
+/// Whether the kernel's `FUTEX_WAKE_OP` can add a negative number to a word, which requires that it
+/// sign-extends the 12-bit operand. gVisor does not, so there the missing upper bits are added one
+/// by one.
 static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
     // Add -1 to 1. Without sign extension the operand is 4095, and the sum is 4096.
     let mut word = 1;

@@ -37,7 +37,8 @@ pub(crate) fn event_fd() -> Result<OwnedFd, Error> {
     Ok(unsafe { OwnedFd::from_raw_fd(fd) })
 }
 
-/// Identifies the calling thread while it runs.
+/// Returns the calling thread's `pthread_self` as a number. No other running thread of the process
+/// has the same number.
 pub(crate) fn this_thread() -> usize {
     // SAFETY: pthread_self takes nothing and cannot fail.
     (unsafe { libc::pthread_self() }) as usize
