@@ -36,8 +36,8 @@ const MINORITY_KEYS: [&str; 5] = [
     "quorum.device.model",
 ];
 
-/// The keys of corosync.conf whose misconfiguration leaves a cluster short of votes. If there is
-/// advice on one of them, that advice already explains why the loss of one node stops the cluster.
+/// The keys of corosync.conf that, if set wrongly, make the loss of a single node stop the cluster.
+/// If the report already has advice on one of them, it omits its general warning about such a node.
 const MISSING_VOTES_KEYS: [&str; 4] = [
     "quorum.two_node",
     "quorum.expected_votes",
@@ -48,8 +48,8 @@ const MISSING_VOTES_KEYS: [&str; 4] = [
 /// The most nodes for which the failures are simulated again with each recommended change of
 /// corosync.conf, to warn of its side effects. Larger clusters get no such warnings.
 const MAX_NODES_FOR_FIXES: usize = 8;
-/// The most recommended changes of corosync.conf that are each tried in a further simulation, to
-/// warn of new weaknesses that they would bring.
+/// How many recommended changes of corosync.conf are checked for side effects. Each takes a further
+/// simulation of all failures, so later recommendations go unchecked.
 const MAX_FIXES: usize = 8;
 
 /// What is known about the watchdog, which resets a node if corosync stalls for too long.
@@ -104,8 +104,9 @@ pub(crate) fn add(
     }
 }
 
-/// Returns a warning if a cluster survives the loss of fewer nodes, one after another, `after` a
-/// change than `before` it.
+/// Returns a warning if a change of corosync.conf makes the cluster tolerate fewer node failures,
+/// one after another. `before` and `after` are the simulation's results without and with the
+/// change.
 fn fewer_losses(before: &Failures, after: &Failures) -> Option<String> {
     let limit = |failures: &Failures| {
         let survives = failures.survives.as_ref()?;

@@ -107,9 +107,11 @@ pub(crate) fn has_no_network(down: &[SimulatedFailure], config: &ClusterConfig) 
     !down.is_empty() && links.all(|link| down.contains(&SimulatedFailure::Link(link as u8)))
 }
 
-/// Returns the links whose addresses an edit changes, if all links of the cluster are down, and
-/// otherwise nothing. The machines of such a cluster are assumed to have moved to the new
-/// addresses, so the edit repairs these links.
+/// Returns the numbers of the links that an edit from `old` to `new` repairs by changing their
+/// addresses.
+///
+/// This applies only if `down` includes all links of the cluster. The machines are then assumed to
+/// have moved to the new addresses already. In any other case the list is empty.
 pub(crate) fn moved_links(
     down: &[SimulatedFailure],
     old: &ClusterConfig,

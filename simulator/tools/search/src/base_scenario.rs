@@ -81,14 +81,16 @@ fn include(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
     }
 }
 
-/// Converts a file to a value of `[files]`. Users commit and publish finds, so the file loses the
-/// cluster's secret key.
+/// Converts a file's content to a TOML value, for embedding it in a scenario's table `[files]`:
+/// text if it is UTF-8, and otherwise a list of bytes. corosync's secret key is removed, because
+/// users commit and publish saved scenarios.
 fn file_value(content: &[u8]) -> Value {
     let text = String::from_utf8(quorate_conf::without_secret_key(content));
     text.map_or_else(|error| error.into_bytes().into(), Value::from)
 }
 
-/// Returns the content of a value of `[files]`, which is text or a list of bytes.
+/// Returns the bytes of a file that is embedded in a scenario's table `[files]`. The TOML `value`
+/// is either text or a list of bytes.
 fn bytes_of(value: &Value) -> Vec<u8> {
     let numbers = value
         .as_array()
@@ -110,9 +112,9 @@ pub fn set_main(table: &mut Table, main: Option<&Main>) {
     }
 }
 
-/// Records in the key `default_node` that checks and properties run on `node`. The key is left out
-/// if `node` is the first node, which is the default, or if the scenario `has_main`: a table
-/// `[main]`, which names the node itself.
+/// Sets the scenario key `default_node`, which says where test commands (checks and properties)
+/// run, to `node`. The key is removed instead where it is needless: if `node` is the cluster's
+/// first node, or if `has_main` says that a table `[main]` names the node.
 pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, has_main: bool) {
     table.remove("default_node");
     if !has_main && scenario.nodes().first() != Some(&node) {
@@ -120,9 +122,9 @@ pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, ha
     }
 }
 
-/// Updates each `[[program]]` with `replaceable = true` in the TOML `table` to the name and command
-/// that it has in the parsed `scenario`. A program on the command line may have taken its place
-/// there.
+/// Copies the name and command of each program with `replaceable = true` from the parsed `scenario`
+/// back into its TOML `table`. The command line may have substituted another program, and the TOML
+/// must name the one that really runs.
 pub fn update_replaceable(table: &mut Table, scenario: &Scenario) {
     for (keys, program) in tables(table, "program").zip(&scenario.programs) {
         if program.is_replaceable {

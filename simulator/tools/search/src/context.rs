@@ -8,9 +8,11 @@ use crate::observer::Observer;
 use crate::options::Options;
 use crate::runner::HistoryRunner;
 
-/// What each part of a search, such as shrinking or replaying, needs to run histories (generated
-/// scenarios): the options, the runner, the observer, and that part's own limits on parallel runs
-/// and real time.
+/// The shared arguments of all functions that run scenarios for a search: the command-line options,
+/// the runner of subprocesses, and the observer that shows progress.
+///
+/// Each task, such as shortening or repeating a failing scenario, has a copy with its own limits on
+/// parallel runs and real time.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) options: &'a Options,

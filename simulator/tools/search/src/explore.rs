@@ -35,12 +35,16 @@ struct Exploration<'a> {
     explored: Explored,
 }
 
-/// Restores the order of parallel runs: holds back each run's result until all earlier runs have
-/// ended, and then sends it to `failures` if the run has failed.
+/// Reports the failures of parallel runs in the order of their run numbers, whichever run ends
+/// first. It stores each result until all earlier runs have ended, and then sends a failed run to
+/// the channel `failures`.
 struct ReorderBuffer {
-    /// The number of the first run whose result has not been passed on.
+    /// The number of the run whose result must be reported next. Results of later runs wait in
+    /// `ended` until this run has ended.
     next: u64,
-    /// The results that are held back, by the number of the run. A run that has passed has `None`.
+    /// The results of runs that have ended while an earlier run is still going, by run number. They
+    /// wait here so that failures are reported in order. The value is `None` for a run that has
+    /// passed.
     ended: BTreeMap<u64, Option<FailedRun>>,
     failures: SyncSender<FailedRun>,
 }
@@ -54,7 +58,8 @@ struct Workers<'a> {
     deadline: Option<Instant>,
     progress: Box<dyn Progress>,
     shared: Mutex<Exploration<'a>>,
-    /// Wakes the workers that wait for the result of an earlier run, or for the end of the search.
+    /// Signalled when a run ends or an error stops the search. A worker thread sleeps on it while
+    /// it cannot choose its next scenario, because that depends on the result of an unfinished run.
     has_changed: Condvar,
 }
 

@@ -20,9 +20,9 @@ const NOT_EXECUTED: [i32; 2] = [126, 127];
 pub struct FailedRun {
     pub history: History,
     pub verdict: Verdict,
-    /// What has gone wrong in the run; the search reports this failure, and preserves it while it
-    /// shortens the scenario. It is the run's first failure, unless the shortened scenario has
-    /// gained an earlier one.
+    /// What has gone wrong, such as a crash or a failed invariant. The search reports this failure,
+    /// and accepts only shortened scenarios that still show it. It is normally the run's first
+    /// failure, but a shortened scenario may fail in another way before it.
     pub failure: Failure,
     /// Tells the user which run has discovered the failure, as in `run 3 (seed 1003)`.
     pub origin: String,
@@ -85,8 +85,8 @@ impl FailedRun {
                 .is_some_and(|it| it.has_outlasted_stop)
     }
 
-    /// Returns the failure's signature: what the failed program or command has printed, without the
-    /// words that differ from run to run.
+    /// Returns the message of the failed program or command, without the words that differ from run
+    /// to run, such as process ids. The search compares these texts to recognize the same bug.
     pub(crate) fn signature(&self) -> String {
         match (self.program_at_fault(), &self.first_failed_check().command) {
             (Some(program), _) => signature(&program.last_line),
@@ -224,8 +224,9 @@ impl FailedRun {
         })
     }
 
-    /// Summarizes the run for the top of a report: its steps, the scheduler's delays, and the
-    /// programs' last lines.
+    /// Returns the summary that begins the report on this failed run. It lists the scenario's
+    /// steps, any threads or child processes that were delayed on purpose, and the programs' last
+    /// lines of output.
     #[must_use]
     pub fn synopsis(&self) -> Synopsis {
         // Parsing the history cannot fail, because it has already run.
@@ -245,9 +246,9 @@ impl FailedRun {
     }
 }
 
-/// Converts a failed check to the `Failure` by which a search titles and compares it, or returns
-/// `None` if the check has not failed. A program that a wrapper such as `sh` starts is named after
-/// the wrapped command, which says more in a title.
+/// Returns what has gone wrong in `check`, one item of a run's result, or `None` if it has not
+/// failed. The search uses the value as a title, and to compare failures. A program that is started
+/// through `sh` or the like gets the name of the real program, which says more.
 fn failure_of(check: &Check, history: &History) -> Option<Failure> {
     let mut failure = check.as_failure()?;
     if let Failure::Program { name, .. } | Failure::Misuse { name, .. } = &mut failure {
@@ -258,8 +259,9 @@ fn failure_of(check: &Check, history: &History) -> Option<Failure> {
     Some(failure)
 }
 
-/// Returns the file name of the real program, if the program called `name` is only a wrapper such
-/// as `sh`. Returns `None` if several programs have that name.
+/// Returns the file name of the program that really runs, if the scenario's program `name` is only
+/// a launcher: `server` for `env A=1 ./server`. Returns `None` for an ordinary program, and if
+/// several programs are called `name`.
 fn wrapped_name(name: &str, scenario: &Scenario) -> Option<String> {
     let mut namesakes = scenario.programs.iter().filter(|it| it.name == name);
     let words = match (namesakes.next(), namesakes.next()) {
@@ -282,8 +284,10 @@ pub fn synopsis_of(scenario: &Scenario) -> Synopsis {
     }
 }
 
-/// Returns the sentences that tell the user which delays of the scheduler a find depends on. `verb`
-/// is "needs" if the find is known to pass without the delays, and otherwise "uses".
+/// Returns a sentence for each artificial delay that a failing scenario has turned on: child
+/// processes that start late, and threads that are briefly suspended. Each tells the user how to
+/// turn the delay off. `verb` is "needs" if the scenario is known to pass without the delays, and
+/// otherwise "uses".
 fn delays(scenario: &Scenario, verb: &str) -> Vec<String> {
     let mut sentences = Vec::new();
     if scenario.has_slow_children {

@@ -121,7 +121,7 @@ pub fn replay_hint(options: &Options, file: &Path) -> String {
     )
 }
 
-/// Returns the shell command that replays the find in `file`.
+/// Returns the `quorate run` shell command that runs the failing scenario saved in `file` again.
 #[must_use]
 pub fn replay_command(options: &Options, file: &Path) -> String {
     format!(
@@ -141,8 +141,9 @@ fn replay_options(options: &Options) -> String {
         .collect()
 }
 
-/// Returns the programs' working directory, relative to the find's file. A printed find is assumed
-/// to be saved in the present directory.
+/// Returns the path that a saved scenario records as the working directory of its programs. The
+/// path is relative to the directory of `file`, in which the scenario is saved. If `file` is
+/// `None`, the scenario is printed, and the user is assumed to save it in the current directory.
 fn working_directory(history: &History, file: Option<&Path>) -> Option<String> {
     let here = std::env::current_dir().ok()?;
     let from = match file {

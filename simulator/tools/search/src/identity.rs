@@ -23,9 +23,9 @@ use quorate_scenario::Failure;
 
 use crate::failed_run::FailedRun;
 
-/// The most finds that are stored for one kind of failure and place of a crash. Without a limit, a
-/// command whose output has other words in every run would cause a new find each time. Further
-/// failed runs are counted for the first of these finds.
+/// The most failing scenarios that are saved for one kind of failure and place of a crash. Further
+/// such failures are counted as repetitions of the first. Without a limit, a command that prints
+/// other words in every run would look like a new bug each time.
 const MAX_VARIANTS: usize = 8;
 
 /// The most words in the name of a find's directory, before the hash.
@@ -54,8 +54,9 @@ impl Identity {
         }
     }
 
-    /// Looks for a known find that shows the same bug as this failure. `known` yields each find's
-    /// identity with a value of the caller's choice, and the value of the first match is returned.
+    /// Searches the already saved failures in `known` for one that shows the same bug as this
+    /// failure. The caller pairs each with a value, such as a reference to it, and gets back the
+    /// value of the first match.
     pub(crate) fn explained_by<T>(&self, known: impl Iterator<Item = (Self, T)>) -> Option<T> {
         // The filter applies rules 1 and 2 of the list at the top of this file, and `explains`
         // applies rules 3 and 4.
@@ -71,8 +72,9 @@ impl Identity {
         Some(variants.swap_remove(index).1)
     }
 
-    /// Returns the name of a find's directory: a few words, and the hash of the identity. Searches
-    /// that find the same bug choose the same name, so their directories merge by copying.
+    /// Returns the name of the directory in which this failure is saved: a few words from its
+    /// description, and a hash of its features. Searches that find the same bug choose the same
+    /// name, so their results can be merged by copying directories.
     pub(crate) fn name(&self) -> String {
         let failure = self.failure.to_string();
         let mut parts = vec![&failure, &self.signature];

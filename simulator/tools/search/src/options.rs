@@ -41,9 +41,9 @@ impl Options {
         self.runs != Some(0)
     }
 
-    /// Returns the time limit of `--duration` if work on saved failures (rerunning and shrinking
-    /// them) must share it with newly generated scenarios. Returns `None` without that option, and
-    /// with `--runs 0`, which generates no scenarios.
+    /// Returns the limit of `--duration` if it must be divided between generating new scenarios and
+    /// working on saved failures (rerunning and shortening them). Returns `None` if there is
+    /// nothing to divide: `--duration` is absent, or `--runs 0` asks for no new scenarios.
     pub(crate) fn shared_time(&self) -> Option<TimeLimit> {
         if self.explores() { self.time } else { None }
     }

@@ -6,12 +6,11 @@ use crate::context::Context;
 use crate::error::SearchError;
 use crate::runner::IsObsolete;
 
-/// Runs `attempt` for the indices below `count` in parallel, and returns the lowest index that
-/// yields a value, with the value. An error counts like a value, and is returned if its index is
-/// the lowest.
+/// Calls `attempt` for each index below `count` on parallel threads, and returns the result that a
+/// sequential loop would find first. That is the lowest index that gives a value or an error.
 ///
-/// Attempts with higher indices are cancelled: the callback that each attempt gets then returns
-/// true, as it does when the time is over.
+/// Once an index has a result, the calls for higher indices are cancelled: the callback passed to
+/// them returns true. It also returns true when the time limit of `cx` is over.
 pub(crate) fn first<T: Send>(
     cx: Context<'_>,
     count: usize,

@@ -33,7 +33,8 @@ const REPLAYS: usize = 10;
 /// How often a failure is replayed if each run takes long, because it hangs or uses real daemons.
 const SLOW_REPLAYS: usize = 3;
 
-/// The shortest timeout for a run on real daemons.
+/// The least time that a run gets before it counts as hanging, when `--confirm` repeats a simulated
+/// failure on real corosync daemons. A longer `--timeout` takes precedence.
 const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Says how closely the failure of a shortened scenario must match the original failure to count as
@@ -79,7 +80,8 @@ impl Evidence {
 /// Runs shorter versions of a failing history, and keeps the shortest version that still fails.
 struct Shrinker<'a> {
     cx: Context<'a>,
-    /// The failed run of the shortest history so far.
+    /// The best result so far: the shortest scenario that still fails, with the outcome of its run.
+    /// Each simpler scenario that fails replaces it.
     found: &'a mut FailedRun,
     likeness: Likeness,
     evidence: Evidence,
@@ -88,7 +90,8 @@ struct Shrinker<'a> {
     /// The number of shortened scenarios that have been tried, for the report to the user. Parallel
     /// runs whose result was not needed are left out, so the count does not depend on `--jobs`.
     candidates: usize,
-    /// The error that has stopped the runs. All further histories then count as passing.
+    /// The error, such as Ctrl-C, that has ended the attempts to shorten the failing scenario. Once
+    /// it is set, no further candidate runs, and each is treated as if it had passed.
     error: Option<SearchError>,
 }
 
@@ -118,9 +121,12 @@ impl Shrinker<'_> {
         })
     }
 
-    /// Runs shorter histories while skipping the properties that cannot show the failure, and also
-    /// tests whether that skipping changes the failing run. If it does, stops skipping and runs the
-    /// histories again. Returns the first history that fails, with its index.
+    /// Runs `histories`, shortened versions of a failing scenario, and returns the first that
+    /// fails, with its index.
+    ///
+    /// To save time, these runs skip the user's test commands (properties) that cannot show the
+    /// failure. One extra run tests whether this skipping changes the known failing run. If it
+    /// does, skipping is turned off and `histories` run again. Otherwise skipping stays on.
     fn run_and_try_shortcuts(
         &mut self,
         histories: &[History],
@@ -144,8 +150,9 @@ impl Shrinker<'_> {
         self.run(histories)
     }
 
-    /// Runs a shorter history as often as the required [`Evidence`] demands, and returns the last
-    /// run if the history has shown the original failure often enough.
+    /// Tests whether `history`, a shortened scenario, still shows the original failure, and if so
+    /// returns its last failed run. `self.evidence` says how many runs must fail, and how many may
+    /// be made. Returns `None` if too few fail.
     fn failure_of(
         &self,
         history: &History,
@@ -232,9 +239,11 @@ pub(crate) fn is_explained_by_load(found: &FailedRun, replays: Replays) -> bool 
     found.verdict.may_be_load() && replays.failed == 0
 }
 
-/// Runs a history, and makes sure that a timeout is not merely due to a busy machine: it counts as
-/// a failure only if a replay fails too. Otherwise the user is told that the history, which
-/// `origin` names, is slow. This is for runs that will not be shrunk and replayed anyway.
+/// Runs `history` (a generated scenario), and returns its result. A timeout that a busy machine may
+/// have caused counts as a failure only if a repetition fails too. If all repetitions pass, the
+/// user is told that the scenario is slow, in a message that calls it `origin`.
+///
+/// This is for runs that will not be shortened and repeated anyway.
 pub(crate) fn run_and_rule_out_load(
     cx: Context<'_>,
     history: &History,
@@ -368,8 +377,9 @@ pub(crate) fn confirm(cx: Context<'_>, found: &FailedRun) -> Result<Confirmation
     Ok(confirmation)
 }
 
-/// Names the feature of the simulation without which a failure cannot appear on real daemons, if
-/// there is one.
+/// Returns why `failure` cannot be reproduced on real corosync daemons: the name of a feature that
+/// it needs and that only the simulator has, such as `stalls`. Returns `None` if real daemons can
+/// try the scenario.
 fn simulated_only(scenario: &Scenario, failure: &Failure) -> Option<String> {
     match failure {
         Failure::Misuse { misuse, .. } => {

@@ -20,8 +20,8 @@ use crate::observer::Activity;
 use crate::{parallel, reduce};
 
 /// The number of reruns with other seeds and timings that must pass before a saved failure counts
-/// as fixed, if its scenario holds threads in the middle of their work (`stalls`). Races that need
-/// that are the rarest.
+/// as fixed, if its scenario uses `stalls`. That setting briefly suspends threads. Races that only
+/// appear with it are the rarest, and so need the most reruns.
 const STALLED_VARIANTS: usize = 500;
 /// The number of reruns with other seeds and timings that must pass before a saved failure counts
 /// as fixed, if its programs are scheduled deterministically and without `stalls`.
@@ -69,12 +69,13 @@ pub(crate) fn thorough_count(cx: Context<'_>, history: &History) -> usize {
     }
 }
 
-/// Runs a saved history with other seeds and timings, until such a variant has a failure that
-/// `is_wanted`. Variant N of `numbers` uses the search's seed plus N.
+/// Reruns the saved failing scenario `history` with other seeds and timings, until `is_wanted`
+/// accepts a failure. There is one rerun for each N in `numbers`, which uses the search's seed plus
+/// N.
 ///
-/// Half of the variants get stalls (threads held in the middle of their work). If such a variant
-/// fails, a failing variant without stalls is sought and preferred. Real daemons cannot run a find
-/// with stalls, and confirming the fix of such a find takes five times as many runs.
+/// Half of the reruns turn on `stalls`, which briefly suspends threads. If such a rerun fails,
+/// further reruns look for the same failure without stalls, which is preferred. Real daemons cannot
+/// run a scenario with stalls, and confirming its fix takes five times as many runs.
 pub(crate) fn run_variants(
     cx: Context<'_>,
     history: &History,
@@ -114,8 +115,8 @@ pub(crate) fn run_variants(
     Ok(variants)
 }
 
-/// Runs one saved history again and again with other seeds and timings, in search of a failure that
-/// `is_wanted` accepts.
+/// A series of reruns of one saved failing scenario, each with another seed and timing. The
+/// callback `is_wanted` says which failure the caller looks for, and so ends the series.
 struct Series<'a> {
     cx: Context<'a>,
     history: &'a History,
@@ -123,7 +124,9 @@ struct Series<'a> {
 }
 
 impl Series<'_> {
-    /// Runs up to `count` variants with consecutive seeds, and stops at the first wanted failure.
+    /// Reruns the saved scenario up to `count` times, with varied timings and with seeds from
+    /// `first_seed` on. Stops at the first failure that `is_wanted` accepts. Returns that failure,
+    /// any other failures, and how many reruns have passed.
     fn run(&self, first_seed: u64, count: usize, stalls: Stalls) -> Result<Variants, SearchError> {
         let progress = self.cx.observer.begin(None);
         let passed = AtomicUsize::new(0);

@@ -14,19 +14,22 @@ use crate::error::SearchError;
 use crate::failed_run::FailedRun;
 use crate::histories::History;
 
-/// Says whether the runs that shrink a history skip the properties which cannot show its failure.
+/// Whether the search saves time, while it shortens a failing scenario, by skipping the user's test
+/// commands (properties) that cannot show the failure. For example, a crash is reproduced without
+/// running any `invariant`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shortcuts {
     Off,
-    /// Shrinking skips the properties that cannot show the failure, but has yet to verify that this
-    /// leaves the failure and the programs' output unchanged. If it does not, the runs are repeated
-    /// in full.
+    /// Test commands that cannot show the failure are skipped, but it is not known yet whether that
+    /// is harmless. If a comparison shows that skipping changes the failure or the programs'
+    /// output, the runs are repeated with all commands.
     OnTrial,
     On,
 }
 
-/// Returns the options that make `quorate run` cheaper for a shortened `history`, by skipping the
-/// properties that cannot show the `known` failure.
+/// Returns options that make `quorate run` faster for `history`, a shortened version of the failed
+/// run `known`. They skip the user's test commands, such as `invariant`, wherever these cannot show
+/// that failure.
 pub(crate) fn options(history: &History, known: &FailedRun) -> Vec<OsString> {
     // Invariants are checked only once this many steps have run, so `usize::MAX` skips them all.
     let invariants_from = |steps: usize| format!("--invariants-from={steps}").into();

@@ -31,7 +31,8 @@ impl TimeLimit {
         }
     }
 
-    /// Returns the time for running stored finds with other seeds and timings.
+    /// Returns how long a search may spend on rerunning saved failing scenarios with other seeds
+    /// and timings: a quarter of `--duration`.
     pub(crate) fn for_stored_finds(self) -> Duration {
         self.duration / 4
     }
@@ -42,9 +43,11 @@ impl TimeLimit {
         self.duration / 2
     }
 
-    /// Returns the moment after which no random history starts. Random histories get a quarter of
-    /// `--duration` even if the stored finds have used it all, because a find's first run is never
-    /// cut short.
+    /// Returns the moment after which the search starts no more randomly generated scenarios. That
+    /// is the end of `--duration`, but at least a quarter of `--duration` from now.
+    ///
+    /// The minimum is needed because saved failing scenarios run first, and may use up all the
+    /// time: the first run of each is never cut short.
     pub(crate) fn end_of_exploring(self) -> Instant {
         (self.began + self.duration).max(Instant::now() + self.duration / 4)
     }

@@ -62,9 +62,11 @@ pub struct Builder {
     shown: RangeInclusive<Duration>,
     /// The date and time at which the recording began, if the log comes from a real node.
     began: Option<String>,
-    /// The time of the latest record.
+    /// The time of the last log entry read so far. The timeline's title gives it as the length of
+    /// the log.
     end: Duration,
-    /// The index of each node's cell in `current` and in the rows, by node id.
+    /// Maps each node id to the index at which that node's state is stored, both in `current` and
+    /// in the `cells` of every timeline row.
     nodes: BTreeMap<u32, usize>,
     /// The state of each node after the latest entry of the log. Index 0 is no real node: it holds
     /// the state in which a node begins when the log first mentions it.
@@ -76,7 +78,8 @@ pub struct Builder {
     programs: BTreeMap<u32, BTreeMap<String, ProgramState>>,
     activity: Activity,
     named_lines: NamedLines,
-    /// The node that lost power in the previous record, if that record was a power cut.
+    /// The id of the node that has just lost power, if the previous log entry said so. The kill of
+    /// its corosync that follows is part of the power cut, and gets no timeline row of its own.
     powered_off: Option<u32>,
     /// Whether the entries read so far have reached the start of `shown`, the period that the
     /// timeline covers. Earlier entries get no rows.
@@ -263,9 +266,9 @@ impl Builder {
         self.change(first, &[node], |cell| cell.programs = state);
     }
 
-    /// Updates the state of `nodes`: applies `change` to their current cells, and to their cells in
-    /// all rows from the index `first` on. Several rows are affected if the event has been merged
-    /// into an earlier row.
+    /// Applies `change` to the state of `nodes`, such as quorate or down. This updates their
+    /// current state, and what the timeline's rows show from index `first` on. That is more than
+    /// the last row if the event was merged into an earlier one.
     fn change(&mut self, first: usize, nodes: &[u32], change: impl Fn(&mut Cell)) {
         for &index in nodes.iter().filter_map(|node| self.nodes.get(node)) {
             change(&mut self.current[index]);
@@ -292,8 +295,9 @@ impl Builder {
         self.current[self.nodes.get(&node).copied().unwrap_or(0)]
     }
 
-    /// Records that `nodes` have reported their quorum, and their total and expected `votes`. Adds
-    /// a row only if that changes the state of a node, or if `force_row` is set.
+    /// Updates the timeline when `nodes` report whether they are `quorate`. `votes` are their total
+    /// and expected votes. The report gets a row only if it changes a node's state, or if
+    /// `force_row` is set.
     fn set_quorum(
         &mut self,
         at: Duration,
@@ -359,9 +363,11 @@ impl Builder {
         }
     }
 
-    /// Adds a row for an event such as a node's start, after the rows for what programs have done
-    /// until then. If other nodes have just had the same event, adds `nodes` to that row instead.
-    /// Returns the row's index, or 0 before the shown period, when there are no rows.
+    /// Adds a timeline row for an event on `nodes`, such as a start of corosync, and returns the
+    /// row's index. Pending rows for the programs' calls and output are added before it.
+    ///
+    /// If other nodes have just had the same event, `nodes` join that row instead. Before the
+    /// period that the timeline shows, nothing is added and the result is 0.
     fn add_row(&mut self, at: Duration, kind: RowKind, nodes: &[u32], text: String) -> usize {
         if !self.is_shown {
             return 0;
@@ -396,16 +402,18 @@ impl Builder {
         }
     }
 
-    /// Adds the rows for what programs have done since the previous change of the cluster. `change`
-    /// is the kind of the row that will follow them.
+    /// Appends timeline rows for the calls, events and output of programs that have been collected
+    /// since the cluster last changed. `change` is the kind of the row that will follow. More
+    /// output is kept before a failure.
     fn add_activity(&mut self, change: RowKind) {
         for row in self.activity.take_rows(change) {
             self.push(row);
         }
     }
 
-    /// Appends a row with the current state of all nodes. The row's time is raised to that of the
-    /// previous row if necessary, so that the rows stay in chronological order.
+    /// Appends `row` to the timeline, and fills in the current state of all nodes. If its time is
+    /// before that of the previous row, it gets that row's time, so that the rows stay in
+    /// chronological order.
     fn push(&mut self, mut row: Row) {
         row.at = self.rows.last().map_or(row.at, |last| last.at.max(row.at));
         row.cells.clone_from(&self.current);

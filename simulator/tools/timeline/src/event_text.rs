@@ -59,7 +59,9 @@ pub(crate) fn request(request: &str) -> &str {
 pub(crate) enum Received {
     /// A cpg message, with the id of the node that has sent it.
     Message(u32),
-    /// The description of a cpg membership change. Such a change is ordered with the messages.
+    /// A change of the members of a cpg group or of the ring, with its text for the timeline.
+    /// corosync delivers it in order with cpg messages, so the timeline counts the messages before
+    /// and after it separately.
     Membership(String),
     /// The description of any other notification.
     Other(String),
@@ -71,8 +73,9 @@ pub(crate) fn received(notification: &str) -> Received {
     shorten(notification).unwrap_or_else(|| Received::Other(notification.to_owned()))
 }
 
-/// Parses a notification such as `cpg deliver group "a", from 2, bytes 5`. Returns `None` if the
-/// notification has no short form.
+/// Reduces the logged text of a corosync notification to what the timeline shows. For example,
+/// `cpg deliver group "a", from 2, bytes 5` becomes `Message(2)`. Returns `None` unless it is a
+/// known notification about a message, membership, quorum or expected votes.
 fn shorten(notification: &str) -> Option<Received> {
     let (service, text) = notification.split_once(' ')?;
     let (event, arguments) = text.split_once(' ').unwrap_or((text, ""));

@@ -18,18 +18,22 @@ use crate::novelty::NoveltyDetector;
 use crate::text::{plural, truncate};
 use crate::{event_text, named_lines};
 
-/// The number of the latest records from which the excerpt is selected.
+/// How many of the latest log entries are kept in memory. If the run fails, the lines that its
+/// report quotes (the excerpt) are chosen from these.
 const MAX_RECORDS: usize = 20_000;
 /// The length at which a line of program output is truncated.
 const MAX_CHARACTERS: usize = 1000;
 
-/// The number of the latest changes of the cluster that the excerpt shows.
+/// How many of the last cluster events before a failure, such as a node's start or a change of
+/// quorum, the failure report quotes from the log.
 const MAX_CHANGES: usize = 30;
-/// The number of the latest novel lines of output (those that do not just repeat earlier lines with
-/// other numbers) that the excerpt shows. The limit applies once to lines that are novel in the
-/// whole run, and once to lines that are novel since a change of the cluster.
+/// How many new-looking lines of program output a failure report quotes, counted back from the
+/// failure. A line looks new unless it repeats an earlier one with other numbers.
+///
+/// The limit applies twice: to lines that are new in the whole run, and to lines that are new since
+/// the preceding change of the cluster.
 const MAX_NOVEL: usize = 16;
-/// The number of records just before the failure that the excerpt always shows.
+/// How many log entries just before a failure its report always quotes, whatever they say.
 const FINAL_RECORDS: usize = 4;
 /// The highest number of nodes whose last line of output the excerpt shows.
 const MAX_NODES_SHOWN: usize = 30;
@@ -45,8 +49,8 @@ const LAST_WORDS: usize = 9;
 pub struct FailureExcerpt {
     /// The latest changes of the cluster and lines of program output, oldest first.
     records: VecDeque<Record>,
-    /// The output of the check that has failed the run. It is empty for other kinds of failure,
-    /// such as a crash, and `None` as long as the run has not failed.
+    /// Set once the run has failed, after which further log entries are ignored. It holds the
+    /// output of the failed check, or an empty text for another kind of failure, such as a crash.
     failure: Option<String>,
 }
 
@@ -123,7 +127,9 @@ impl FailureExcerpt {
         lines.into_iter().take(LAST_WORDS).rev().collect()
     }
 
-    /// Returns the indexes of the records that the excerpt shows.
+    /// Chooses the log entries that a failure report quotes, and returns their indexes in
+    /// `records`. They are the latest changes of the cluster, new-looking output, output that the
+    /// failed check refers to, each node's last line, and the very last entries.
     fn selection(&self) -> BTreeSet<usize> {
         let lines = self
             .records

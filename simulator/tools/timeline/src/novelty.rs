@@ -24,15 +24,20 @@ const MAX_TEMPLATES: usize = 10_000;
 /// earlier lines with other numbers.
 #[derive(Debug, Default)]
 pub(crate) struct NoveltyDetector {
-    /// For each template (a line without its numbers) and each node: how many nodes had printed the
-    /// template when that node last printed it.
+    /// The lines of output seen so far, each reduced to its words without digits (a template). For
+    /// each template, the inner map lists the nodes that have printed it.
+    ///
+    /// The value is how many nodes were listed when that node last printed the line. If more are
+    /// listed by its next time, the line counts as new again.
     templates: BTreeMap<String, BTreeMap<u32, usize>>,
 }
 
 impl NoveltyDetector {
     /// Records a line that a program on `node` has printed, and returns whether it says something
-    /// new. Words with digits are ignored in the comparison. A line is new if this node has not
-    /// printed it before, or if a further node has begun to print it since this node last did.
+    /// new. Lines that differ only in words with digits count as the same.
+    ///
+    /// A line is new the first time that this node prints it. It is new again if, since then,
+    /// another node has printed it for the first time.
     pub(crate) fn add(&mut self, node: u32, line: &str) -> bool {
         if self.templates.len() == MAX_TEMPLATES {
             self.templates.clear();

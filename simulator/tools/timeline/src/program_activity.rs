@@ -28,14 +28,16 @@ use crate::timeline::{MAX_NODES, MOMENT, Row, RowKind, time};
 const MAX_OBJECTS: usize = 16;
 /// The highest number of connections to corosync that are tracked at a time.
 const MAX_CLIENTS: usize = 100_000;
-/// The number of a node's rows of calls and events that are shown from the beginning, and again
-/// from the end, of the time between two changes of the cluster.
+/// Limits the timeline's rows of library calls and received events. Between two changes of the
+/// cluster, each node shows this many first rows and this many last rows, and the others are only
+/// counted.
 const CALL_ROWS: usize = 20;
-/// The number of a node's first lines of output, and of its last lines, that are shown between a
-/// change of the cluster and a failure.
+/// Limits the program output that the timeline shows just before a failure. Of what a node has
+/// printed since the cluster last changed, this many first lines and this many last lines are
+/// shown.
 const LINES_BEFORE_FAILURE: usize = 10;
-/// The number of a node's first lines of output, and of its last lines, that are shown between two
-/// changes of the cluster.
+/// Limits the program output in the timeline. Of what a node prints between two changes of the
+/// cluster, this many first lines and this many last lines are shown.
 const LINES_BEFORE_CHANGE: usize = 3;
 
 /// The place of a record in the log: its time, and a sequence number that orders records with equal
@@ -49,13 +51,15 @@ struct Position {
 /// A row for the programs of a single node, before equal rows of several nodes are merged.
 #[derive(Debug)]
 struct NodeRow {
-    /// The place in the log at which the row's event first happened.
+    /// The time and sequence number of the log entry that has begun this timeline row. Later
+    /// repetitions of the same output or calls do not change it.
     first: Position,
     kind: RowKind,
     text: String,
     /// How often the row's event has happened.
     times: usize,
-    /// The time of the latest repetition.
+    /// The time at which the row's output or calls last occurred. Equal repetitions share one
+    /// timeline row, with a count in `times`.
     last: Duration,
     /// Whether the row is program output that does not just repeat an earlier line with other
     /// numbers. Such rows are preferred when a long output is shortened.
@@ -86,8 +90,9 @@ struct HeadAndTail<const N: usize> {
     /// The rows that are kept from the middle of the node's output, because they do not just repeat
     /// an earlier line with other numbers.
     novel: VecDeque<NodeRow>,
-    /// The position of the first row that is left out, and the number of such rows, including their
-    /// repetitions.
+    /// The data for a notice such as `94 lines left out`: where in the log the first dropped row
+    /// was, and how many rows were dropped, including their repetitions. `None` if none was
+    /// dropped.
     omitted: Option<(Position, usize)>,
 }
 
@@ -97,9 +102,9 @@ impl<const N: usize> HeadAndTail<N> {
         self.shorten(N);
     }
 
-    /// Drops the rows between the first `kept` and the last `kept` rows, and counts them as
-    /// omitted. Output that does not just repeat an earlier line with other numbers moves to
-    /// `novel` instead.
+    /// Shortens a node's list of timeline rows to the first `kept` and the last `kept`, and only
+    /// counts those between. A row in between that shows new output, not just an earlier line with
+    /// other numbers, is saved in `novel` instead.
     fn shorten(&mut self, kept: usize) {
         // The notice about omitted rows takes a row too, so it never replaces a single row.
         if self.items.len() + usize::from(self.omitted.is_some()) > 2 * kept + 1 {
@@ -119,8 +124,9 @@ impl<const N: usize> HeadAndTail<N> {
         }
     }
 
-    /// Removes and returns all rows, followed by a notice such as `94 lines left out` if any were
-    /// omitted. `noun` is the word that the notice uses for a row.
+    /// Empties this shortened list of a node's timeline rows, and returns them. If rows were
+    /// dropped, a notice such as `94 lines left out` follows. `noun`, such as `line`, is that
+    /// notice's word for a row.
     fn take(&mut self, noun: &str) -> impl Iterator<Item = NodeRow> + use<N> {
         let notice = self.omitted.take().map(|(first, number)| {
             let text = format!("{} left out", plural(number, noun));
@@ -138,8 +144,9 @@ impl<const N: usize> HeadAndTail<N> {
 struct Burst {
     first: Position,
     last: Duration,
-    /// Each verb with its objects. For example, `receives` with `members 1 2` and `quorate` is
-    /// shown as `receives members 1 2, quorate`.
+    /// What the programs have done, as the words of a timeline row: a list of verbs, each with its
+    /// objects. For example, `receives` with `members 1 2` and `quorate` is shown as
+    /// `receives members 1 2, quorate`.
     actions: Vec<(&'static str, Vec<String>)>,
 }
 
@@ -158,7 +165,8 @@ struct MessageCounts {
 /// What the programs of one node have done since the last change of the cluster.
 #[derive(Debug, Default)]
 struct NodeActivity {
-    /// The row of calls and events that is still growing.
+    /// The node's latest library calls and received events, which came in quick succession and will
+    /// share one timeline row. Further ones join them until there is a pause or the row is full.
     burst: Option<Burst>,
     messages: MessageCounts,
     calls: HeadAndTail<CALL_ROWS>,
@@ -205,7 +213,9 @@ impl NodeActivity {
         self.add_row(burst.first, actions.collect::<Vec<_>>().join("; "));
     }
 
-    /// Adds a row of calls and events, or counts a repetition if a row with this text exists.
+    /// Adds a timeline row whose `text` lists library calls and received events of this node's
+    /// programs. If the node already has a row with that text, only raises its count of
+    /// repetitions.
     fn add_row(&mut self, first: Position, text: String) {
         match self.calls.items.iter_mut().find(|item| item.text == text) {
             Some(same) => (same.times, same.last) = (same.times + 1, first.at),
@@ -245,20 +255,24 @@ impl NodeActivity {
 /// Collects what the programs of all nodes have done since the last change of the cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Activity {
-    /// The place in the log of the latest record.
+    /// The time and sequence number of the log entry that is being processed. New timeline rows are
+    /// stamped with it, so that they can be put in order.
     now: Position,
     nodes: BTreeMap<u32, NodeActivity>,
     /// The name of the first program that has printed a line. The lines of all other programs are
     /// prefixed with their program's name.
     first_program: Option<String>,
-    /// The last two different lines of program output on any node, newest first, each with its
-    /// position in the log. They show whether other output has come between a line and its
-    /// repetition, which then needs its own row. A repetition that is only counted does not appear
-    /// here.
+    /// The last two different lines that programs have printed on any node, newest first, each with
+    /// its sequence number in the log.
+    ///
+    /// A repeated line is normally only counted in the earlier timeline row, and is then not stored
+    /// here. It needs its own row if other output has come in between, which these two lines
+    /// reveal.
     recent: [(u64, String); 2],
     novelty: NoveltyDetector,
-    /// The open connections of programs, by node id and client number, each with the time of its
-    /// latest request. Events of other connections are ignored.
+    /// The programs' open connections to corosync, by node id and client number. The value is the
+    /// time of the latest request, from which slow replies are recognized. Log events of
+    /// connections that are not listed here are ignored.
     clients: BTreeMap<(u32, u64), Duration>,
 }
 
@@ -313,8 +327,9 @@ impl Activity {
         });
     }
 
-    /// Records a call, reply or notification of a program on the node `id`. The result has no
-    /// meaning: it lets `?` skip the events of connections that are not tracked.
+    /// Adds a log `event` about a program's use of corosync on node `id`, such as a call, reply or
+    /// notification, to that node's timeline rows. Callers ignore the result. It is an `Option`
+    /// only so that `?` can skip events of unknown connections.
     fn record_client(&mut self, id: u32, event: &LogEvent) -> Option<()> {
         let (now, clients) = (self.now, &mut self.clients);
         // Word the event as a verb and an object. Events that need no such words return early.
@@ -413,9 +428,9 @@ impl Activity {
         Some(())
     }
 
-    /// Returns a node's counts of sent and received cpg messages, so that the caller can count one
-    /// more. Also notes the current log entry as the latest message, which is where the timeline
-    /// will show the counts.
+    /// Returns the counters of the cpg messages that `node` has sent and received, for the caller
+    /// to increment. Also moves the timeline row that will show these counts to the time of the
+    /// current log entry.
     fn messages(&mut self, node: u32) -> &mut MessageCounts {
         let messages = &mut self.nodes.entry(node).or_default().messages;
         messages.last = self.now;

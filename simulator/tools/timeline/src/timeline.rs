@@ -75,7 +75,8 @@ pub(crate) struct Row {
 pub(crate) enum RowKind {
     /// A node lost or gained quorum or votes.
     Quorum,
-    /// Anything else that happened to nodes or to the network.
+    /// A change of nodes or of the network, such as a start of corosync, a power cut or a
+    /// partition. Changes of quorum and errors have kinds of their own.
     Cluster,
     /// Calls that programs have made, and events that they have received.
     Program,
@@ -188,7 +189,8 @@ impl Cell {
         (self.quorum, self.paused, self.votes) = (NodeState::Down, false, None);
     }
 
-    /// Returns the state to show, in which a pause hides whether the node is quorate.
+    /// Returns the node's state as the timeline draws it: `Paused` while corosync is paused, and
+    /// otherwise the value of `quorum`, such as quorate or down.
     pub(crate) fn state(&self) -> NodeState {
         if self.paused {
             NodeState::Paused
@@ -213,7 +215,8 @@ impl Cell {
         labels.into_iter().find(fits).unwrap_or_default()
     }
 
-    /// Returns whether two cells show the same state and votes. Partitions and programs are drawn
+    /// Returns whether the timeline draws two cells (a node's state at one row) alike: with the
+    /// same state, such as quorate, and the same votes. Partitions and programs are drawn
     /// separately, and are not compared.
     pub(crate) fn looks_like(&self, other: &Cell) -> bool {
         (self.state(), self.votes) == (other.state(), other.votes)
@@ -226,7 +229,8 @@ impl Cell {
 }
 
 impl Row {
-    /// Creates a row whose cells the caller has yet to fill in.
+    /// Creates a timeline row that describes an event on `nodes` by `text`. Its `cells`, the states
+    /// of all nodes after the event, are empty until the caller fills them in.
     pub(crate) fn new(at: Duration, kind: RowKind, nodes: &[u32], text: String) -> Self {
         Self {
             at,

@@ -32,7 +32,9 @@ const MAX_LINKS: usize = 8;
 /// file can add them back with new addresses. The limit of two lets two nodes swap their addresses.
 const MAX_UNLISTED_NODES: usize = 2;
 
-/// Collects the texts of the intermediate files that could follow the current file of an edit.
+/// Collects candidates for the next version of corosync.conf, when an edit cannot be applied at
+/// once and must pass through intermediate versions. Each candidate is `current` with one small
+/// change.
 struct Proposals<'a> {
     task: &'a EditTask<'a>,
     current: &'a ConfigFile,
@@ -41,8 +43,9 @@ struct Proposals<'a> {
     texts: Vec<ConfigText>,
 }
 
-/// Returns the texts of the intermediate files that could follow `current`, in the order of
-/// preference.
+/// Returns candidates for the corosync.conf to install after `current`, when an edit must pass
+/// through intermediate versions. Each makes one small change, such as adding a link or a node. The
+/// preferred candidates come first.
 pub(super) fn candidates(task: &EditTask<'_>, current: &ConfigFile) -> Vec<ConfigText> {
     let mut proposals = Proposals {
         task,
@@ -176,9 +179,10 @@ impl Proposals<'_> {
         }
     }
 
-    /// Returns only one of `nodes` for each number of votes, separately for running and for failed
-    /// nodes, to limit how many intermediate files are simulated. Adding or removing the other
-    /// nodes would have the same effect on quorum. A list of up to two nodes stays as it is.
+    /// Thins out `nodes`, the candidates for being added or removed next, so that fewer
+    /// intermediate files are simulated. Nodes affect quorum alike if they have the same votes, and
+    /// are both running or both down. Only one of each such group is kept. A list of up to two
+    /// nodes stays as it is.
     fn representatives<'a>(
         &self,
         config: &ClusterConfig,
@@ -252,8 +256,9 @@ impl Proposals<'_> {
     }
 }
 
-/// Adapts the section `quorum` to a node list that it was not written for. Removes `two_node` if
-/// there are more than two `nodes`, and adds `added_votes` to an explicit `expected_votes`.
+/// Updates the section `quorum` of an intermediate corosync.conf after its node list has changed.
+/// Removes `two_node` if there are now more than two `nodes`. If the file sets `expected_votes`,
+/// adds `added_votes` to that value.
 fn adapt_quorum(text: &mut ConfigText, nodes: usize, added_votes: i64) {
     const EXPECTED: &str = "quorum.expected_votes";
 

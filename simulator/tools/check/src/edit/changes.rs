@@ -129,9 +129,12 @@ impl<'a> Edit<'a> {
         found
     }
 
-    /// Appends a change of `key`, described by `text`, to the list of differences. `need` is what
-    /// the administrator must do to apply it. It decides whether a reload applies, ignores or
-    /// refuses the change, and which procedure is usual.
+    /// Adds one entry to the list of differences between the old and the new corosync.conf. `text`
+    /// describes the change of `key` for the user. `need` is what the administrator must do to
+    /// apply it.
+    ///
+    /// From `need`, the entry gets the effect of a reload (applied, ignored or refused) and the
+    /// usual procedure.
     fn add(&mut self, key: &str, text: String, need: Need) {
         use ReloadEffect::{Applied, Ignored, Refused, Unknown};
         let (reload, procedure) = match need {
@@ -159,7 +162,8 @@ impl<'a> Edit<'a> {
         });
     }
 
-    /// Records the nodes that are added or removed.
+    /// Adds an entry to `changes` for each node that only the old or only the new corosync.conf
+    /// lists.
     fn compare_node_lists(&mut self) {
         // If an id comes from an unresolved host name, a removed and an added node may be one node.
         let may_be_same = !self.added().is_empty() && !self.removed().is_empty();
@@ -186,7 +190,8 @@ impl<'a> Edit<'a> {
         }
     }
 
-    /// Records the changed keys of the nodes that both files have, except for their addresses.
+    /// Adds an entry to `changes` for each changed key, such as `quorum_votes`, of a node that both
+    /// versions of corosync.conf list. Addresses are left to `compare_link`.
     fn compare_node_keys(&mut self) {
         let keys = |config: &ClusterConfig, node: &NodeConfig| {
             let mut keys = values_below(config, &format!("nodelist.node.{}.", node.position));
@@ -239,7 +244,8 @@ impl<'a> Edit<'a> {
         }
     }
 
-    /// Records the changes outside the nodes' entries.
+    /// Adds an entry to `changes` for each cluster-wide difference between the old and the new
+    /// corosync.conf, such as a changed `totem.token` or an added quorum device.
     fn compare_settings(&mut self) {
         if self.old.has_device() != self.new.has_device() {
             let verb = if self.new.has_device() {
@@ -269,8 +275,10 @@ impl<'a> Edit<'a> {
         }
     }
 
-    /// Returns what it takes to apply a change of `key`. Returns `None` if the key has no effect,
-    /// or belongs to a change that is recorded elsewhere, such as a new link or quorum device.
+    /// Returns what an administrator must do, such as a reload or a restart, so that a change of
+    /// the corosync.conf `key` takes effect. Returns `None` if the key needs no entry in the list
+    /// of changes: it has no effect, or is part of a change that is listed separately, such as a
+    /// new link or quorum device.
     fn need_of_setting(&self, key: &str) -> Option<Need> {
         let is_listed = is_within(key, "nodelist.node")
             || [CONFIG_VERSION, "totem.transport"].contains(&key)
@@ -305,11 +313,12 @@ pub(super) fn addresses(config: &ClusterConfig, node: NodeId) -> BTreeSet<Addres
         .collect()
 }
 
-/// Returns whether a node's id derives from a placeholder address, which Quorate has made up for a
-/// host name that does not resolve here.
+/// Returns whether the id of `node` is only a placeholder, because its real id cannot be determined
+/// on this machine.
 ///
-/// Without knet, a node without `nodeid` takes its IPv4 address as its id. The comparison ignores
-/// the highest bit, which `clear_node_high_bit` may clear.
+/// Without knet, a node without `nodeid` takes its IPv4 address as its id. If its host name does
+/// not resolve here, Quorate makes up an address, and so an id. The comparison ignores the highest
+/// bit, which `clear_node_high_bit` may clear.
 fn has_made_up_id(config: &ClusterConfig, node: &NodeConfig) -> bool {
     let is_id = |address| matches!(address, IpAddr::V4(address) if address.to_bits() << 1 == node.id.0 << 1);
     matches!(config.address(node, 0), Some(Address::Unresolved(_)))

@@ -77,12 +77,13 @@ pub(super) fn may_be_proxmox(file: &ConfigFile) -> bool {
     file.version().is_some()
 }
 
-/// Adds a step that lets users of Proxmox install `file` for a reload, if the cluster has no quorum
-/// and `/etc/pve` is therefore read-only.
+/// Adds an instruction that tells Proxmox users how to install `file` while the cluster has no
+/// quorum, which makes `/etc/pve` read-only. Adds nothing if the cluster has quorum.
 ///
-/// The step lowers the expected votes on `node`. Other users skip that step, so it is advised only
-/// if the simulation shows the same cluster after the reload with and without it. Otherwise the
-/// user is told to copy the file directly to `/etc/corosync`, as in [`before_copy`].
+/// The preferred way is to lower the expected votes on `node` before the reload. Users without
+/// Proxmox skip that step, so the simulation must show the same cluster after the reload with and
+/// without it. If it does not, the instruction is to copy the file directly to `/etc/corosync`, as
+/// in [`before_copy`].
 pub(super) fn before_reload(dry_run: &mut DryRun, file: &ConfigFile, node: NodeId) {
     if dry_run.has_quorum() || !may_be_proxmox(file) {
         return;

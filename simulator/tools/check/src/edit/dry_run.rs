@@ -16,9 +16,9 @@ use thiserror::Error;
 
 use super::step::EditStep;
 
-/// Limits how many nodes are tried in turn as the one that requests a reload, or as the one that
-/// fails after an edit. Each try is a further simulation, so in a larger cluster the first nodes
-/// stand for all.
+/// The most nodes that are each tried in a simulation of their own when an edit of corosync.conf is
+/// checked. This limits two tests: requesting the reload on each node, and losing each node after
+/// the edit. In a larger cluster, the first nodes stand for all.
 const MAX_VARIED_NODES: usize = 8;
 
 /// The reason why a proposed step in changing a running cluster's corosync.conf is unsafe or
@@ -78,9 +78,12 @@ impl DryRun {
         self.state().values().any(|status| status.quorate)
     }
 
-    /// Returns whether `operation`, such as lowering the expected votes, is a harmless temporary
-    /// aid: it gives all running nodes quorum, `step` can safely follow it, and the cluster then
-    /// behaves as after `step` alone. This is tried on copies, so the dry run does not change.
+    /// Returns whether `operation`, such as lowering the expected votes, gives the cluster quorum
+    /// until `step` without leaving a lasting effect.
+    ///
+    /// All running nodes must be quorate after `operation`, and `step` must then be safe.
+    /// Afterwards the cluster must behave as if only `step` had run. This is tried on copies, so
+    /// `self` does not change.
     pub(super) fn gives_quorum_only_until(&self, operation: Operation, step: &EditStep) -> bool {
         let compare = || {
             let mut with = self.cluster.clone();
@@ -182,8 +185,8 @@ impl DryRun {
     }
 }
 
-/// Returns the elements of a scenario's `expect`: an inline table for each group of nodes that are
-/// in the same state.
+/// Formats the nodes' `state` as assertions for the key `expect` of a scenario's step. Nodes with
+/// the same members, votes and quorum share one inline TOML table.
 fn expectations(state: &NodeStatuses) -> Vec<String> {
     let mut groups: BTreeMap<_, Vec<u32>> = BTreeMap::new();
     for (node, status) in state {

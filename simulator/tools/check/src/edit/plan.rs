@@ -31,7 +31,8 @@ const MAX_FILES: usize = 400;
 /// simulated.
 pub(super) struct Plan {
     pub(super) procedure: Procedure,
-    /// The steps of the procedure, and the simulated cluster after them.
+    /// The administrator's steps for installing the new corosync.conf, and the simulated cluster as
+    /// these steps have left it.
     pub(super) dry_run: DryRun,
     /// The files that the cluster reloads before the new file, in their order.
     pub(super) stages: Vec<ConfigFile>,
@@ -121,9 +122,12 @@ fn in_stages(task: &EditTask<'_>, rejection: Rejection) -> Result<Plan, NoPlan> 
     Err(NoPlan::Exhausted(rejection))
 }
 
-/// Returns whether a cluster may run with an intermediate configuration. It must let all nodes
-/// start, must not put two links on one address and port, and must have no risk of a split brain or
-/// fault of the quorum device that the user's own files lack.
+/// Returns whether `config` is safe to recommend as a temporary corosync.conf between the user's
+/// old and new file.
+///
+/// All nodes must be able to start, and no two links may share an address and port. Its risks of a
+/// split brain must already exist in one of the user's files. Its quorum device, if any, must be
+/// reached as in one of those files.
 fn is_sound(task: &EditTask<'_>, config: &ClusterConfig) -> bool {
     let own = [&task.old.config, &task.new.config];
     let split_brain_keys = |config: &ClusterConfig| {
@@ -160,9 +164,12 @@ fn is_sound(task: &EditTask<'_>, config: &ClusterConfig) -> bool {
         && (!config.has_device() || own.iter().any(|own| device(own) == device(config)))
 }
 
-/// Adds the steps after which the cluster behaves as if it had started with the new file, which the
-/// table of failures assumes. These are a second reload if knet's ping timers are outdated, and a
-/// restart of each node if that is needed, is safe and helps.
+/// Extends `plan` so that the edited cluster behaves as if it had started with the new
+/// corosync.conf, because the report's table of failures assumes that.
+///
+/// Adds a second reload if knet's ping timers are still outdated. If the behavior then still
+/// differs, adds a restart of each node in turn, provided that this is safe and removes the
+/// difference.
 fn add_final_steps(task: &EditTask<'_>, mut plan: Plan) -> Result<Plan, Rejection> {
     let new = &task.new.config;
     let running = plan.dry_run.running();

@@ -44,8 +44,9 @@ pub(super) fn of_edit(edit: &Edit<'_>, down: &[NodeId]) -> Vec<String> {
     steps
 }
 
-/// Returns the step that makes sure that all nodes have the same key file, if the edit changes the
-/// encryption or adds a node to an encrypted cluster.
+/// Returns an instruction for the administrator to copy or compare corosync's encryption key file,
+/// so that all nodes have the same one. It is needed if an edit of corosync.conf changes the
+/// encryption, or adds a node to an encrypted cluster. Otherwise the result is `None`.
 fn key(edit: &Edit<'_>) -> Option<String> {
     let file = edit.new.key_file()?;
     let compare = format!("'sha256sum {file}' must print the same sum on all nodes");
@@ -105,11 +106,13 @@ fn device(edit: &Edit<'_>) -> Vec<String> {
     steps
 }
 
-/// Returns the manual steps that precede the installation of one stage's file, such as adding an
-/// address or opening a port. They follow the stop of the nodes that the stage removes.
+/// Returns the instructions that the administrator must follow before installing the next version
+/// of corosync.conf, such as adding an address or opening a port. They come after stopping the
+/// nodes that this version removes.
 ///
-/// `first` is the configuration from before the whole edit. The addresses and ports that it uses
-/// need no preparation.
+/// An edit may pass through several versions (stages). `edit` leads from the previous version to
+/// the next, and `first` is the original configuration, whose addresses and ports need no
+/// preparation.
 pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
     let mut steps = Vec::new();
     // Ask for each address that this stage gives a node, unless the node had it before the edit.

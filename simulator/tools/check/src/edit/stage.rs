@@ -22,7 +22,8 @@ use crate::failures::SimulatedFailure;
 /// edit.
 pub(super) struct Stage<'a> {
     task: &'a EditTask<'a>,
-    /// The differences between the two files of this stage.
+    /// The differences between the corosync.conf that the cluster has before this stage and the one
+    /// that the stage installs.
     edit: Edit<'a>,
     /// The file that this stage installs.
     to: &'a ConfigFile,
@@ -166,8 +167,9 @@ impl<'a> Stage<'a> {
         Err(Rejection::Impossible(obstacle))
     }
 
-    /// Stops the running nodes that the stage's file does not list. A node that the final file
-    /// lacks too is stopped for good.
+    /// Adds steps to `dry_run` that stop corosync on each running node which the next corosync.conf
+    /// does not list. If the user's final file lacks the node too, the instruction says to stop it
+    /// for good.
     fn stop_removed_nodes(&self, dry_run: &mut DryRun) -> Result<(), Rejection> {
         let Edit { old, new, .. } = self.edit;
         let mut removed = dry_run.running();
@@ -181,7 +183,8 @@ impl<'a> Stage<'a> {
         Ok(())
     }
 
-    /// Adds the manual steps that prepare the machines for the stage's file.
+    /// Adds the instructions to `dry_run` that the administrator must follow before installing the
+    /// next corosync.conf, such as configuring an address or opening a port.
     fn prepare(&self, dry_run: &mut DryRun) {
         for text in preconditions::of_stage(&self.edit, &self.task.old.config) {
             dry_run.add_manual_step(text);
@@ -198,8 +201,8 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// Returns whether corosync-qdevice must stop, because the stage removes or restarts the quorum
-    /// device.
+    /// Returns whether corosync-qdevice must be stopped for installing the next corosync.conf. That
+    /// is so if the file removes the quorum device, or if the device has to start anew with it.
     fn stops_devices(&self) -> bool {
         self.edit.old.has_device() && (!self.edit.new.has_device() || self.starts_devices())
     }
@@ -211,9 +214,9 @@ impl<'a> Stage<'a> {
         self.edit.new.device().is_some() && is_new
     }
 
-    /// Returns whether this stage's corosync.conf moves on from a quorum device server
-    /// (corosync-qnetd) that is down before the edit: it names another server, or the old file had
-    /// no working device at all.
+    /// Returns whether the next corosync.conf gives the quorum device a working server
+    /// (corosync-qnetd) in place of one that is down before the edit. That is so if it names
+    /// another server than the original file, or if the original file had no working device at all.
     fn replaces_failed_server(&self) -> bool {
         let old = &self.task.old.config;
         self.task.is_server_down && (old.device().is_none() || !has_same_server(old, self.edit.new))
@@ -235,8 +238,9 @@ pub(super) fn restart(
     Ok(())
 }
 
-/// Adds the instruction to wait for the quorum device's vote, if the simulated device votes on all
-/// nodes. The next step may rely on the vote of a device that has just started.
+/// Adds an instruction to wait until `corosync-quorumtool` shows the quorum device's vote on every
+/// node. The next step may need that vote, and a device that has just started does not cast it at
+/// once. Adds nothing unless the simulated device votes on all nodes.
 fn await_votes(dry_run: &mut DryRun) {
     let mut devices = dry_run.state().into_values().map(|status| status.qdevice);
     if devices.all(|device| device.is_some_and(|device| device.casts_vote)) {

@@ -53,11 +53,13 @@ pub struct EditVerdict {
     /// Sentences for the user about the recommended steps, such as whether quorum holds throughout,
     /// and which risks remain.
     pub summary: Vec<Statement>,
-    /// The texts of those sentences in `summary` that the user must read before the first step.
+    /// The warnings that the report prints above the administrator's first step. Each is a copy of
+    /// the text of a sentence in `summary`.
     #[serde(skip)]
     precautions: Vec<String>,
-    /// Whether the simulated cluster behaves after the steps as if it had been started with the new
-    /// file. Only then does the report's table of failures apply to it.
+    /// Whether the simulated cluster, after the recommended steps, behaves like one that was
+    /// started with the new corosync.conf. The report's table of failures is computed for the
+    /// latter, and so applies only if this is true.
     #[serde(skip)]
     reaches_table: bool,
     /// The scenario that rehearses the steps, without the header that `--scenarios` puts before it.
@@ -149,8 +151,9 @@ impl EditVerdict {
         verdict
     }
 
-    /// Returns whether `--strict` accepts the edit: either nothing changes, or the procedure keeps
-    /// quorum and leaves a cluster that behaves as the table of failures says.
+    /// Returns whether `--strict` accepts this edit of corosync.conf. It does if nothing changes.
+    /// Otherwise the recommended steps must keep quorum, and leave the cluster behaving as if it
+    /// had started with the new file.
     pub(crate) fn is_safe(&self) -> bool {
         self.procedure == Procedure::Nothing
             || (self.keeps_quorum == Some(true) && self.reaches_table)
@@ -189,15 +192,17 @@ impl EditVerdict {
         }
     }
 
-    /// Returns the lowest `config_version` for the new file that lets the version rise with each
-    /// stage. Returns `None` if the old file has no version.
+    /// Returns the lowest `config_version` for the new corosync.conf that leaves a number of its
+    /// own for each intermediate file between the old and the new one. Returns `None` if the old
+    /// file has no version.
     fn lowest_version(&self) -> Option<u64> {
         let old = self.config_version.old?;
         Some(old.saturating_add(self.stages.len() as u64 + 1))
     }
 
-    /// Returns the advice to set `config_version` to [`Self::lowest_version`], with the given
-    /// reason.
+    /// Returns advice to raise `config_version` in the new corosync.conf, with `reason` as its
+    /// explanation. The advised number leaves room for all intermediate files. Returns `None` if
+    /// the old file has no version.
     fn raise_version(&self, reason: &str) -> Option<Advice> {
         let version = self.lowest_version()?;
         Some(

@@ -59,8 +59,9 @@ impl fmt::Display for Verification {
     }
 }
 
-/// Returns the commands that show whether an edit has worked. `state` is that of the simulated
-/// nodes after the last step.
+/// Returns the commands, with their expected output, by which the administrator verifies that an
+/// edit of corosync.conf has taken effect. `state` is what the simulated nodes report after the
+/// edit.
 pub(super) fn verifications(edit: &Edit<'_>, state: &NodeStatuses) -> Vec<Verification> {
     let status = state.values().next();
     let mut all = Vec::from_iter(status.map(quorum));
@@ -75,8 +76,9 @@ pub(super) fn verifications(edit: &Edit<'_>, state: &NodeStatuses) -> Vec<Verifi
     all
 }
 
-/// Returns the check that a node has the same members, votes, quorum and flags as the simulated
-/// node.
+/// Returns a `corosync-quorumtool -s` command for the administrator to run after an edit, with its
+/// expected output. The expected number of members, votes, quorum and flags come from `status`,
+/// that of a simulated node.
 fn quorum(status: &NodeStatus) -> Verification {
     let flags = FLAGS.iter().filter(|(flag, _)| status.flags & flag != 0);
     let flags: String = flags.map(|(_, word)| format!(" {word}")).collect();
@@ -124,8 +126,9 @@ fn ping_timeout(edit: &Edit<'_>) -> Option<Verification> {
     may_have_changed.then(|| Verification::new(command, [format!("= {timeout}")]))
 }
 
-/// Returns the check that knet uses the new addresses of running nodes, if there are any that
-/// `corosync-cfgtool -n` would show.
+/// Returns a `corosync-cfgtool -n` command, with its expected output, by which the administrator
+/// verifies that knet uses the nodes' new addresses. Returns `None` if the tool would show no new
+/// address of a running node.
 fn addresses(edit: &Edit<'_>, state: &NodeStatuses) -> Option<Verification> {
     let mut new = edit.new_addresses();
     new.retain(|(node, address)| {
@@ -139,8 +142,9 @@ fn addresses(edit: &Edit<'_>, state: &NodeStatuses) -> Option<Verification> {
     is_shown.then(|| Verification::new("corosync-cfgtool -n", prints))
 }
 
-/// Returns the check that corosync-qdevice is connected to its server, if the edit has restarted
-/// the device and the device should be voting.
+/// Returns a `corosync-qdevice-tool -s` command, with its expected output, by which the
+/// administrator verifies that corosync-qdevice has reconnected to its server. Returns `None`
+/// unless the edit restarts the device, and the simulated device votes afterwards.
 fn server(edit: &Edit<'_>, status: &NodeStatus) -> Option<Verification> {
     let host = edit.new.keys().str("quorum.device.net.host")?;
     let has_restarted = edit.needs(Need::DeviceRestart) && status.qdevice.as_ref()?.casts_vote;

@@ -173,7 +173,8 @@ impl<'a> Baseline<'a> {
             .collect()
     }
 
-    /// Returns the distinct sets of working links that the running nodes have after `failures`.
+    /// Returns, for each running node, the numbers of its knet links that still work after
+    /// `failures`. Nodes with the same working links give a single entry.
     fn link_sets(&self, failures: &[SimulatedFailure]) -> BTreeSet<BTreeSet<u8>> {
         self.members
             .keys()
@@ -219,8 +220,8 @@ impl<'a> Baseline<'a> {
             .any(|failure| *failure == SimulatedFailure::Device || Some(failure) == server.as_ref())
     }
 
-    /// Returns the operations that cause `failures[index]` in a cluster that has had the earlier
-    /// failures of the list.
+    /// Returns the simulator's operations, such as powering a node off, that bring about
+    /// `failures[index]`. The failures before `index` are assumed to have happened already.
     fn operations(&self, failures: &[SimulatedFailure], index: usize) -> Vec<Operation> {
         let (before, with) = (&failures[..index], &failures[..=index]);
         let mut operations = match &failures[index] {
@@ -251,9 +252,12 @@ impl<'a> Baseline<'a> {
         operations
     }
 
-    /// Returns the operation that separates the nodes of `part` from the other running nodes. The
-    /// quorum device's server joins the side whose node runs it, or the side that `failures` do not
-    /// cut off from it. If neither applies, the partition does not name the server.
+    /// Returns the operation that splits the network between the nodes of `part` and the other
+    /// running nodes.
+    ///
+    /// If a node runs the quorum device's server, the server goes to that node's side. If
+    /// `failures` cut one side off from the server, it goes to the other side. Otherwise the
+    /// operation does not mention the server.
     fn partition(&self, part: &[u32], failures: &[SimulatedFailure]) -> Operation {
         let group = |side: &[u32]| {
             let cuts_other_side = |failure: &SimulatedFailure| match failure {
@@ -280,8 +284,9 @@ impl<'a> Baseline<'a> {
         self.simulate(&self.cluster, failures, 0)
     }
 
-    /// Applies one more failure to a copy of the cluster that an earlier case has left. Returns the
-    /// outcome of all failures together, and the cluster in its new state.
+    /// Simulates `failure` as the next in a sequence of failures. The pair `(case, cluster)` has
+    /// the earlier failures and the simulated cluster after them, and stays unchanged. Returns the
+    /// same pair for the longer sequence.
     pub(super) fn then(
         &self,
         (case, cluster): &(Case, Cluster),
@@ -291,8 +296,9 @@ impl<'a> Baseline<'a> {
         self.simulate(cluster, failures, case.failures.len())
     }
 
-    /// Applies `failures[from..]` at once to a copy of `cluster`, which has already had the earlier
-    /// failures. Returns the outcome, and the copy.
+    /// Simulates the failures from index `from` on, all at the same moment, in a copy of `cluster`.
+    /// The failures before `from` must already have happened in `cluster`. Returns which nodes are
+    /// then quorate, and the copy in its new state.
     fn simulate(
         &self,
         cluster: &Cluster,
@@ -386,8 +392,9 @@ fn ids(nodes: &[u32]) -> Vec<NodeId> {
     nodes.iter().copied().map(NodeId).collect()
 }
 
-/// Returns whether any two of these `sets` have no link in common, so that nodes with these working
-/// links could not reach each other directly. An empty set always makes the answer true.
+/// Returns whether some two nodes share no working link, and so cannot reach each other directly.
+/// Each of `sets` has the numbers of one node's working links. A node without any link always makes
+/// the answer true.
 fn has_disjoint<'a>(sets: impl Iterator<Item = &'a BTreeSet<u8>> + Clone) -> bool {
     let mut ones = sets.clone();
     ones.any(|one| sets.clone().any(|other| one.is_disjoint(other)))

@@ -36,8 +36,8 @@ pub struct ListedNode {
     pub name: String,
     /// The node's `quorum_votes`.
     pub votes: u32,
-    /// Whether corosync starts on the node and reaches other nodes. A node that `--down` names
-    /// counts as joining.
+    /// Whether corosync.conf lets this node join the cluster: corosync starts there, and reaches
+    /// other nodes. The value is also true for a node that `--down` names as failed.
     pub joins: bool,
 }
 
@@ -163,8 +163,8 @@ impl Failures {
     }
 
     /// Returns whether the simulator can model this combination of `failures` in the `baseline`
-    /// cluster. If it cannot, adds the reason to `not_simulated` for the user, and clears
-    /// `has_all_links`.
+    /// cluster. If it cannot, the results are marked as incomplete: the reason goes into
+    /// `not_simulated` for the user, and `has_all_links` becomes false.
     fn admit(&mut self, baseline: &Baseline<'_>, failures: &[SimulatedFailure]) -> bool {
         let obstacle = baseline.obstacle(failures);
         self.not_simulated.extend(obstacle.map(str::to_owned));
@@ -172,9 +172,11 @@ impl Failures {
         obstacle.is_none()
     }
 
-    /// Fills in the results by simulating, on copies of the running `baseline` cluster: no failure,
-    /// a restart or cold start, single failures and pairs, splits, and the most nodes and links
-    /// that may fail.
+    /// Runs all simulations of `quorate check`, each on a copy of the running `baseline` cluster,
+    /// and stores their results in `self`.
+    ///
+    /// They cover the cluster without a failure, a restart or cold start, single failures, pairs of
+    /// failures and network splits. They also find how many nodes and links may fail.
     fn add_cases(&mut self, baseline: &Baseline<'_>) -> Result<(), OperationError> {
         self.cases.push(baseline.at_once(Vec::new())?.0);
         if !self.down.is_empty() {

@@ -22,16 +22,18 @@ use super::baseline::Baseline;
 /// The size of the largest cluster in which all combinations of nodes are simulated, so that no
 /// node stands for another.
 pub(super) const MAX_EXHAUSTIVE: usize = 8;
-/// The most groups of interchangeable nodes for which a large cluster has the loss of a node from
-/// each group simulated. With more groups, only the nodes with the most and the fewest votes, and
-/// the node that decides a tie, are tried.
+/// Limits how many different node failures are simulated in a large cluster. Interchangeable nodes
+/// form a group, and up to this many groups, one node of each is failed. With more groups, only the
+/// nodes with the most and the fewest votes, and the node that decides a tie, are failed.
 const MAX_CLASSES: usize = 6;
-/// If a large cluster has more different splits than this, only a few splits are simulated. The
-/// number counts each split twice, once from either side.
+/// The most ways to split the network in two that are all simulated in a large cluster. If there
+/// are more, only a few extreme splits are tried. Each split counts twice towards this limit, once
+/// for either side.
 const MAX_SPLITS: usize = 130;
 
-/// Returns the running nodes in the order of their precedence in a tie, and the number of node ids
-/// that the tie-breaker options name explicitly.
+/// Returns the running nodes, sorted so that the node whose side wins an even network split comes
+/// first. The second value is how many node ids corosync.conf lists explicitly in
+/// `auto_tie_breaker_node` and in the quorum device's `tie_breaker`.
 fn tie_break_order(baseline: &Baseline<'_>) -> (Vec<u32>, usize) {
     let keys = [
         "quorum.auto_tie_breaker_node",
@@ -134,8 +136,11 @@ pub(super) fn all_splits(classes: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
     Some(counts.iter().map(part).collect())
 }
 
-/// Returns one side of each of a few extreme splits: the most even split by votes, that split with
-/// one node moved over, and the splits that isolate the node with the most or the fewest votes.
+/// Chooses a few network splits to simulate in a cluster that is too large for trying all, and
+/// returns the node ids of one side of each.
+///
+/// They are the most even split by votes, that split with one node moved over, and the splits that
+/// isolate the node with the most or the fewest votes.
 pub(super) fn some_splits(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
     let nodes = heaviest_first(baseline);
     let votes = Vec::from_iter(nodes.iter().map(|node| baseline.members[node]));

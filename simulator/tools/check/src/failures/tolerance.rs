@@ -25,8 +25,8 @@ pub struct Limit {
     pub nodes: usize,
     /// A case in which the cluster survives the loss of `nodes` nodes. `None` if `nodes` is 0.
     pub survived: Option<Case>,
-    /// A case in which the loss of one more node stops the cluster. `None` if that loss would leave
-    /// no node.
+    /// An example of a failure just beyond the limit: it loses one node more than `nodes`, and no
+    /// node keeps quorum. `None` if that many losses would leave no node at all.
     pub fatal: Option<Case>,
 }
 
@@ -42,9 +42,9 @@ pub struct Survives {
 }
 
 impl Limit {
-    /// Records the outcome of one simulated loss of nodes, and returns whether the cluster has kept
-    /// quorum. If so, the limit rises to that number of nodes, and otherwise the case becomes the
-    /// fatal example.
+    /// Updates this limit of tolerated node losses with one simulated `case`, and returns whether
+    /// any node has kept quorum in it. If so, the limit rises to the number of nodes that the case
+    /// loses, unless it is that high already. Otherwise the case is stored in `fatal`.
     fn add(&mut self, case: &Case) -> bool {
         let lost = case.failures.len();
         let survives = !case.quorate.is_empty();
@@ -56,9 +56,9 @@ impl Limit {
         survives
     }
 
-    /// Returns this number of tolerated node failures raised by one, if the cluster keeps quorum in
-    /// all `cases`, each of which loses that many nodes. Otherwise returns the same number, with
-    /// the first case that stops the cluster as the example.
+    /// Tests whether the cluster tolerates the loss of one node more than this limit, and returns
+    /// the updated limit. `cases` are the simulations of such losses. If all keep quorum, the limit
+    /// rises by one. Otherwise it stays, and the first case without quorum is stored in `fatal`.
     fn raised(self, cases: impl Iterator<Item = Case>) -> Self {
         let mut higher = self.clone();
         for case in cases {
@@ -150,7 +150,8 @@ fn limit_by_all_sets(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, Op
     Ok(limit)
 }
 
-/// Finds by bisection how many nodes from the beginning of `nodes` may fail at once.
+/// Finds the highest N for which the cluster keeps quorum if the first N of `nodes` fail at the
+/// same moment. A binary search keeps the number of simulations low.
 fn limit_by_bisection(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, OperationError> {
     let mut limit = Limit::default();
     let mut fatal = nodes.len();
@@ -167,8 +168,9 @@ fn limit_by_bisection(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, O
     Ok(limit)
 }
 
-/// Finds how many nodes may fail one after another, by a breadth-first search over the orders of
-/// loss. Each next loss is any of the first `choices` elements of `nodes` that still run.
+/// Finds how many nodes may fail one after another before the cluster loses quorum. Different
+/// orders of loss are simulated, breadth-first. To limit their number, only the first `choices` of
+/// the `nodes` that still run are tried as the next to fail.
 fn limit_in_turn(
     baseline: &Baseline<'_>,
     nodes: &[u32],
@@ -196,8 +198,9 @@ fn limit_in_turn(
     Ok(limit)
 }
 
-/// Returns, for each of `nodes`, the state of votequorum that decides the outcome of later
-/// failures. Orders of loss that lead to the same fingerprint need to be followed only once.
+/// Summarizes votequorum's state on each of `nodes` as a text, which is empty where corosync is
+/// down. Two simulated clusters with equal texts react alike to further failures, so only one of
+/// them needs to be simulated further.
 fn quorum_fingerprint(cluster: &Cluster, nodes: &[u32]) -> Vec<String> {
     let of = |&node: &u32| {
         let engine = cluster.engine(NodeId(node))?;

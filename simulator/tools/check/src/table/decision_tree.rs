@@ -24,20 +24,25 @@ use crate::failures::{Case, Failures, SimulatedFailure};
 /// The number of links that knet supports.
 const MAX_LINKS: u8 = 8;
 
-/// A feature of simulated failures by which one row of the table can be divided into several, such
-/// as whether a certain node is lost. The *failed nodes* of a case are those that lose power. In a
-/// split they are the smaller side, or the half that the quorum device does not favor.
+/// A criterion for dividing simulated failures into rows of the table that `quorate check` prints,
+/// such as whether a certain node is lost. It is used if failures of one kind have different
+/// outcomes.
+///
+/// The variants speak of *failed nodes*. These are the nodes that lose power. In a network split
+/// they are the smaller side, or the half that the quorum device does not favor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Property {
     /// Whether the node with this id is among the failed nodes.
     Has(u32),
     /// The sum of the failed nodes' votes.
     Votes,
-    /// The number of failed nodes.
+    /// Divides simulated failures by how many nodes lose power, or are on the weaker side of a
+    /// network split.
     Nodes,
     /// Whether the link with this number fails.
     HasLink(u8),
-    /// Whether the first failure is the loss of the node with this id.
+    /// Divides simulated sequences of failures by whether they begin with the loss of the node that
+    /// has this id.
     BeginsWith(u32),
     /// Which nodes fail exactly, so that the row lists them by name. This is the last resort if no
     /// other property tells the simulated failures apart.
@@ -54,12 +59,13 @@ pub(super) struct Rule {
     pub(super) range: (u64, u64),
 }
 
-/// The material for one row of the table, and a leaf of the decision tree: the rules that lead to
-/// the leaf, and the simulated cases that meet all these rules. The cases have the same outcome.
+/// The simulated failures that share one row of the table of `quorate check`, because they have the
+/// same outcome. The first element has the conditions that select them, such as "includes node 1",
+/// and the second has the failures.
 pub(super) type Group<'a> = (Vec<Rule>, Vec<&'a Case>);
 
-/// Returns the nodes that lose power in a case, or for a split the nodes of the smaller or
-/// disadvantaged side.
+/// Returns the ids of the nodes that lose power in the simulated failure `case`. For a network
+/// split, returns the side with fewer votes, or the half that the quorum device does not favor.
 fn failed_nodes(failures: &Failures, case: &Case) -> Vec<u32> {
     split(failures, case).map_or_else(|| lost(case), |split| split.sides[1].clone())
 }

@@ -61,7 +61,8 @@ pub(super) enum Favored {
     Heuristics(usize),
 }
 
-/// The two sides of a network split, in the order in which the table speaks of them.
+/// A simulated split of the network into two sides, prepared for the table of `quorate check`. The
+/// side with more votes, or the half that the quorum device favors, comes first.
 pub(super) struct Split {
     /// The node ids of each side. The side with more votes comes first. If the votes are equal, the
     /// side that the quorum device favors comes first.
@@ -150,8 +151,9 @@ pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
     Some(Split { sides, kind })
 }
 
-/// Returns the kind of each failure in a case. A split and the related failure of the quorum device
-/// count as a single failure.
+/// Classifies each failure of the simulated `case` as the loss of a node, a link or the quorum
+/// device, or as a network split. A split gives a single entry, even if one side also loses the
+/// device's server or fails its heuristics.
 pub(super) fn kinds(failures: &Failures, case: &Case) -> Vec<FailureKind> {
     let kind = |failure: &SimulatedFailure| match failure {
         SimulatedFailure::Node(_) => FailureKind::Node,
@@ -170,9 +172,9 @@ pub(super) fn keeps_first_side(failures: &Failures, case: &Case) -> bool {
     split(failures, case).is_some_and(|split| quorate_sides(&split.sides, case) == [true, false])
 }
 
-/// Returns whether `case` is a network split into halves with equal votes, in which a tie-breaker
-/// has left exactly one half quorate. Splits in which only one half reaches the quorum device's
-/// server, or passes its heuristics, do not count.
+/// Returns whether `case` splits the network into halves with equal votes, and a tie-breaker rule
+/// keeps exactly one half quorate. The answer is false if a half wins for another reason: because
+/// only it reaches the quorum device's server, or passes the device's heuristics.
 pub(super) fn is_decided_tie(failures: &Failures, case: &Case) -> bool {
     split(failures, case).is_some_and(|Split { sides, kind }| {
         let [first, second] = quorate_sides(&sides, case);
@@ -227,9 +229,10 @@ fn sizes(parts: &[Vec<u32>]) -> String {
     }
 }
 
-/// Returns the nodes about which the report may make claims by name, such as "the side with pve1
-/// survives". These were each simulated individually, not as the representative of a group of
-/// similar nodes. The list is empty if only some network splits were simulated.
+/// Returns the ids of the nodes that the report may name in a claim such as "the side with pve1
+/// survives". In a large cluster, one simulated node stands for a group of similar nodes, so only
+/// nodes that are alone in their group qualify. No node qualifies unless all network splits were
+/// simulated.
 pub(super) fn nameable_nodes(failures: &Failures) -> Vec<u32> {
     if !failures.has_all_splits {
         return Vec::new();
@@ -238,9 +241,9 @@ pub(super) fn nameable_nodes(failures: &Failures) -> Vec<u32> {
     unique.map(|class| class[0]).collect()
 }
 
-/// Returns a node that is quorate after each of the simulated failures `cases`, such as the winner
-/// of a tie. A node that was simulated only as the representative of similar nodes is never
-/// returned, and neither is any node if some network splits were not simulated.
+/// Returns the id of a node that keeps quorum in all simulated `cases`, such as the winner of a
+/// tie, so that the report can name it. Only nodes from `nameable_nodes` are considered, since
+/// results for the others are just samples. Returns `None` if no such node exists.
 pub(super) fn always_quorate(failures: &Failures, cases: &[&Case]) -> Option<u32> {
     let is_quorate = |node: &u32| {
         cases

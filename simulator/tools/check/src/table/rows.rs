@@ -37,8 +37,9 @@ pub struct Row {
 /// Collects the rows for the simulated failures of one cluster.
 struct Table<'a> {
     failures: &'a Failures,
-    /// Whether the quorum device's server runs outside the cluster, so that the file does not say
-    /// on which side of a split the server is.
+    /// Whether the quorum device's server (corosync-qnetd) runs on a machine outside the cluster.
+    /// corosync.conf then does not say which side of a network split reaches it, so the table's
+    /// rows state their assumption.
     has_remote_server: bool,
     rows: Vec<Row>,
 }
@@ -201,8 +202,9 @@ impl Table<'_> {
         }
     }
 
-    /// Adds one row for `cases`, which have the same outcome. If the same node wins each tie, the
-    /// row names that node.
+    /// Adds one row to the table of failures for the simulated `cases`, which have the same
+    /// outcome. `failure` is the row's label. If the cases are even network splits that the same
+    /// node's side always wins, the row names that node.
     fn add_row(&mut self, failure: String, cases: &[&Case]) {
         let [mut quorate, inquorate] = outcome(self.failures, cases[0]);
         match always_quorate(self.failures, cases) {

@@ -51,8 +51,8 @@ pub struct Campaign {
     pub(crate) finds: Vec<Find>,
     /// The real time that shrinking, replaying and confirming have taken.
     spent: Duration,
-    /// The number of runs that were counted as failed, but whose timeout no replay has shown again.
-    /// They are blamed on a busy machine, and subtracted from the search's failures.
+    /// The number of runs to subtract from the search's count of failures. They timed out and were
+    /// counted as failed, but no repetition timed out again, so a busy machine is blamed.
     pub(crate) withdrawn: u64,
 }
 
@@ -137,9 +137,9 @@ impl Campaign {
         others.into_iter().try_for_each(|found| self.add(cx, found))
     }
 
-    /// Runs `work` (shrinking, replaying or confirming a find) within the part of `--duration` that
-    /// is left for such work, and deducts the time that it takes. Returns `None` if the time runs
-    /// out.
+    /// Runs `work` under the time budget for processing saved failures, and returns its result, or
+    /// `None` if the budget runs out. Shortening failing scenarios, repeating them and trying them
+    /// on real daemons all share this budget, which is a part of `--duration`.
     fn spend<T>(
         &mut self,
         cx: Context<'_>,
@@ -189,9 +189,11 @@ impl Campaign {
         Ok(())
     }
 
-    /// Finishes the saved failure at `index`, which an earlier search has left unshrunk and which
-    /// has just failed again as `found`. Moves it into the directory of a shrunk failure with the
-    /// same bug, if there is one, and otherwise shrinks it.
+    /// Continues the work on the saved failing scenario at `index`, which an earlier search did not
+    /// finish shortening. `found` is the run in which it has just failed again.
+    ///
+    /// If an already shortened scenario shows the same bug, this one is archived in that scenario's
+    /// directory. Otherwise it is shortened now.
     fn resume(
         &mut self,
         cx: Context<'_>,
@@ -247,11 +249,12 @@ impl Campaign {
         result
     }
 
-    /// Shrinks the failed run `found`, and replaces the find at `index` by the result, or after an
-    /// interruption by the shortest form so far.
+    /// Reduces the failed run `found` to the steps that its failure needs, and saves the result in
+    /// place of the find (saved failing scenario) at `index`. After an interruption, the shortest
+    /// version so far is saved.
     ///
-    /// `written` is a copy of the unshrunk find's files if this search has stored them, so that
-    /// they can be deleted unless the user has changed them.
+    /// `written` is a copy of the old find's files, if this search has saved them. They are deleted
+    /// if they still match it, and so were not edited by the user.
     fn shrink(
         &mut self,
         cx: Context<'_>,
@@ -290,9 +293,12 @@ impl Campaign {
         result
     }
 
-    /// Removes `find`, the directory of a failure that was saved before shrinking. It is deleted if
-    /// its files still match `written`, the copy from when this search saved them. Otherwise it is
-    /// archived in `earlier/` of `successor`, the directory of the shrunk failure, if there is one.
+    /// Clears away `find`, the directory in which a failing scenario was saved before it was
+    /// shortened.
+    ///
+    /// `written` is a copy of its files from when this search saved them. If they are unchanged,
+    /// the directory is deleted. Otherwise it moves to `earlier/` in `successor`, the directory of
+    /// the shortened scenario, or stays if there is none.
     fn retire(
         &self,
         find: &Path,

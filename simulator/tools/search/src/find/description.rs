@@ -80,10 +80,10 @@ impl Description {
         }
     }
 
-    /// Returns a copy in which the failure's text names the current command of the failed property
-    /// or check, instead of the saved one. New runs can then match the description although the
-    /// user has changed that command. `scenario` is the saved scenario, and `remarks` list the
-    /// replaced commands.
+    /// Returns a copy of this description of a saved failure, updated for a test command that the
+    /// user has changed since. The failure's text then names the new command, so that new runs can
+    /// still match it. `scenario` is the saved scenario, and `remarks` say which commands were
+    /// replaced.
     pub(crate) fn with_present_commands(&self, scenario: &Scenario, remarks: &[Remark]) -> Self {
         let mut description = self.clone();
         for remark in remarks {
@@ -115,7 +115,9 @@ impl Description {
         }
     }
 
-    /// Returns the property that has failed in the stored find, with its key such as `invariant`.
+    /// Looks up which test command (property) of the saved scenario `stored` has caused the failure
+    /// described here. Returns it with its kind, such as `invariant`, or `None` if something else
+    /// has failed.
     fn failed_property<'a>(&self, stored: &'a Scenario) -> Option<(&'a str, &'a Property)> {
         let lists = stored.properties.lists().into_iter();
         let mut properties =
@@ -129,15 +131,15 @@ impl Description {
         })
     }
 
-    /// Returns whether the run `failed` certainly shows a different failure from the one described
-    /// here. The answer is always false for a description by release 0.1.0, which is too coarse to
-    /// tell.
+    /// Returns true if the run `failed` shows another bug than the saved failure described here.
+    /// Release 0.1.0 saved too little to tell, so for its descriptions the answer is always false.
     pub(crate) fn excludes(&self, failed: &FailedRun) -> bool {
         self.release != "quorate 0.1.0" && !self.describes(failed)
     }
 
-    /// Returns whether a run shows the stored failure: the same kind of failure, crashing function
-    /// and signature of the message. The program's path and line numbers may have changed since.
+    /// Returns whether the run `failed` shows the same bug as the saved failure described here. The
+    /// kind of failure and the function of any crash must match. So must the message, apart from
+    /// words that vary between runs. The program's path and line numbers may differ.
     pub(crate) fn describes(&self, failed: &FailedRun) -> bool {
         // The stored failure is only a text. For a program, compare just how it ended, which
         // follows ", but it ", because its name may have changed.

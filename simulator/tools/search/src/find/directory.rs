@@ -126,8 +126,9 @@ fn next_earlier(find: &Path) -> PathBuf {
     )
 }
 
-/// Replaces the scenario in the directory `find` by that of `found`, which fails with another seed
-/// or timing. The replaced files are kept in `earlier/N`.
+/// Overwrites the failing scenario saved in the directory `find` with that of the run `found`,
+/// which fails with another seed or timing. The previous files are archived in a new subdirectory
+/// `earlier/N`.
 pub(crate) fn refresh(
     find: &Path,
     options: &Options,

@@ -50,8 +50,9 @@ pub enum FindStatus {
     NotExamined(String),
     /// "no longer fails": the find has passed with its own seed, and with other seeds and timings.
     Passes(Passes),
-    /// "still fails": the find has shown its stored failure again, with its own seed. For a find of
-    /// other programs or of release 0.1.0, any failure counts.
+    /// The saved scenario has run with its original seed, and has failed in the recorded way again.
+    /// Reported as "still fails". Any failure counts if the scenario was saved by release 0.1.0, or
+    /// for other programs than those now under test.
     StillFails(FailedRun),
     /// The saved scenario still fails, but not in the way that was recorded. The new failure is
     /// saved separately. Reported as "still fails, but with another failure".
@@ -73,8 +74,8 @@ pub struct Passes {
     /// The number of reruns with other seeds and timings that have passed in earlier searches, and
     /// were not repeated.
     pub earlier: usize,
-    /// The number of variants that must still pass before the find counts as fixed, and that have
-    /// not run because `--duration` was over.
+    /// The number of reruns with other seeds and timings that were skipped because `--duration` was
+    /// over. They must still pass before the saved failure counts as fixed.
     pub missing: usize,
 }
 
@@ -107,7 +108,8 @@ impl Find {
         })
     }
 
-    /// Returns the run in which the find has failed during this search, if it has.
+    /// Returns the run in which this saved scenario has failed during the current search. Returns
+    /// `None` if it has passed, or if this search has no result for it.
     #[must_use]
     pub fn found(&self) -> Option<&FailedRun> {
         match &self.status {
@@ -155,9 +157,9 @@ impl Find {
         self.directory.join(SCENARIO)
     }
 
-    /// Returns whether the find was stored for other programs than those now under test, so that
-    /// none of its programs has been replaced. The find then runs as it was stored, and any failure
-    /// counts as its own.
+    /// Returns whether this saved failing scenario tests other programs than the current command
+    /// line names. It then runs with its own saved programs, and any failure is taken to be the
+    /// saved one.
     pub(crate) fn is_of_other_programs(&self) -> bool {
         matches!(self.remarks[..], [Remark::OtherPrograms(_), ..])
     }

@@ -27,7 +27,8 @@ pub struct BaseScenario {
     /// The node that a `reload` step adds, and the text of a corosync.conf that lists that node.
     pub(super) added_node: Option<(NodeId, String)>,
     pub(super) check: Option<HistoryCheck>,
-    /// Whether generated steps may change votes only as [`SafeVotes`] allows.
+    /// Whether generated steps are limited to changes of votes that can neither cause a split brain
+    /// nor leave the complete cluster without quorum.
     pub(super) has_safe_votes: bool,
     /// Whether shrinking may simplify a clean stop, pause or restart of corosync to `kill`.
     pub(super) may_kill: bool,
@@ -115,9 +116,9 @@ impl BaseScenario {
         }
     }
 
-    /// Lets the generator make quorum devices and corosync-qnetd fail during or just before a
-    /// network partition. It avoids that by default, because both sides can then briefly be
-    /// quorate.
+    /// Allows generated steps to fail a quorum device or corosync-qnetd during or just before a
+    /// network partition. By default such steps are avoided, because both sides of the partition
+    /// can then briefly be quorate.
     #[must_use]
     pub fn with_device_overlaps(mut self) -> Self {
         self.state.permits_overlaps = true;
@@ -139,9 +140,12 @@ impl BaseScenario {
         self
     }
 
-    /// Returns this scenario with the search settings of `other`: the command of `--check`, whether
-    /// vote changes and quorum device failures may risk split brain, and whether shrinking may
-    /// simplify a step to `kill`.
+    /// Returns this scenario with the settings copied from `other` that a scenario file does not
+    /// store.
+    ///
+    /// These are the command of `--check`, and whether generated vote changes and quorum device
+    /// failures may risk split brain. They also say whether a step may be simplified to `kill` when
+    /// a failing scenario is shortened.
     pub(super) fn with_rules_of(mut self, other: &Self) -> Self {
         self.check.clone_from(&other.check);
         self.has_safe_votes = other.has_safe_votes;

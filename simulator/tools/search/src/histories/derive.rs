@@ -20,12 +20,13 @@ use super::history::History;
 use super::kind::StepKind;
 use super::random_steps::{RandomSteps, weighted};
 
-/// The number of candidate failures drawn when deriving a history. The candidate whose class has
-/// been tried least often is inserted.
+/// How many random failures are considered when one is to be inserted into a scenario that has
+/// passed. Of these, the search takes the one whose combination of damage and moment it has tried
+/// least often.
 const CANDIDATES: usize = 4;
 
-/// The chance that a failure inserted at a call or event targets the node where the call or event
-/// occurs, instead of a random node.
+/// For a failure that is timed at a library call or event of an earlier run: the chance that it
+/// hits the node on which that call or event occurred. Otherwise it hits a random node.
 const SAME_NODE_PERCENT: usize = 40;
 
 /// A history that has passed, with the moments in its run at which a failure can be inserted.
@@ -38,7 +39,8 @@ pub(super) struct Parent {
     /// which a failure can be inserted. Their `steps` fields count only the generated steps before
     /// them, not the user's own steps.
     pub(super) points: Vec<Point>,
-    /// How often the history has been chosen for deriving a new history.
+    /// How often the search has picked this passing scenario to make a new one by inserting a
+    /// failure. The higher the count, the less likely it is to be picked again.
     pub(super) children: u32,
 }
 
@@ -51,24 +53,26 @@ struct Aim {
     /// cluster. It is empty if that step was no failure.
     previous_effect: &'static str,
     point: PointKind,
-    /// Which occurrence of the library call or event the failure is inserted at: 1 for the first on
-    /// its node since the cluster last changed, 2 for the second, and so on. 0 stands for the first
-    /// call by which any program reacts to that change.
+    /// Which occurrence of a library call or event triggers the inserted failure: 1 for the first
+    /// on its node since the cluster last changed, 2 for the second, and so on. The value 0 is
+    /// special. It means the very first call by which any program reacts to that change.
     rank: u64,
     /// A label such as `lost_member` for what the inserted failure does to the cluster.
     effect: &'static str,
-    /// Whether the failure hits the node on which the call or event happens.
+    /// Whether the inserted failure hits the same node whose library call or event triggers it.
     hits_own_node: bool,
 }
 
-/// Counts how often a search has inserted each class of failure (which damage, at which kind of
-/// call or event) into a passing history, so that rarely tried classes go first.
+/// Counts how often a search has tried each class of failure, so that it can prefer the rarely
+/// tried ones. A class (`Aim`) says what damage is inserted into a passing scenario, and at which
+/// kind of library call or event.
 #[derive(Debug, Default)]
 pub(super) struct Aims(BTreeMap<Aim, u32>);
 
 impl Aims {
-    /// Returns a copy of the parent history with a failure inserted at a call or event of its run.
-    /// The steps after the failure are dropped, kept or generated anew.
+    /// Makes a new scenario from `parent`, one that has passed, by inserting a failure at a library
+    /// call or event that was seen in its run. The steps after the failure are dropped, kept or
+    /// generated anew, at random.
     pub(super) fn history(
         &mut self,
         generator: &Generator,
@@ -123,8 +127,9 @@ impl Aims {
     }
 }
 
-/// Returns the relative probability of inserting a failure at a call or event. The first exchange
-/// of messages after a cluster change weighs most, because programs hand over their duties then.
+/// Returns how likely `point`, a library call or event seen in a passing run, is to be chosen as
+/// the moment for a new failure, relative to other points. The first messages after a change of the
+/// cluster weigh most, because programs hand over their duties then.
 fn weight(point: &Point) -> f64 {
     let of_kind = match point.kind {
         _ if point.is_setup => 0.05,
@@ -139,8 +144,9 @@ fn weight(point: &Point) -> f64 {
     of_kind / f64::from(1 + 3 * point.round) / (4 + point.rank) as f64
 }
 
-/// Returns a trigger that runs a step at an observed call or event. If the call or event does not
-/// recur, the step runs at most two seconds after the observed time.
+/// Returns the start condition that makes a step run at `point`, a library call or event seen in an
+/// earlier run. If that call or event does not recur, the step runs anyway, at most two seconds
+/// later than it was seen.
 fn trigger(point: &Point, rng: &mut Rng) -> Option<When> {
     let nth = point.nth;
     let nodes = vec![NodeId(point.node)];

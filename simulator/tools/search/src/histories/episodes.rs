@@ -40,8 +40,9 @@ const ATTEMPTS: usize = 20;
 /// programs under test still exchange messages about the previous step, as in a state transfer.
 const AIMED_ENDING_PERCENT: usize = 85;
 
-/// The chance that a failure before the final one is timed to interrupt the messages that the
-/// previous step causes.
+/// The chance that a generated failure is timed to strike while the programs under test still
+/// exchange messages about the previous step, as in a state transfer. The scenario's final failure
+/// has a chance of its own.
 const FAILURE_IN_ROUND_PERCENT: usize = 55;
 
 /// When a failure is generated for a node that is just rejoining the cluster: the chance that it is
@@ -58,7 +59,8 @@ const REPAIR_WITHOUT_MAJORITY_PERCENT: usize = 90;
 /// if the latest failure was SIGSTOP or a mild fault such as flow control.
 const REPAIR_AFTER_MILD_FAULT_PERCENT: usize = 30;
 
-/// The chance that the next step is a repair when the majority would survive another failure.
+/// The chance that the next generated step repairs a failure instead of causing one, if nodes are
+/// already lost but a majority would remain after losing one more.
 const REPAIR_BELOW_TOLERANCE_PERCENT: usize = 30;
 
 /// The chance that the next step repairs an outstanding failure, when no special case applies.
@@ -71,11 +73,13 @@ const LOSS_OF_PEERS_ONE_IN: u64 = 3;
 /// instead of healing.
 const OTHER_MAJORITY_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that a random outstanding failure is repaired next, instead of the
-/// oldest.
+/// The chance, as 1 in N, that a generated repair step undoes a randomly chosen earlier failure.
+/// Otherwise it undoes the oldest failure that is still in effect.
 const RANDOM_REPAIR_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that the last two outstanding repairs may be combined into one step.
+/// The chance, as 1 in N, that one generated step may repair both failures when exactly two are
+/// still in effect, such as two nodes that are down. With more failures, a step may always repair
+/// several.
 const JOINT_REPAIR_ONE_IN: u64 = 4;
 
 /// The chance, as 1 in N, that a failed node is left out of a step that repairs several nodes.
@@ -85,9 +89,9 @@ const OMIT_FROM_REPAIR_ONE_IN: u64 = 3;
 /// such as a state transfer after a node returns. The next failure can be timed to interrupt it.
 #[derive(Clone, Copy)]
 struct Round {
-    /// The event that makes the programs begin to exchange messages: a new membership, a
-    /// `cpg_join`, or for `None` the step itself. A failure that waits for the Nth library call
-    /// counts from it.
+    /// The event that makes the programs under test begin to exchange messages: a new membership or
+    /// a `cpg_join`. `None` means that they begin when the step runs. A failure that is timed at
+    /// the Nth library call counts the calls from this moment.
     since: Option<Since>,
     /// The node that the latest step brings back into the cluster, if any.
     returning: Option<NodeId>,
@@ -103,12 +107,14 @@ struct Episodes<'a, 'b> {
     /// The operations that undo the outstanding failures, oldest first, with one entry per node
     /// where a failure hit several nodes.
     repairs: Vec<Operation>,
-    /// The exchange of messages that the latest step causes, if any.
+    /// How the programs under test are expected to react to the latest generated step, such as by a
+    /// state transfer after a node returns. The next failure can be timed to interrupt these
+    /// messages. `None` if the step causes none.
     round: Option<Round>,
     /// The kind of the most recently generated failure.
     last: Option<StepKind>,
-    /// The node that the generated steps have most recently failed or repaired. If that step
-    /// affected several nodes, this is the first of them.
+    /// The node that the latest generated failure or repair has affected, or the first one if it
+    /// has affected several. After a repair, this tells which node is rejoining the cluster.
     victim: Option<NodeId>,
 }
 
@@ -140,7 +146,8 @@ pub(super) fn add_episodes<'a>(
 }
 
 impl Episodes<'_, '_> {
-    /// Adds failures and repairs until the history is full or has its final failure.
+    /// Appends random failures and their repairs to the generated scenario. Stops at the limit of
+    /// steps, or after a deliberately timed failure that is meant to be the last step.
     fn fill(&mut self) {
         let ends_aimed = self.random.rng.chance(AIMED_ENDING_PERCENT);
         for _ in 0..ATTEMPTS * self.generator.steps {
@@ -170,9 +177,9 @@ impl Episodes<'_, '_> {
         }
     }
 
-    /// Returns the percent chance that the next generated step repairs a failure instead of causing
-    /// one. If the scenario `is_ending` (nearly out of steps), outstanding repairs come first, so
-    /// that only the final failure stays unrepaired.
+    /// Returns the chance, in percent, that the next generated step repairs a failure instead of
+    /// causing one. `is_ending` says that the scenario is nearly out of steps. All earlier failures
+    /// are then repaired first, so that only the final failure stays in effect.
     fn repair_percent(&self, is_ending: bool) -> usize {
         match self.last {
             _ if self.repairs.is_empty() || self.random.has_plan() => 0,
@@ -187,7 +194,8 @@ impl Episodes<'_, '_> {
         }
     }
 
-    /// Appends a step and updates the outstanding repairs. Without `when`, the timing is random.
+    /// Appends a step with `operation` to the generated scenario, and updates the list of failures
+    /// that still need a repair. `when` says when the step runs, and `None` chooses that at random.
     fn add(&mut self, when: Option<When>, operation: Operation) {
         let rng = &mut self.random.rng;
         let previous = self.history.last_operation();
@@ -245,8 +253,9 @@ impl Episodes<'_, '_> {
         programs.all(|it| it.is_client || it.restart_after.is_some())
     }
 
-    /// Returns the operations that undo all outstanding failures, split into one operation per
-    /// node. Programs that restart by themselves need no repair.
+    /// Returns the operations that would undo every failure that is still in effect after the steps
+    /// generated so far. A repair of several nodes is split into one operation per node. Programs
+    /// that restart by themselves get none.
     fn due_repairs(&self) -> Vec<Operation> {
         let programs = &self.generator.scenario().programs;
         let mut all = Vec::new();
@@ -270,13 +279,13 @@ impl Episodes<'_, '_> {
         all
     }
 
-    /// Tries to end the generated scenario with a failure of the lowest connected node id, which
-    /// programs commonly make their coordinator. The failure is timed to keep that node from
-    /// sending its first message after the previous step. Only scenarios with an even seed get this
-    /// ending. Returns whether a failure was added.
+    /// Tries to end the generated scenario with a failure that keeps the programs' likely
+    /// coordinator from sending its first message after the previous step. That is the lowest node
+    /// id in the largest connected group. Returns whether a failure was added.
     ///
-    /// A history has only one final failure, so the seeds cycle through the kinds of failure. With
-    /// random draws, a short search would miss some kinds.
+    /// Only scenarios with an even seed get this ending. Successive even seeds use a pause,
+    /// SIGKILL, flow control and a power cut in turn. A scenario has only one final failure, so
+    /// with random choices a short search would miss some of these kinds.
     fn silence_coordinator(&mut self) -> bool {
         const KINDS: [StepKind; 4] = [
             StepKind::Pause,
@@ -307,9 +316,10 @@ impl Episodes<'_, '_> {
     }
 
     /// Tries to append a failure that strikes while the programs under test still exchange messages
-    /// about the previous step, as in a state transfer. Returns whether a failure was added. One
-    /// choice is to fail all peers of a rejoining node, but not if the step `is_last` in the
-    /// scenario.
+    /// about the previous step, as in a state transfer. Returns whether a failure was added.
+    ///
+    /// If a node is rejoining, the failure sometimes hits all of its peers. `is_last` marks the
+    /// scenario's final step, and rules that choice out.
     fn fail_in_round(&mut self, is_last: bool) -> bool {
         let (Some(round), false) = (self.round, self.random.has_plan()) else {
             return false;
@@ -357,8 +367,9 @@ impl Episodes<'_, '_> {
         true
     }
 
-    /// Appends the failure `operation`, timed to interrupt `round`: it waits for a call or event of
-    /// `node` while the programs react to the previous step.
+    /// Appends the failure `operation` to the generated scenario, timed to strike at a library call
+    /// or event on `node`. It thus interrupts `round`, the messages by which the programs under
+    /// test react to the previous step.
     fn add_in_round(&mut self, round: Round, node: NodeId, kind: StepKind, operation: Operation) {
         let rng = &mut self.random.rng;
         let when = self

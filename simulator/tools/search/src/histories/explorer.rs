@@ -25,13 +25,17 @@ const MAX_PARENTS: usize = 256;
 /// The number of distinct call and event sequences at which recording stops, to bound memory use.
 const MAX_BEHAVIOURS: usize = 1 << 20;
 
-/// The percentage of runs whose history is derived from an earlier run. The share rises from 0 to
-/// this value, because the first runs have few results to derive from.
+/// The percentage of runs whose scenario is made by inserting a failure into that of an earlier
+/// passing run, instead of being generated from scratch. The share rises from 0 to this value,
+/// because the first runs have few earlier ones to build on.
 const DERIVED_PERCENT: u64 = 50;
 
-/// The initial number of runs by which a search may start new runs ahead of the results. The
-/// scenario of run N is chosen from the results of the runs up to N minus this lag, so the lag also
-/// limits the number of parallel runs. It grows as the search goes on.
+/// How many runs may be under way at once at the beginning of a search. The limit (the lag) grows
+/// as the search goes on.
+///
+/// The scenario of run N is chosen from the results of the runs up to N minus the lag, so run N
+/// cannot start until those have ended.
+/// A search whose runs are not deterministic uses `LONGEST_LAG` throughout.
 const SHORTEST_LAG: u64 = 4;
 /// The most runs by which a search may start new runs ahead of the results: run N never starts
 /// until the runs up to N minus this number have ended.
@@ -54,7 +58,8 @@ pub struct Planned {
 pub struct Novelty {
     /// The number of distinct behaviours (short sequences of calls and events) in all runs.
     pub behaviours: usize,
-    /// The number of runs in which a node behaved in a way that no earlier run had shown.
+    /// The number of runs that have discovered something: a node went through a short sequence of
+    /// calls or events that no earlier run had shown.
     pub runs: u64,
     /// The number of the last run in which a node behaved in a new way.
     pub last: Option<u64>,
@@ -66,7 +71,9 @@ pub struct Explorer<'a> {
     generator: &'a Generator,
     /// The number of the next run to plan.
     planned: u64,
-    /// The number of the first run whose result has not been processed yet.
+    /// How many runs, counted from the start of the search, have had their results evaluated for
+    /// choosing further scenarios. Results are evaluated in order, so this is also the number of
+    /// the next run to evaluate.
     learned: u64,
     /// The results that wait to be processed, by the number of the run. A failed run has `None`.
     ended: BTreeMap<u64, Option<(Planned, Observations)>>,
@@ -150,8 +157,9 @@ impl<'a> Explorer<'a> {
         }
     }
 
-    /// Takes the result of the oldest run that has not been evaluated, and passes it to `learn` if
-    /// the run has passed. Returns `None` if that run has not ended.
+    /// Evaluates the result of one more run, in the order of the run numbers, so that later
+    /// scenarios can build on it. A failed run is skipped. Returns `None` if the run whose turn it
+    /// is has not ended yet.
     fn learn_next(&mut self) -> Option<()> {
         let ended = self.ended.remove(&self.learned)?;
         self.learned += 1;
@@ -161,9 +169,11 @@ impl<'a> Explorer<'a> {
         Some(())
     }
 
-    /// Counts the new sequences of calls and events in a run that has passed. Also keeps the run's
-    /// history as a parent, from which others are derived by inserting a failure, if it is
-    /// repeatable and not itself derived.
+    /// Evaluates a run that has passed: counts the sequences of calls and events that no earlier
+    /// run has shown, and keeps its scenario so that later runs can insert failures into it.
+    ///
+    /// The scenario is kept only if it was generated from scratch, runs deterministically, and does
+    /// not use `--always`.
     fn learn(&mut self, planned: Planned, seen: Observations) {
         let Planned { run, history, .. } = planned;
         let known = self.behaviours.len();
@@ -194,9 +204,9 @@ impl<'a> Explorer<'a> {
         });
     }
 
-    /// Picks a history that has passed (the parent), preferring those that have seldom been picked,
-    /// and inserts a failure into a copy of it. Returns the number of the parent's run, and the new
-    /// history.
+    /// Makes a new scenario by inserting a failure into a copy of one that has passed. Scenarios
+    /// that have seldom been copied are preferred. Returns the number of the run that has passed,
+    /// and the new scenario.
     fn derive(&mut self, random: &mut RandomSteps<'_>) -> Option<(u64, History)> {
         let weight = |parent: &Parent| 1.0 / f64::from(1 + parent.children);
         let weights = Vec::from_iter(self.parents.iter().map(weight).enumerate());

@@ -18,26 +18,29 @@ use quorate_random::Rng;
 use quorate_scenario::api::SERVICES;
 use quorate_scenario::fault::Function;
 
-/// The names and TOML keys of the faults by which corosync replies late, or sends events late.
+/// The injected faults that make corosync reply late or send events late. Each entry has the
+/// fault's name, and the TOML keys of its `[[fault]]` table.
 const DELAYS: [(&str, &str); 3] = [
     ("slow", "delay = \"50ms\""),
     ("very slow", "delay = \"5s\"\nnth = \"1-2\""),
     ("late events", "hold_events = true"),
 ];
 
-/// The name of the fault that refuses the first calls of every function that corosync can refuse.
-/// A fault that is named after a function refuses only that function.
+/// The name of an injected fault that imitates a busy corosync: the first calls of every library
+/// function that corosync can refuse are refused. A fault that is named after a function refuses
+/// only that function.
 const BUSY: &str = "refuse requests";
 
 /// The suffix in the name of an injected fault that refuses the first 25 calls of a function
 /// instead of the first 3, and so outlasts a program that retries only a few times.
 const FOR_LONG: &str = " for long";
 
-/// The chance, as 1 in N, that a fault delays calls or events instead of refusing calls.
+/// The chance, as 1 in N, that a randomly chosen injected fault makes corosync send its replies or
+/// events late, instead of refusing library calls.
 const DELAY_ONE_IN: u64 = 3;
 
-/// Draws the name of a fault that imitates a busy or starting corosync, for programs that use
-/// `services`.
+/// Randomly chooses an injected fault that imitates a busy or starting corosync, and returns its
+/// name. `services` are the corosync services that the programs under test use.
 pub(super) fn draw(rng: &mut Rng, services: &[Service]) -> String {
     if rng.one_in(DELAY_ONE_IN) {
         rng.pick(&DELAYS).0.to_owned()
@@ -46,8 +49,10 @@ pub(super) fn draw(rng: &mut Rng, services: &[Service]) -> String {
     }
 }
 
-/// Draws the name of a fault that refuses requests or connections. Programs may use further
-/// services after a failure, so connections to any service may be refused, but less often.
+/// Randomly chooses an injected fault by which corosync refuses requests or connections, and
+/// returns its name. Refused connections are usually those to `services`, which the programs under
+/// test are known to use. Any other service may be chosen too, because programs may need further
+/// services after a failure.
 pub(super) fn draw_refusal(rng: &mut Rng, services: &[Service]) -> String {
     match rng.below(5_u32) {
         0 => BUSY.to_owned(),
@@ -67,8 +72,9 @@ pub(super) fn narrower(name: &str) -> Vec<String> {
     names
 }
 
-/// Returns the functions that a fault refuses. Multicasts have no reply that a fault could replace,
-/// and are refused by the step `flow_control`.
+/// Returns the library functions whose calls fail while the injected fault `name` is on. Multicasts
+/// are not among them, because they have no reply that a fault could replace. The step
+/// `flow_control` refuses those.
 fn refused_by(name: &str) -> impl Iterator<Item = Function> {
     let name = name.strip_suffix(FOR_LONG).unwrap_or(name);
     Function::all().filter(move |function| {

@@ -18,13 +18,14 @@ const EPISODES_PERCENT: usize = 90;
 /// ends on a failure which leaves a majority running. Later repairs would hide most hangs.
 const END_WITHOUT_MINORITY_PERCENT: usize = 50;
 
-/// The chance that the last step of a generated scenario, if it signals a program, is turned into a
-/// power cut of that node. A killed program would otherwise restart before the `progress` property
-/// checks whether the others still work.
+/// The chance that a generated scenario's last step is changed from signalling a program to cutting
+/// the power of its node. A killed program would restart before the `progress` command tests
+/// whether the others work without it, but a node without power stays down.
 const FINAL_POWER_CUT_PERCENT: usize = 50;
 
-/// The chance, as 1 in N, that a deterministic history lets the scheduler hold threads in the
-/// middle of their work.
+/// The chance, as 1 in N, that a generated scenario turns on `stalls`: Quorate's scheduler then
+/// briefly suspends threads of the programs under test, to expose races. This applies only to
+/// scenarios that run deterministically.
 const STALLS_ONE_IN: u64 = 2;
 
 impl Generator {
@@ -51,9 +52,11 @@ impl Generator {
         self.finish(history, &mut random)
     }
 
-    /// Appends up to `count` random steps to a history. With a seeded (deterministic) schedule,
-    /// each call of this method draws its own subset of step kinds and, in a simulated cluster, its
-    /// own mix of timings.
+    /// Appends up to `count` random failures and repairs to `history`, a generated scenario.
+    ///
+    /// If programs are scheduled deterministically, each call uses its own random subset of the
+    /// kinds of steps. In a simulated cluster, it then also uses its own mix of waits and delays
+    /// before the steps.
     pub(super) fn extend(&self, history: &mut History, random: &mut RandomSteps<'_>, count: usize) {
         let mut kinds = self.kinds.clone();
         if self.scenario().schedule.is_seeded() {
@@ -82,9 +85,10 @@ impl Generator {
     }
 
     /// Makes a generated scenario ready to run. Removes the steps that are impossible or exceed the
-    /// step limit, and makes power cuts lose unsynced writes if the search asks for that. With a
-    /// `progress` property, sometimes also drops the steps after a late failure, which could hide a
-    /// hang.
+    /// step limit, and makes power cuts lose unsynced writes if the search asks for that.
+    ///
+    /// If a `progress` command tests that the programs still work, the scenario is sometimes also
+    /// cut off after a failure, because later repairs could hide a hang.
     pub(super) fn finish(&self, history: History, random: &mut RandomSteps<'_>) -> History {
         let mut history = history.made_valid();
         history.steps.truncate(self.steps);
@@ -101,9 +105,12 @@ impl Generator {
         history.made_valid()
     }
 
-    /// Drops the steps of `history` that follow its last failure with a majority of nodes still
-    /// running. The `progress` property, which tests that the programs still work, is most likely
-    /// to detect a hang there. A later repair or program start would make the programs exchange
+    /// Cuts off `history`, a generated scenario, so that it ends with a failure that leaves a
+    /// majority of nodes connected. A final signal to a program is sometimes changed to a power cut
+    /// of its node.
+    ///
+    /// The `progress` command, which tests that the programs still work, is most likely to detect a
+    /// hang after such an ending. A later repair or program start would make the programs exchange
     /// messages anew, which cures most hangs.
     fn end_without_minority(&self, history: &mut History, random: &mut RandomSteps<'_>) {
         let is_good_end = |count: &usize| {

@@ -20,7 +20,8 @@ pub struct Generator {
     pub(super) kinds: Vec<StepKind>,
     /// The maximum number of random steps in a history.
     pub(super) steps: usize,
-    /// The library functions whose calls a step can wait for, repeated to weight the draw.
+    /// The corosync library functions at whose calls a generated step may be timed. One is picked
+    /// at random, so a function is listed several times to make it more likely.
     functions: Vec<Function>,
     /// The corosync services to which the programs under test connect.
     pub(super) services: Vec<Service>,

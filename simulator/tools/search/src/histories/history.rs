@@ -15,12 +15,13 @@ use crate::base_scenario::{table_of, tables};
 /// The time allowed for corosync to shut down cleanly before the next step may run.
 pub(super) const STOPPING: Duration = Duration::from_millis(100);
 
-/// A cluster scenario with added random steps, such as node failures and their repairs.
+/// One test case of a search: the user's cluster scenario with added random steps, such as node
+/// failures and their repairs.
 ///
-/// After the last random step, paused nodes resume and faults are switched off, so that programs
-/// can finish. Corosync also starts on the node of a [`HistoryCheck`](super::HistoryCheck). If the
-/// scenario declares programs, all nodes and programs start and the network heals. With a
-/// `progress` or `eventually` property, the run makes such repairs itself.
+/// Repair steps follow the last random step, so that programs can finish. Paused nodes resume, and
+/// injected faults are switched off. Corosync starts on the node that runs the command of
+/// `--check`. If the scenario declares programs, all nodes and programs start and the network
+/// heals. With a `progress` or `eventually` property, `quorate run` makes such repairs itself.
 #[derive(Clone, Debug)]
 pub struct History {
     pub(super) base: Arc<BaseScenario>,
@@ -107,9 +108,12 @@ impl History {
         shorter
     }
 
-    /// Returns the name of each random step's operation, which is usually its TOML key. Signals,
-    /// withheld events and qnetd failures are named as in `--operations`. Each power cut that loses
-    /// writes also yields `lose_writes`.
+    /// Returns a name, such as `kill`, for each generated step of this scenario, for the search's
+    /// statistics on what was tested.
+    ///
+    /// The name is usually the step's TOML key. Signals, withheld events and qnetd failures are
+    /// named as in `--operations`. Each power cut that loses unsynced writes also yields
+    /// `lose_writes`.
     pub fn operations(&self) -> impl Iterator<Item = String> {
         let cuts = operations_of(&self.steps)
             .filter(|it| self.loses_writes() && matches!(it, Operation::PowerOff(_)));
@@ -124,7 +128,8 @@ impl History {
         names.chain(cuts.map(|_| "lose_writes".to_owned()))
     }
 
-    /// Returns how the history's failures affect programs, in coarse classes such as `lost_member`.
+    /// Returns coarse labels for the failures that this scenario's steps cause. A label says what
+    /// programs on other nodes see, such as `lost_member` when a node drops out of the cluster.
     #[must_use]
     pub fn effects(&self) -> BTreeSet<&'static str> {
         let steps = if self.base.is_complete {
@@ -144,9 +149,9 @@ impl History {
         state
     }
 
-    /// Returns whether each generated step becomes exactly one step of the written scenario, so
-    /// that their indexes correspond. That is not so with `--always`, which can add a check command
-    /// as a second step.
+    /// Returns whether each generated step is written as exactly one `[[step]]` table in the
+    /// scenario's TOML, so that measurements of a run can be matched to steps by index. The answer
+    /// is false with `--always`, which can add a table with a check command after a step.
     pub(super) fn has_plain_steps(&self) -> bool {
         self.base.check.as_ref().is_none_or(|check| !check.always)
     }
@@ -253,8 +258,9 @@ impl History {
         self.scenario_with(&tables.join("\n"), &steps.join("\n"))
     }
 
-    /// Returns the base scenario as TOML, with this history's settings and the given fault and step
-    /// tables added. The scenario's own `stalls` and `slow_children` keys take precedence.
+    /// Returns the text of a scenario file: the user's scenario, plus the generated TOML in
+    /// `faults` and `steps`, plus this history's seed and other random settings. If the user has
+    /// set `stalls` or `slow_children`, those values stay.
     fn scenario_with(&self, faults: &str, steps: &str) -> String {
         let mut base = (*self.base).clone();
         // Limit the seed to 63 bits, because TOML integers are signed.
@@ -305,9 +311,9 @@ impl History {
         text
     }
 
-    /// Returns the repair steps that follow the random steps, so that programs can finish: faults
-    /// end and paused nodes resume, and depending on the scenario the network heals and nodes
-    /// start. The documentation of `History` has the rules.
+    /// Returns the steps that end a generated scenario by repairing the cluster, so that the
+    /// programs can finish. Injected faults end and paused nodes resume. Depending on the scenario,
+    /// the network also heals and nodes start; the documentation of `History` has the rules.
     fn ending(&self) -> Vec<Step> {
         if self.base.is_complete {
             return Vec::new();

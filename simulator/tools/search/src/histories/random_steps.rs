@@ -28,8 +28,8 @@ use super::generator::Generator;
 use super::kind::StepKind;
 use super::state::{PredictedState, programs_on, resume_programs, start_programs};
 
-/// A count of failure kinds that stands for "all of them", because it is large enough. Each
-/// generated scenario picks at random how many kinds it uses, and this is one of the choices.
+/// Stands for "all" in the random choice of how many kinds of failure one generated scenario uses.
+/// The number only has to be large enough to cover all kinds.
 const ALL_FAILURES: usize = 16;
 
 /// The sizes of jumps of a node's wall clock, in milliseconds: values below and above common
@@ -47,7 +47,8 @@ const SAME_TARGET_PERCENT: usize = 35;
 /// the previous step's node again. Programs commonly give that node a special role.
 const LOWEST_NODE_PERCENT: usize = 25;
 
-/// The chance that a `late_reader` step releases withheld events instead of withholding more.
+/// The chance that a generated `late_reader` step lets corosync deliver the events that an earlier
+/// step has withheld from a program. Otherwise the step begins to withhold events.
 const RELEASE_EVENTS_PERCENT: usize = 50;
 
 /// In a search on real corosync daemons: the chance that a network cut separates a node from only
@@ -58,16 +59,16 @@ const PARTIAL_CUT_PERCENT: usize = 50;
 /// traffic.
 const OUTGOING_CUT_PERCENT: usize = 50;
 
-/// The chance that a `sigkill` or `sigterm` step restarts ended programs instead of sending another
-/// signal.
+/// The chance that a generated `sigkill` or `sigterm` step starts programs again that an earlier
+/// step has ended, if there are any. Otherwise the step sends its signal to a program.
 const START_PROGRAM_PERCENT: usize = 50;
 
 /// The chance that each further node is included in a step that targets several nodes.
 const EXTRA_TARGET_PERCENT: usize = 50;
 
-/// The chance, as 1 in N, that the candidates for a random failure include the step that raises
-/// corosync's ring sequence number to just below 2^32. It is rare because that step wins whenever
-/// it is a candidate.
+/// The chance, as 1 in N, that `next_failure` considers a step that raises corosync's ring sequence
+/// number to just below 2^32. Once considered, that step is chosen before all others, so without
+/// this limit every generated scenario would contain it.
 const RING_SEQ_ONE_IN: u64 = 8;
 
 /// The chance, as 1 in N, that a failure of all of a node's peers kills their corosync instead of
@@ -92,8 +93,8 @@ const RESTART_AFTER_DISK_ERROR_ONE_IN: u64 = 3;
 /// SIGSTOP or had corosync's events withheld. The program may then lose its unread events.
 const HIT_LAGGING_NODE_ONE_IN: u64 = 2;
 
-/// The chance, as 1 in N, that a mild fault, such as flow control, is accepted right after another
-/// mild fault.
+/// The chance, as 1 in N, that the generator keeps a randomly chosen mild fault, such as flow
+/// control, if the previous step was a mild fault too. Otherwise it chooses again.
 const REPEATED_MILD_FAULT_ONE_IN: u64 = 4;
 
 /// The chance, as 1 in N, that a step that could repair a failure causes another failure instead.
@@ -119,9 +120,11 @@ const THREE_GROUPS_ONE_IN: u64 = 4;
 /// node rejoins the cluster.
 const REFUSALS_ONE_IN: u64 = 6;
 
-/// How long corosync on all nodes refuses the programs' requests while a failed node rejoins:
-/// enough for the node to rejoin, and for a few retries. Each further second costs the retries of
-/// every program, so longer refusals are left to the ordinary step of flow control.
+/// The duration of a generated step that makes corosync on all nodes refuse the programs' requests
+/// while a failed node rejoins. It is enough for the rejoin and a few retries.
+///
+/// Each further second makes every program retry more, which slows the run. Longer refusals are
+/// therefore left to the ordinary `flow_control` step.
 const REFUSALS_DURATION: Duration = Duration::from_secs(6);
 
 /// Draws the random failures and repairs of one history (generated scenario). It remembers what
@@ -142,7 +145,9 @@ pub(super) struct RandomSteps<'a> {
     /// The node that was most recently chosen to be failed or repaired. The next step may hit it
     /// again.
     target: Option<NodeId>,
-    /// Whether the next step should hit the most recently targeted node again.
+    /// Whether the step that is being generated must reuse `target`, the node that was last failed
+    /// or repaired. An example is a SIGKILL on the node whose disk has just failed.
+    /// This has an effect only if programs are scheduled deterministically.
     keeps_target: bool,
     has_raised_ring: bool,
     /// True while `aimed_failure` generates a failure of one given node. Repairs are then ruled
@@ -172,10 +177,12 @@ impl<'a> RandomSteps<'a> {
         }
     }
 
-    /// Draws the next operation from `kinds`, given the kind of the `previous` step, and returns it
-    /// with its kind. Returns `None` if the draw is impossible in `state`. The rest of a sequence
-    /// that an earlier draw has begun, such as adding a node, goes first, and its operations have
-    /// no kind.
+    /// Randomly generates the operation of a scenario's next step, such as `kill = 1`, and returns
+    /// it with its kind. `kinds` are the kinds to choose from, and `previous` is that of the step
+    /// before. Returns `None` if the operation is impossible in the cluster's `state`.
+    ///
+    /// Some choices take several steps, such as adding and then starting a node. Their remaining
+    /// operations are returned first, one per call and without a kind.
     pub(super) fn next(
         &mut self,
         kinds: &[StepKind],
@@ -202,15 +209,18 @@ impl<'a> RandomSteps<'a> {
         }
     }
 
-    /// Returns whether an earlier draw has begun a sequence of operations, such as adding and then
-    /// starting a node, that is not finished yet.
+    /// Returns whether operations are queued for the scenario's next steps. That is so in the
+    /// middle of a choice that takes several steps, such as adding and then starting a node.
     pub(super) fn has_plan(&self) -> bool {
         !self.planned.is_empty()
     }
 
-    /// Draws a failure of any enabled kind, or continues an unfinished sequence of operations, such
-    /// as adding a node. `previous` is the kind of the last failure. Returns `None` if the draw is
-    /// a repair or is impossible in `state`.
+    /// Randomly generates a failure of any enabled kind for a scenario's next step, and returns its
+    /// kind and operation. `previous` is the kind of the last failure. Returns `None` if the random
+    /// choice turns out to be a repair, or is impossible in the cluster's `state`.
+    ///
+    /// If a sequence of steps is unfinished, such as adding and then starting a node, its next
+    /// operation is returned instead.
     pub(super) fn next_failure(
         &mut self,
         previous: Option<StepKind>,
@@ -333,8 +343,10 @@ impl<'a> RandomSteps<'a> {
         })
     }
 
-    /// Draws the subset of step kinds for one history (swarm testing): usually a few kinds of
-    /// failures, sometimes all. Each mild fault, such as flow control, has a chance of 1 in 3.
+    /// Randomly chooses which of `kinds` one generated scenario may use, so that different
+    /// scenarios concentrate on different failures (swarm testing). The result usually has a few
+    /// kinds of failure, and sometimes all. Each mild fault, such as flow control, is included with
+    /// a chance of 1 in 3.
     pub(super) fn swarm(&mut self, kinds: &[StepKind]) -> Vec<StepKind> {
         // `chosen` begins with `up` and some of the mild faults, or all of them if nothing else is
         // enabled.
@@ -357,10 +369,12 @@ impl<'a> RandomSteps<'a> {
         chosen
     }
 
-    /// Randomly chooses the kind of the next step, usually from `kinds`, given that of the
-    /// `previous` step. Returns `None` if the caller should try again. If programs are scheduled
-    /// deterministically, the step that raises corosync's ring sequence number comes first, so that
-    /// later rings pass 2^32, and mild faults such as flow control seldom follow each other.
+    /// Randomly chooses the kind of a scenario's next step, usually from `kinds`. `previous` is the
+    /// kind of the step before. Returns `None` if the caller should try again.
+    ///
+    /// Two further rules apply if programs are scheduled deterministically. The step that raises
+    /// corosync's ring sequence number comes first, so that later rings pass 2^32. And a mild
+    /// fault, such as flow control, seldom follows another.
     fn next_kind(&mut self, kinds: &[StepKind], previous: Option<StepKind>) -> Option<StepKind> {
         if self.is_seeded && !self.has_raised_ring && kinds.contains(&StepKind::RingSeq) {
             return Some(StepKind::RingSeq);
@@ -567,7 +581,9 @@ impl<'a> RandomSteps<'a> {
         Some(Operation::Qdevice(Device { node, action }))
     }
 
-    /// Draws a network cut between one of the given nodes and the remaining nodes, or one of them.
+    /// Returns a random operation that drops the network traffic between one node of `others` and
+    /// the rest of them, in one or both directions. On real daemons, it may separate the node from
+    /// only one peer. Returns `None` if there are fewer than two nodes.
     fn cut(&mut self, mut others: Vec<NodeId>) -> Option<Operation> {
         let node = self.node(&others)?;
         others.retain(|other| *other != node);
@@ -588,8 +604,9 @@ impl<'a> RandomSteps<'a> {
         }))
     }
 
-    /// Draws an operation that either ends a program with `signal`, or starts ended programs that
-    /// do not restart automatically.
+    /// Returns a random operation that sends `signal` (SIGKILL or SIGTERM) to a program, or that
+    /// repairs the effect of an earlier signal. The repair starts the programs on one of the
+    /// `ended` nodes, and is only chosen if they do not restart automatically.
     fn end_or_start(
         &mut self,
         signal: Signal,
@@ -607,8 +624,8 @@ impl<'a> RandomSteps<'a> {
         self.signal(signal, state)
     }
 
-    /// Draws a node and one of its programs that is no client, and returns the operation that sends
-    /// `signal` to that program.
+    /// Returns an operation that sends `signal` to a random program on a random node that has
+    /// power. Programs marked as `client` only drive the test, and are never chosen.
     fn signal(&mut self, signal: Signal, state: &PredictedState) -> Option<Operation> {
         let node = self.node(&state.powered())?;
         let programs = programs_on(self.programs, node);

@@ -15,8 +15,8 @@ use quorate_scenario::{Losses, Step, When};
 use super::history::History;
 use super::simplify::{merged, simpler};
 
-/// Shrinking retries the removal of a step with other seeds only if the history has more steps than
-/// this. For a shorter history, the extra runs are not worth it.
+/// The number of steps up to which a failing scenario is short enough not to spend extra runs on
+/// it. Only for a longer one does the search retry the removal of a step with other seeds.
 const FEW_STEPS: usize = 3;
 /// The number of alternative seeds with which the removal of a step is retried.
 const OTHER_SEEDS: u64 = 2;
@@ -64,9 +64,12 @@ pub fn shrink(history: &History, steps_run: usize, first_failing: FirstFailing<'
     }
 }
 
-/// Finds out which files must lose their unsynced writes in a power cut for `history` to fail,
-/// starting from `lost`, all files that did. The result is the last history that `first_failing`
-/// reports as failing.
+/// Narrows down which files must lose their unsynced writes in a power cut for the scenario
+/// `history` to fail. `lost` are all files that have lost writes, and ever smaller subsets are
+/// tried.
+///
+/// Nothing is returned. The callback `first_failing` runs the candidates, and must itself keep the
+/// last one that fails.
 pub fn shrink_losses(history: &History, lost: &BTreeSet<String>, first_failing: FirstFailing<'_>) {
     let losing =
         |files: &Vec<String>| changed(history, |it| it.losses = Some(Losses::Only(files.clone())));
@@ -87,9 +90,12 @@ pub fn shrink_losses(history: &History, lost: &BTreeSet<String>, first_failing: 
     }
 }
 
-/// Replaces each wait for a call or event by the delay measured in `waits`, rounded up, because
-/// real daemons can only run steps timed by the clock. Returns `None` if there is nothing to
-/// replace, or if `waits` cannot be matched to the steps.
+/// Returns a copy of `history` in which steps wait for fixed delays instead of for library calls or
+/// events. Real daemons can only run such steps. `waits` says how long each step has waited in an
+/// earlier run, and is rounded up.
+///
+/// Returns `None` if no step waits for a call or event, or if `waits` cannot be matched to the
+/// steps.
 #[must_use]
 pub fn without_triggers(history: &History, waits: &[Duration]) -> Option<History> {
     let is_trigger = |step: &Step| matches!(step.when, When::Call(_) | When::Event(_));
@@ -117,11 +123,12 @@ struct Shrinking<'a> {
 }
 
 impl Shrinking<'_> {
-    /// Tries the simplifications that `pass` proposes at each step of the history, and returns
-    /// whether a simpler history that still fails was found.
+    /// Goes once through the steps of the failing scenario, and tries one kind of simplification at
+    /// each, such as removing the step. `pass` returns the candidates for a step's index. A
+    /// candidate that still fails becomes the new `best`. Returns whether any did.
     fn sweep(&mut self, pass: fn(&History, usize) -> Vec<History>) -> bool {
-        /// The number of steps whose simplifications are listed at once, which bounds the memory
-        /// and time needed for a long history.
+        /// For how many steps the simplified copies of a scenario are built in one batch. This
+        /// bounds the memory and time that a long scenario needs.
         const WINDOW: usize = 16;
         let mut has_improved = false;
         let mut start = 0;
@@ -198,8 +205,9 @@ fn without_one(history: &History, at: usize) -> Vec<History> {
     Vec::from_iter((at < history.len()).then(|| changed(history, |it| drop(it.steps.remove(at)))))
 }
 
-/// Proposes removing step `at` and changing the seed. Even an irrelevant step consumes random
-/// numbers, so without the step the original seed may give a schedule that hides the failure.
+/// Returns copies of a failing scenario without step `at`, each with another seed, as candidates
+/// for shortening it. Even an irrelevant step consumes random numbers. Without it, the original
+/// seed may order the threads differently, and so hide the failure.
 fn with_other_seed(history: &History, at: usize) -> Vec<History> {
     if !history.is_seeded() || history.len() <= FEW_STEPS {
         return Vec::new();
@@ -220,8 +228,9 @@ fn merging(history: &History, at: usize) -> Vec<History> {
     merged(first, second).into_iter().map(replace).collect()
 }
 
-/// Proposes simpler settings for the whole history: no delayed threads or child processes, no lost
-/// writes, or seed 0.
+/// Returns copies of a failing scenario with simpler settings, to test whether it still fails. They
+/// have no artificial delays of threads or child processes, or lose no writes in a power cut, or
+/// use seed 0.
 fn with_simpler_key(history: &History, _: usize) -> Vec<History> {
     vec![
         changed(history, |it| {

@@ -22,9 +22,11 @@ pub(super) struct PredictedState {
     pub(super) powered_off: BTreeSet<NodeId>,
     /// The nodes on which a program may be stopped by SIGSTOP.
     pub(super) frozen: BTreeSet<NodeId>,
-    /// The nodes on which a program may need starting again, after a signal or a power cut.
+    /// The nodes on which a signal or a power cut has ended a program, which a later step may have
+    /// to start again.
     pub(super) ended: BTreeSet<NodeId>,
-    /// The nodes on which a program was sent SIGTERM, after which there is no automatic restart.
+    /// The nodes on which a step has sent SIGTERM to a program. Such a program never restarts
+    /// automatically, so a later step must start it.
     pub(super) terminated: BTreeSet<NodeId>,
     /// The network failures and injected faults that no step has repaired yet.
     pub(super) damage: OutstandingFaults,
@@ -34,7 +36,8 @@ pub(super) struct PredictedState {
     pub(super) node_to_add: Option<NodeId>,
     /// The node that a reload of corosync.conf has added to the cluster.
     added: Option<NodeId>,
-    /// Whether a reload in the user's steps has removed a node.
+    /// Whether a step that the user wrote has reloaded a corosync.conf without one of the nodes. No
+    /// network cuts are generated then, because the removed node would still reach both sides.
     has_removed_node: bool,
     /// Whether the scenario has a quorum device that votes as corosync-qnetd decides.
     has_qnetd: bool,
@@ -43,8 +46,9 @@ pub(super) struct PredictedState {
     /// the other side of a partition.
     pub(super) permits_overlaps: bool,
     has_programs: bool,
-    /// The vote counts used to reject vote changes that risk split brain or a lasting loss of
-    /// quorum. `None` allows every change.
+    /// The nodes' votes and the expected votes after the steps so far. They serve to reject a
+    /// generated change of votes that risks split brain or a lasting loss of quorum. `None` allows
+    /// every change.
     pub(super) votes: Option<SafeVotes>,
 }
 
@@ -89,9 +93,9 @@ impl PredictedState {
         state
     }
 
-    /// Forgets the nodes and the quorum device that `config` lacks, which the last reload in the
-    /// user's steps has loaded. Generated steps then leave a removed node alone, because that
-    /// node's corosync could not start again.
+    /// Removes the nodes and the quorum device that `config` lacks from the predicted state.
+    /// `config` is the last corosync.conf that the user's own steps reload. Generated steps then
+    /// leave a removed node alone, because its corosync could not start again.
     fn follow_config(&mut self, config: &ClusterConfig) {
         self.has_removed_node = self.nodes.keys().any(|node| config.node(*node).is_none());
         self.nodes.retain(|node, _| config.node(*node).is_some());
@@ -166,9 +170,11 @@ impl PredictedState {
             .collect()
     }
 
-    /// Stops listing a node's ended programs or failing disk as in need of repair, if `operation`
-    /// restarts or repairs them. `carry_out` does not do that, because the repair may not have
-    /// worked, and so the steps that end a history repeat it.
+    /// Marks a node's programs as running again, or its disk as working again, if `operation` is
+    /// such a repair.
+    ///
+    /// This is separate from `carry_out`, which keeps assuming the damage. A repair may not have
+    /// worked, so the steps that end a generated scenario must repeat it.
     pub(super) fn forget_repaired(&mut self, operation: &Operation) {
         match operation {
             Operation::StartProgram(target) => {

@@ -12,8 +12,9 @@ use super::generator::Generator;
 use super::history::History;
 
 impl History {
-    /// Returns the scenario without the random steps. For a history loaded from a file, the result
-    /// includes all steps.
+    /// Returns the user's scenario, to which this history adds random steps. If the history was
+    /// loaded from a saved file, the result is that whole file, including the steps that were once
+    /// generated.
     #[must_use]
     pub fn base_scenario(&self) -> &Scenario {
         self.base.scenario()
@@ -56,8 +57,9 @@ impl History {
 }
 
 impl Generator {
-    /// Splits a saved history into the user's scenario and the generated steps, so that the
-    /// generated steps can be shrunk again.
+    /// Makes a saved failing scenario shortenable again. In `stored`, all steps count as the
+    /// user's, and so cannot be removed. The result has the same scenario with the generated steps
+    /// separated from the user's own.
     pub(crate) fn reopen(&self, stored: &History) -> Option<History> {
         let mut table = stored.base.table.clone();
         table

@@ -39,8 +39,8 @@ const POWER_CUT_AT_SYNC_PERCENT: usize = 50;
 /// timed by a node's sending of cpg messages, instead of by a random library call or event.
 const AIM_AT_SEND_PERCENT: usize = 90;
 
-/// For a failure that is timed by a node's sending of cpg messages: the chance that it strikes at
-/// one of the first six sends. Otherwise it is timed to keep the first message from being sent.
+/// The chance that a failure which is to interrupt a node's cpg messages strikes at a random one of
+/// its first six sends. Otherwise the failure is timed to prevent even the first message.
 const NTH_SEND_PERCENT: usize = 35;
 
 /// For a step that waits for the Nth library call or cluster event: the chance that only those on
@@ -58,7 +58,8 @@ pub(super) struct Timing<'a> {
     /// The percentage of steps that run once the cluster is idle instead of after a fixed delay.
     /// Steps that wait for a library call or cluster event are not counted.
     idle: usize,
-    /// The time units, in microseconds, for the delay before a step. A delay is 1 to 9 units.
+    /// The orders of magnitude, in microseconds, for a random delay before a generated step. The
+    /// delay is one of these values times a number from 1 to 9.
     units: &'static [u64],
     /// The library functions whose calls a step can wait for, repeated to weight the draw.
     functions: &'a [Function],
@@ -69,9 +70,9 @@ pub(super) struct Timing<'a> {
 }
 
 impl<'a> Timing<'a> {
-    /// Settings under which no generated step waits for a library call or cluster event. Most steps
-    /// wait for an idle cluster, and the rest run after a delay, while the previous step may still
-    /// be taking effect.
+    /// The timing of generated steps for runs that are not deterministic: no step waits for a
+    /// library call or cluster event. Most steps run once the cluster is idle. The rest run after a
+    /// delay, while the previous step may still be taking effect.
     pub(super) const BY_CLOCK: Self = Self {
         triggered: 0,
         idle: 60,
@@ -81,9 +82,12 @@ impl<'a> Timing<'a> {
         aims_at_syncs: false,
     };
 
-    /// Creates random settings for when generated steps run: which percentage waits for a call of
-    /// `functions` or a cluster event, for an idle cluster, or for a delay. `detection` is the time
-    /// that the cluster takes to drop a failed node. No step waits much longer for a call or event.
+    /// Randomly chooses the mix of start conditions for generated steps. Some steps will wait for a
+    /// call of one of `functions` or for a cluster event, some for an idle cluster, and the rest
+    /// for a delay.
+    ///
+    /// `detection` is the time that the cluster takes to drop a failed node. A step that has waited
+    /// slightly longer than that for a call or event runs anyway.
     pub(super) fn draw(rng: &mut Rng, functions: &'a [Function], detection: Duration) -> Self {
         Self {
             triggered: rng.pick(&[20, 60, 80, 95]),
@@ -135,9 +139,10 @@ impl<'a> Timing<'a> {
         ))
     }
 
-    /// Draws the moment at which a failure of `kind` interrupts the exchange of messages that
-    /// follows a cluster change: usually one of the first multicasts of `node`. `since` is the
-    /// event from which those calls are counted, or `None` for the previous step.
+    /// Returns a random start condition for a failure of `kind`, so that it strikes while the
+    /// programs exchange messages after a change of the cluster. Usually that is at one of the
+    /// first multicasts of `node`. Multicasts are counted from the event `since`, or from the
+    /// previous step if that is `None`.
     pub(super) fn in_round(
         &self,
         rng: &mut Rng,
@@ -156,9 +161,12 @@ impl<'a> Timing<'a> {
         aimed.unwrap_or_else(|| self.trigger(rng, &[node], &EVENTS))
     }
 
-    /// Returns when a failure of `kind` must strike to keep `node` from sending its first cpg
-    /// message after the change `since`, so that its peers wait for that message in vain. Returns
-    /// `None` if that needs a library call which the programs are not known to make.
+    /// Returns the start condition with which a failure of `kind` keeps `node` from sending its
+    /// first cpg message, so that its peers wait in vain. `since` is the event that the message
+    /// would answer, such as a new membership.
+    ///
+    /// Returns `None` if the condition would wait for a library call that the programs are not
+    /// known to make.
     pub(super) fn before_first_message(
         &self,
         kind: StepKind,
@@ -205,9 +213,11 @@ impl<'a> Timing<'a> {
         }))
     }
 
-    /// Returns a random start condition for a step: the Nth occurrence of one of `events` or of a
-    /// library call, counted on one of `nodes` or on all nodes. A call is chosen only if `events`
-    /// is the general list `EVENTS`.
+    /// Returns a random condition that makes a generated step wait for the Nth occurrence of one of
+    /// `events`, or of a library call. Occurrences are counted on one of `nodes`, or on all nodes.
+    ///
+    /// A caller that passes its own list instead of the default `EVENTS` always gets one of those
+    /// events, never a call.
     fn trigger(&self, rng: &mut Rng, nodes: &[NodeId], events: &[ClusterEvent]) -> When {
         let nodes = match nodes {
             [_, ..] if rng.chance(TRIGGER_ON_VICTIM_PERCENT) => vec![rng.pick(nodes)],

@@ -16,7 +16,8 @@ use super::history::{History, STOPPING};
 use super::state::victims;
 use crate::base_scenario::tables;
 
-/// The limits on how far a step's delay is randomly shifted. Each step draws one of the limits.
+/// How far the delay before a step may be shortened or lengthened when a saved failing scenario is
+/// rerun with other timings. Each step uses one of these limits, chosen at random.
 const SHIFTS: [Duration; 3] = [
     Duration::from_millis(2),
     Duration::from_millis(50),
@@ -29,22 +30,23 @@ const STALLS: u64 = 4;
 /// The timeout after which a step that waits for a stalled thread runs anyway.
 const LONGEST_STALL_WAIT: Duration = Duration::from_secs(10);
 
-/// When a saved failing scenario is rerun with another seed: the chance, as 1 in N, that the
-/// scheduler may also hold threads in the middle of their work, if the caller allows adding that.
+/// The chance, as 1 in N, that a rerun of a saved failing scenario with another seed turns on
+/// `stalls`, which briefly suspends threads to expose races. It applies only with
+/// `Stalls::AddedToHalf`.
 const ADD_STALLS_ONE_IN: u64 = 2;
 
 /// When a saved failing scenario is rerun with another seed: the chance, as 1 in N, that the times
 /// of its steps are also shifted a little.
 const SHIFT_TIMES_ONE_IN: u64 = 2;
 
-/// A rerun of a saved scenario usually moves one step to a moment at which the scheduler holds a
-/// thread in the middle of its work, if it holds any. This is the chance, as 1 in N, of not doing
-/// so.
+/// The chance, as 1 in N, that a rerun of a saved scenario with `stalls` (briefly suspended
+/// threads) does not time any step by a stall. In the other reruns, one step is moved to a moment
+/// at which a thread is suspended.
 const NO_STALL_WAIT_ONE_IN: u64 = 4;
 
-/// Says whether reruns of a saved scenario with other seeds turn on `stalls`, which lets the
-/// scheduler hold threads in the middle of their work: in half of the reruns, or only if the
-/// scenario has it already.
+/// Whether reruns of a saved failing scenario may add the setting `stalls`, which briefly suspends
+/// threads of the programs to expose races. `AddedToHalf` turns it on in about half of the reruns.
+/// `AsStored` keeps the saved setting.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stalls {
     AddedToHalf,
@@ -106,8 +108,8 @@ impl History {
     }
 }
 
-/// Returns whether a step's outcome may depend on exact timing, in which case neither the step nor
-/// any earlier step may be moved.
+/// Returns whether a `[[step]]` table relies on exact timing, for example because it has `at` or
+/// `expect`. Reruns with varied timings must leave such a step, and all steps before it, unchanged.
 fn is_timed(step: &Table) -> bool {
     let has = |key| step.contains_key(key);
     has("at") || has("expect") || has("within") || (has("check") && has("after"))
@@ -144,7 +146,8 @@ fn during_stall(steps: &[Step], rng: &mut Rng) -> Option<When> {
     }))
 }
 
-/// Returns a random timing close to `when`: a shifted delay, or a neighbouring call or event.
+/// Returns a slightly varied copy of `when`, the start condition of a step. A delay becomes a
+/// little shorter or longer. A wait for the Nth call or event may become one for number N-1 or N+1.
 fn nearby(when: &When, rng: &mut Rng) -> When {
     let mut when = when.clone();
     match &mut when {

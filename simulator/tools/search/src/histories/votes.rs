@@ -68,8 +68,9 @@ impl SafeVotes {
         self.highest_expected += 1;
     }
 
-    /// Returns the vote counts after `operation`, or `None` if the operation could allow two
-    /// disjoint quorums or leave the complete cluster without quorum.
+    /// Returns the votes as they would be after `operation`, or `None` if the operation is unsafe.
+    /// A change of votes is unsafe if two separate groups of nodes could then both be quorate, or
+    /// if even all nodes together could lack quorum.
     pub(super) fn after(&self, operation: &Operation) -> Option<Self> {
         let mut next = self.clone();
         match operation {

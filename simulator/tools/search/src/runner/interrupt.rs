@@ -9,8 +9,10 @@ use nix::sys::signalfd::SignalFd;
 
 use quorate_programs::signals;
 
-/// Shows whether a signal has asked the search to end. The signal stays pending, so the search
-/// always sees it before the result of a run that the same Ctrl-C has interrupted.
+/// A signalfd through which the search learns that a signal such as SIGINT has asked it to end.
+///
+/// Polling leaves the signal pending. Ctrl-C also interrupts the running subprocesses, and the
+/// search thus always sees the signal before it could mistake their results for failures.
 #[derive(Debug)]
 pub struct Interrupt {
     signals: SignalFd,
@@ -31,7 +33,8 @@ impl Interrupt {
         poll(&mut fds, PollTimeout::ZERO).is_ok_and(|ready| ready > 0)
     }
 
-    /// Takes the pending signal N, if there is one, and returns the exit status 128 + N.
+    /// Consumes the signal that has asked the search to end, and returns the exit status for the
+    /// process: 128 plus the signal's number. Returns `None` if no signal is pending.
     pub fn take_status(&self) -> Option<u8> {
         let signal = self.signals.read_signal().ok()??;
         Some(128 + signal.ssi_signo as u8)

@@ -74,8 +74,9 @@ pub struct HistoryRunner {
     /// The callback that shows the user a notice from a run, such as that a program forces the
     /// simulation to run in real time.
     show_notice: fn(&str),
-    /// The notices that the user has already seen, so that each is shown only once. They are stored
-    /// without the words that vary, because each run has other process ids.
+    /// The notices from `quorate run` subprocesses that the search has already printed, so that
+    /// none is printed twice. They are stored without the words that vary between runs, such as
+    /// process ids.
     shown: Mutex<BTreeSet<String>>,
 }
 
@@ -154,7 +155,8 @@ impl HistoryRunner {
         history.settings().timeout.unwrap_or(self.timeout)
     }
 
-    /// Runs a history once with the given timeout, and adds the run's output to the verdict.
+    /// Runs `history` (a generated scenario) once in a `quorate run` subprocess, with the given
+    /// `timeout`. Returns the run's result, including what it has printed.
     fn run_within(
         &self,
         timeout: Duration,
@@ -202,7 +204,9 @@ impl HistoryRunner {
         Ok(verdict)
     }
 
-    /// Returns an error if a signal has ended the search, or if the run's result is obsolete.
+    /// Checks whether a run should start or its result be used. Fails with `Interrupted` after a
+    /// signal such as Ctrl-C, and with `Cancelled` if `is_obsolete` says that the search no longer
+    /// needs the run.
     fn ensure_wanted(&self, is_obsolete: IsObsolete<'_>) -> Result<(), SearchError> {
         if self.interrupt.has_come() {
             Err(SearchError::Interrupted)
@@ -285,9 +289,11 @@ impl HistoryRunner {
     }
 }
 
-/// Adds to the statistics in `verdict` which generated operations of `history` ran while a program
-/// was still alive. If the programs had ended before the first generated step, also adds a skipped
-/// check that tells the user so.
+/// Counts the generated steps of `history` in the coverage statistics of `verdict`, the result of
+/// its run. Only steps that ran while a program was still alive count.
+///
+/// If all programs had ended before the first generated step, also reports the random steps as
+/// skipped, so that the user learns of it.
 fn record_random_steps(history: &History, verdict: &mut Verdict) {
     let seen = verdict.steps_seen;
     if !history.is_empty() && seen.is_some_and(|seen| seen <= history.first_step()) {

@@ -37,15 +37,16 @@ use crate::{base_scenario, command};
 /// When a saved failing scenario runs again, they replace those that were saved with it.
 #[derive(Clone, Debug)]
 pub struct Given {
-    /// The keys of the file `--scenario`, and the scenario keys that options such as `--nodes`
-    /// stand for.
+    /// The scenario settings of the current command line, as TOML: the content of the `--scenario`
+    /// file, plus the keys that options such as `--nodes` set.
     pub keys: Table,
     /// Whether the user has passed a `--scenario` file. Its table `[cluster]` then replaces that of
     /// a saved failing scenario, instead of changing single keys.
     pub is_scenario: bool,
-    /// The programs of the scenario and of the command line.
+    /// The programs that this search tests, from its `--scenario` file and its command line.
     pub programs: GivenPrograms,
-    /// The properties of the scenario and of the command line.
+    /// The test commands (`invariant`, `progress`, `eventually`) of this search, from its
+    /// `--scenario` file and its command line.
     pub properties: Properties,
     /// Whether the command line has `--timeout`, which then overrides a find's stored timeout.
     pub has_timeout: bool,
@@ -64,7 +65,8 @@ pub struct StoredFind {
     /// The shell commands of the properties and checks that may have caused the saved failure. They
     /// keep running even if the current command line omits them, unless it has a replacement.
     pub(crate) essential_commands: Vec<String>,
-    /// The number of tables `[[step]]` that precede the generated steps, if it is known.
+    /// How many `[[step]]` tables at the start of the saved scenario the user wrote. A search has
+    /// generated the rest. `None` if the number is unknown.
     pub(crate) own_steps: Option<usize>,
 }
 
@@ -125,9 +127,9 @@ impl Remark {
         })
     }
 
-    /// Returns a `SameTool` warning if the `stored` command, which a saved scenario keeps, and the
-    /// `present` command of the command line start the same tool. The user may have meant one to
-    /// replace the other.
+    /// Returns a `SameTool` warning if two shell commands start the same tool, such as grep.
+    /// `stored` comes from a saved scenario and still runs, and `present` comes from the current
+    /// command line. The user may have meant `present` to replace `stored`.
     fn of_same_tool(stored: &str, present: &str) -> Option<Self> {
         (command::name(stored) == command::name(present)).then(|| Self::SameTool(stored.to_owned()))
     }
@@ -159,8 +161,9 @@ pub enum AdoptError {
 }
 
 impl StoredFind {
-    /// Wraps the scenario of a find that was read from `file`, together with the content of the
-    /// files that it names.
+    /// Creates a `StoredFind` from a saved failing scenario. `text` is the content of `file`, and
+    /// `scenario` is its parsed form. `files` has the contents of the other files that it names,
+    /// such as corosync.conf.
     pub fn new(
         file: &Path,
         scenario: Scenario,
@@ -228,9 +231,12 @@ impl StoredFind {
         })
     }
 
-    /// Like `adopt`, puts the programs and properties of the command line into the saved scenario.
-    /// But if its programs are unrelated to those, or it is unclear which to replace, returns the
-    /// scenario as it was stored instead of an error.
+    /// Prepares this saved failing scenario to run with the programs and test commands of the
+    /// current command line, as `adopt` does.
+    ///
+    /// Where `adopt` cannot match the programs, this method returns the saved scenario unchanged,
+    /// with a note for the user. That happens if the programs are unrelated, or if it is unclear
+    /// which one to replace.
     pub(crate) fn adopt_or_keep(&self, given: &Given) -> Result<Adopted, AdoptError> {
         let remarks = match self.adopt(given) {
             Err(AdoptError::OtherPrograms(names)) => vec![Remark::OtherPrograms(names)],
@@ -244,7 +250,8 @@ impl StoredFind {
         Ok(Adopted { history, remarks })
     }
 
-    /// Returns the find's working directory and timeout. `--timeout` overrides the stored timeout.
+    /// Returns the working directory and the timeout with which this saved failing scenario runs
+    /// again. The saved timeout is left out if the command line has `--timeout`.
     fn settings(&self, given: &Given) -> RunSettings {
         RunSettings {
             directory: self.directory.clone(),
@@ -257,7 +264,9 @@ impl StoredFind {
     }
 }
 
-/// Converts the table of a scenario to a history, and checks that its programs can be set up.
+/// Parses the TOML of a saved scenario into a `History`, the form in which a search runs it. Fails
+/// if the scenario is invalid, or if its programs cannot be set up. `own_steps` is the number of
+/// steps that the user wrote, if known.
 fn runnable(table: &Table, own_steps: Option<usize>) -> Result<History, AdoptError> {
     let history = History::complete(table, own_steps).map_err(AdoptError::Invalid)?;
     let scenario = history.base_scenario();
@@ -351,9 +360,11 @@ impl Merge<'_> {
         self.table.insert("expect".to_owned(), present.into());
     }
 
-    /// Copies the current scenario's top-level keys that no other method handles into the saved
-    /// failing scenario. Skips the keys on which reproducing the failure depends, such as
-    /// `schedule` and `random`.
+    /// Copies the remaining top-level keys of the current scenario into the saved failing scenario:
+    /// those without merging rules of their own, as programs and steps have.
+    ///
+    /// Keys such as `schedule` and `random` keep their saved values, because the failure would not
+    /// recur without them.
     fn other_keys(&mut self) {
         for (key, value) in &self.given.keys {
             match key.as_str() {
@@ -381,7 +392,9 @@ impl Merge<'_> {
     }
 }
 
-/// Returns the cluster's corosync.conf with one node added.
+/// Returns the text of a corosync.conf that lists one node more than a scenario's cluster has, for
+/// a generated step that adds a node. `cluster` and `files` are the scenario's tables `[cluster]`
+/// and `[files]`.
 fn with_added_node(cluster: &Table, files: &Table) -> Option<String> {
     let sections = [("cluster", cluster), ("files", files)];
     let table = base_scenario::table_of(sections.map(|(key, keys)| (key, keys.clone().into())));
@@ -390,9 +403,12 @@ fn with_added_node(cluster: &Table, files: &Table) -> Option<String> {
     Some(text)
 }
 
-/// Pairs stored items (programs, properties or checks) with the present items that replace them.
-/// `successors[old]` is the index of the present item that replaces stored item `old`. Each stored
-/// item without a successor gets the first of the `count` present items that matches and is free.
+/// Decides which item (program, property or check) of the current command line replaces each item
+/// of a saved scenario. The result goes into `successors`, where `successors[old]` is the index of
+/// the replacement for saved item `old`.
+///
+/// Each entry that is still `None` gets the first of the `count` current items that is unused, and
+/// for which `is_match(old, new)` is true.
 fn pair(successors: &mut [Option<usize>], count: usize, is_match: impl Fn(usize, usize) -> bool) {
     for old in 0..successors.len() {
         if successors[old].is_none() {

@@ -52,13 +52,15 @@ pub struct GivenPrograms {
 struct ProgramTable {
     name: String,
     keys: Table,
-    /// The nodes on which the program runs, or `None` if the user has not chosen any.
+    /// The TOML value that says on which nodes the program runs: the key `nodes` of a
+    /// `[[program]]`, or `node` of `[main]`. `None` if the user has not chosen any.
     nodes: Option<Value>,
     is_main: bool,
 }
 
 impl ProgramTable {
-    /// Lists the programs of a scenario's table, with the main program last.
+    /// Returns an entry for each `[[program]]` in a scenario's TOML `table`, followed by one for
+    /// `[main]` if it exists. The parsed `scenario` supplies the names that the TOML leaves out.
     fn list(table: &Table, scenario: &Scenario) -> Vec<Self> {
         let mut all = Vec::new();
         for (index, keys) in list(table, "program").into_iter().enumerate() {
@@ -94,8 +96,8 @@ impl ProgramTable {
         self.keys.get(flag) == Some(&true.into())
     }
 
-    /// Returns whether two programs have the same name. The name of a wrapper such as `sh` never
-    /// counts, because it does not identify the program.
+    /// Returns whether two programs of a scenario have the same name. The answer is false if that
+    /// name is only a launcher such as `sh` or `env`, which could start anything.
     fn has_name_of(&self, other: &Self) -> bool {
         self.name == other.name && !command::is_wrapper(&self.name)
     }

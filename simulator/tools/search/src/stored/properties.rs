@@ -48,8 +48,9 @@ pub fn merged_properties(
     (stored.merge(given, &mut remarks), remarks)
 }
 
-/// The `invariant`, `progress` and `eventually` commands of a saved failing scenario, with what is
-/// needed to decide which of them keep running if the command line does not replace them.
+/// The test commands (`invariant`, `progress`, `eventually`) that were saved with a failing
+/// scenario. When the scenario runs again, the other fields help to decide which of these commands
+/// still run beside those of the current command line.
 struct StoredProperties<'a> {
     properties: &'a Properties,
     /// The commands that may have caused the saved failure. They keep running unless the command
@@ -74,9 +75,12 @@ impl StoredProperties<'_> {
         }
     }
 
-    /// Returns the properties of one `kind`, such as `invariant`, with which a saved scenario runs
-    /// again: all that are `given` on the command line, and some `stored` ones that none of them
-    /// replaces. Adds `remarks` on what was replaced or kept.
+    /// Returns the test commands of one `kind`, such as `invariant`, with which a saved failing
+    /// scenario runs again. Adds `remarks` that tell the user which were replaced or kept.
+    ///
+    /// All commands `given` on the command line run. A `stored` command that none of them replaces
+    /// runs too if it may have caused the failure. If none is given, it also runs as long as its
+    /// script exists.
     fn merge_kind(
         &self,
         kind: &'static str,
@@ -112,10 +116,13 @@ impl StoredProperties<'_> {
     }
 }
 
-/// Returns, for each stored command of a property or check, the index of the present command that
-/// replaces it. Equal commands are paired first, then commands that differ only in paths, then
-/// commands that start the same script. A stored command whose script is gone takes any present
-/// command that is left.
+/// Decides which of the `present` test commands, from the current command line, replaces each
+/// `stored` command of a saved scenario. Returns an index into `present`, or `None`, for each
+/// stored command.
+///
+/// Equal commands are paired first, then those that differ only in paths, then those that start the
+/// same script. Finally, a stored command whose script no longer exists takes any present command
+/// that is left.
 pub(super) fn successors(
     stored: &[String],
     present: &[String],

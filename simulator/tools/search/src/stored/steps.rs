@@ -47,9 +47,11 @@ impl Merge<'_> {
         count
     }
 
-    /// Matches the `check` commands in the user's `stored` steps of a saved scenario with those in
-    /// the `present` steps that would replace them, and adds a remark for each changed command.
-    /// Returns false, without remarks, if the replacement would lose the check that has failed.
+    /// Returns whether the user's steps in a saved failing scenario (`stored`) may be replaced by
+    /// those of the current scenario (`present`). They may not if a `check` command that may have
+    /// caused the failure has no counterpart in `present`.
+    ///
+    /// If they may, also adds a note for the user on each `check` command that changes.
     fn follow_checks(&mut self, stored: &[Table], present: &[Table]) -> bool {
         let stored = checks(stored);
         let present = checks(present);
@@ -66,9 +68,11 @@ impl Merge<'_> {
         true
     }
 
-    /// Puts the current `--check` command into the `generated` steps of a saved failing scenario,
-    /// in place of the saved command. A saved command that may have caused the failure stays,
-    /// unless the current one tests the same rule or its script is gone.
+    /// Replaces the check commands in the `generated` steps of a saved failing scenario by the
+    /// current `--check` command.
+    ///
+    /// A command that may have caused the saved failure is replaced in only two cases: if the
+    /// current command tests the same rule, or if the saved command's script no longer exists.
     fn update_checks(&mut self, generated: &mut [Table]) {
         for old in checks(generated) {
             let is_essential = self.find.essential_commands.contains(&old);

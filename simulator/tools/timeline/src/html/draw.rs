@@ -101,8 +101,9 @@ impl Page {
         )
     }
 
-    /// Returns the HTML for one line. The page's script finds nodes and messages by the `data-`
-    /// attributes.
+    /// Returns the HTML for one entry in the page's list of events: its time, the nodes' states, a
+    /// label and the text. Its `data-` attributes name the node and any cpg message, so that the
+    /// page's JavaScript can find the entry.
     fn line(&self, line: &PageLine) -> String {
         let class = match line.kind {
             _ if line.step.is_some() => "step",

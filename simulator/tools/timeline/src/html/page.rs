@@ -61,7 +61,8 @@ pub(super) struct PageLine {
     pub(super) is_routine: bool,
     /// The number of the scenario's step, counted from 1, if the line marks a step.
     pub(super) step: Option<usize>,
-    /// For the line of a refused call: the event, and how often the call has been refused.
+    /// Set if the line shows a library call that corosync has refused: the log event, and how often
+    /// it has occurred. Equal refusals raise the count instead of getting lines of their own.
     refusals: Option<(LogEvent, usize)>,
     /// The cpg message that is sent or received in this line, if any.
     pub(super) message: Option<(Direction, MessageId)>,
@@ -80,7 +81,7 @@ pub(super) enum Direction {
 /// [`Self::draw`].
 #[derive(Debug)]
 pub struct Page {
-    /// The period whose events get lines.
+    /// The span of time that the web page covers. Log events outside it are not listed.
     shown: RangeInclusive<Duration>,
     pub(super) lines: VecDeque<PageLine>,
     /// Lines of program output that were dropped because the page was full. They are put back if
@@ -89,13 +90,17 @@ pub struct Page {
     /// The number of lines that have been dropped because the page is full.
     pub(super) left_out: usize,
     has_failed: bool,
-    /// The current state of each node that has a lane (a colored stripe beside the lines).
+    /// The state of each node, such as quorate or down, after the log entries read so far, by node
+    /// id. The page draws it as a colored stripe (lane) beside the events, for at most `MAX_LANES`
+    /// nodes.
     pub(super) lanes: BTreeMap<u32, Cell>,
     pub(super) messages: MessageTracker,
-    /// Recognizes the program output that does not just repeat, with other numbers, a line since
-    /// the cluster last changed. Such output is shown instead of collapsed.
+    /// Decides which lines of program output the page shows at once, and which it collapses. A line
+    /// is collapsed if it only repeats an earlier one with other numbers. The detector starts anew
+    /// at each change of the cluster.
     novelty: NoveltyDetector,
-    /// The lines for the scenario's steps whose time the log has not reached yet.
+    /// The headings that mark the scenario's steps and are not on the page yet. Each is inserted
+    /// once the log has been read up to the time at which its step ran.
     steps: VecDeque<PageLine>,
 }
 
@@ -136,11 +141,11 @@ impl Page {
         self.steps = lines.collect();
     }
 
-    /// Adds a marker line to the page for each step of the scenario that ran before the log entry
-    /// `record`, or for all remaining steps if `record` is `None`.
+    /// Inserts a marker into the web page's list of events for each scenario step that ran before
+    /// the log entry `record`. With `None`, inserts all remaining markers.
     ///
-    /// The log has no event for a step. Among the events of the same microsecond, a step is put
-    /// just before the first event that an operation can have caused.
+    /// Steps are not logged, so they are placed by their times. Among the events of the same
+    /// microsecond, a step goes just before the first one that it can have caused.
     pub(super) fn push_steps_before(&mut self, record: Option<&Record>) {
         let precedes = |step: &PageLine| {
             record.is_none_or(
@@ -165,7 +170,8 @@ impl Page {
         lanes.map(|(node, lane)| (*node, lane.state())).collect()
     }
 
-    /// Adds the next record, which must not be earlier than the previous record.
+    /// Adds one entry of the event log to the web page, usually as a line of its own. Entries must
+    /// be passed in chronological order.
     pub fn add(&mut self, record: &Record) {
         self.push_steps_before(Some(record));
         self.update_lane(record);
@@ -193,8 +199,9 @@ impl Page {
         self.push(line);
     }
 
-    /// Adds the line of a refused call. If the same call has been refused on that node since the
-    /// last change of the cluster, counts a repetition in the earlier line instead.
+    /// Adds `line`, which reports a library call that corosync has refused, to the web page. If the
+    /// same call was refused on that node since the cluster last changed, only raises the count in
+    /// the earlier line.
     fn push_refusal(&mut self, mut line: PageLine, event: &LogEvent) {
         let newest_first = self.lines.iter_mut().rev();
         let recent = newest_first.take_while(|earlier| earlier.kind != RowKind::Cluster);
@@ -237,8 +244,9 @@ impl Page {
         }
     }
 
-    /// Returns the line for a record, or `None` if the record gets no line. Also passes the record
-    /// on to the tracking of cpg messages and of novel output.
+    /// Converts an entry of the event log to a line of the web page, or returns `None` if the entry
+    /// is not shown. Also notes which cpg messages are sent and received, and which program output
+    /// has been seen, because later lines depend on that.
     fn line_of(&mut self, record: &Record) -> Option<PageLine> {
         let node = record.node.map_or(0, |node| node.0);
         let kind = event_text::kind_of(&record.event);
@@ -355,8 +363,9 @@ impl Page {
     }
 }
 
-/// Returns whether an event can be the direct effect of a step's operation, and not just a later
-/// consequence.
+/// Returns whether a scenario's step can have caused `event` directly, as a power cut does. A later
+/// consequence, such as a change of quorum, does not count. The page uses this to order a step
+/// among the events of the same microsecond.
 fn is_effect_of_step(event: &LogEvent) -> bool {
     let is_consequence = matches!(
         event,

@@ -50,7 +50,9 @@ const TRACK_FLAGS: [&str; 3] = [
     "CS_TRACK_CHANGES_ONLY",
 ];
 
-/// Returns the text of an event's line on the page, with votequorum's short forms spelled out.
+/// Returns the text by which the HTML timeline describes a log event. The log abbreviates
+/// votequorum's requests, replies and notifications, as in `getinfo 2`, and these are written out
+/// in words. Other events keep their logged text.
 pub(super) fn describe(event: &LogEvent) -> String {
     let sentence = match event {
         LogEvent::Notification {
