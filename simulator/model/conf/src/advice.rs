@@ -19,9 +19,10 @@ pub struct Advice {
     pub reason: String,
     /// A sentence for the user that says how to change the file.
     pub change: String,
-    /// The suggested change in a form that can be applied: the new value of each key, or `None` to
-    /// remove a key or section. A key of `nodelist.node` without a position applies to every node.
-    /// The map is empty if the change requires facts that the file does not have.
+    /// The suggested edit of corosync.conf, in a form that a program can apply. Maps each key to
+    /// its new value, or to `None` to remove that key or section. A key like
+    /// `nodelist.node.quorum_votes`, without a node's index, is changed for every node. The map is
+    /// empty if the edit needs information that only the user has.
     pub fix: BTreeMap<String, Option<String>>,
     /// The drawbacks of following this advice: weaknesses that the cluster has after the fix, but
     /// not before it.
@@ -32,9 +33,9 @@ pub struct Advice {
 }
 
 impl Advice {
-    /// Creates advice on `key` that says what can go wrong (`reason`) and what to do about it
-    /// (`change`). It has no edit that `ClusterConfig::fixed` could apply until `sets` or `removes`
-    /// adds one.
+    /// Creates a warning or note about the corosync.conf setting `key`. `reason` tells the user
+    /// what can go wrong, and `change` what to do about it. An edit that can be applied
+    /// automatically is added afterwards, with `sets` or `removes`.
     pub fn new(key: &str, reason: impl Into<String>, change: impl Into<String>) -> Self {
         Advice {
             key: key.to_owned(),

@@ -15,9 +15,9 @@ use crate::{ClusterConfig, Transport};
 
 /// The highest quorum that corosync 3.1 can store, because it uses 8 bits.
 const QUORUM_MAX: u64 = 255;
-/// The limit on the different sums of votes that `closest_to_half` tracks while it divides the
-/// nodes into two groups with equal votes. It bounds the time for clusters with many unequal votes.
-/// Beyond the limit, the division may not be the most even one.
+/// Bounds the work of `closest_to_half`, which divides the nodes into two groups with nearly equal
+/// votes. It is the most partial sums of votes that the function remembers. A cluster with very
+/// many unequal votes can exceed it, and may then get a less even division.
 const SUMS_MAX: usize = 4096;
 
 const TWO_NODE: &str = "quorum.two_node";
@@ -25,8 +25,9 @@ const WAIT_FOR_ALL: &str = "quorum.wait_for_all";
 const TIE_BREAKER: &str = "quorum.auto_tie_breaker";
 const EXPECTED: &str = "quorum.expected_votes";
 
-/// Splits the nodes as evenly as possible by their votes. Returns the indices in `votes` of the
-/// smaller side, whose sum is the highest possible sum that is at most half of all votes.
+/// Divides the nodes into two groups whose votes are as equal as possible, to find the most even
+/// split of the network. `votes` has each node's votes. Returns the indices of the group that has
+/// at most half of all votes.
 ///
 /// This is the subset-sum problem. The function collects the sums that the first votes can reach,
 /// and then follows the highest sum back. For the votes 4, 3, 3, 2, of which half is 6:
@@ -198,8 +199,9 @@ impl ClusterConfig {
         }
     }
 
-    /// Warns if a split into halves leaves both halves quorate, as `two_node` does, or leaves
-    /// neither half quorate. The fix adds a quorum device if the other options permit a device.
+    /// Returns a warning if the cluster copes badly with a network split into two halves. Either
+    /// both halves stay quorate, as with `two_node`, or neither does. The warning suggests a quorum
+    /// device, if the cluster's other options permit one.
     fn advise_on_ties(&self, quorum: &QuorumConfig, options: &VoteOptions) -> Option<Advice> {
         let nodes = self.nodes.len();
         // A quorum device is suggested only if it needs no other change: every node has one vote,

@@ -116,7 +116,8 @@ impl Rejection {
         Some(Rejection { others, ..first })
     }
 
-    /// Returns this rejection and those that [`Self::join`] has attached to it, as a flat list.
+    /// Returns all configuration errors in this value as a flat list: the error itself, and then
+    /// the further ones in `others`. This undoes `join`.
     pub(super) fn all(&self) -> Vec<Rejection> {
         let first = Rejection {
             others: Vec::new(),
@@ -125,7 +126,8 @@ impl Rejection {
         [vec![first], self.others.clone()].concat()
     }
 
-    /// Sets the cmap name of the key or section that the user must correct.
+    /// Returns this configuration error with `key` as its location. `key` is the cmap name of the
+    /// key or section to correct, from which the line in corosync.conf is found later.
     pub(super) fn at(mut self, key: impl Into<String>) -> Self {
         self.key = key.into();
         self

@@ -281,8 +281,9 @@ impl Problem {
         )
     }
 
-    /// Returns whether this error leaves an address or a node id unknown, so that a node may be
-    /// missing from a link. Checks that compare the links' nodes are skipped after such an error.
+    /// Returns whether this error in corosync.conf leaves an address or a node id unknown. The list
+    /// of nodes on a link may then be incomplete. The checks that compare those lists are skipped,
+    /// because they would report false errors.
     pub(super) fn loses_member(self) -> bool {
         matches!(
             self,

@@ -13,8 +13,8 @@ pub struct Pings {
     pub interval: Duration,
     /// The time without a pong after which knet declares the link down (`knet_ping_timeout`).
     pub timeout: Duration,
-    /// The number of answers to pings (`knet_pong_count`) that a link that is down must receive
-    /// before the next answer brings it up.
+    /// The setting `knet_pong_count`, which delays the recovery of a failed link. The link must
+    /// answer this many pings, and comes up with the next answer.
     pub pongs: u32,
     /// The value of `knet_link_priority`. In passive mode, the working link with the highest
     /// priority carries the traffic.
@@ -61,8 +61,8 @@ impl ClusterConfig {
         matches!(self.keys.str("totem.link_mode"), None | Some("passive"))
     }
 
-    /// Returns the intervals that corosync-qdevice derives from `quorum.device.timeout`. If the key
-    /// is not set, its default of 10 seconds is used.
+    /// Returns how often corosync-qdevice contacts its server and polls the local corosync. Both
+    /// intervals follow from `quorum.device.timeout`, which defaults to 10 seconds.
     #[must_use]
     pub fn heartbeat(&self) -> Heartbeat {
         let timeout = self.keys.u32("quorum.device.timeout").unwrap_or(10_000);

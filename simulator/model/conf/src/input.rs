@@ -117,8 +117,8 @@ struct Utf16<R> {
     file: R,
     /// Decodes one 16-bit code unit in the file's byte order.
     unit: fn([u8; 2]) -> u16,
-    /// The latest chunk of the file, converted to UTF-8, with the position up to which the caller
-    /// has read it.
+    /// The buffer from which reads are served: the latest chunk of the UTF-16 file, converted to
+    /// UTF-8. The cursor marks how much of it has been consumed.
     part: Cursor<String>,
 }
 

@@ -27,7 +27,8 @@ pub(super) enum Section {
     Uidgid,
     System,
     Resources,
-    /// `resources.system`, `resources.process`, or the subsection `memory_used` of either.
+    /// A section of corosync.conf that configures the monitoring of a resource: `resources.system`,
+    /// `resources.process`, or the subsection `memory_used` of either.
     ResourceLimits,
 }
 
@@ -51,9 +52,9 @@ const SECTIONS: [(&str, Section); 16] = [
 ];
 
 impl Section {
-    /// Returns the kind of section whose rules apply after the parser has opened the section with
-    /// the full name `path`, such as `totem.interface`, inside `self`. For an unknown `path` that
-    /// is still `self`.
+    /// Returns the kind of the corosync.conf section that the parser is opening, given its full
+    /// name `path`, such as `totem.interface`. `self` is the kind of the enclosing section, which
+    /// an unknown section inherits.
     pub(super) fn enter(self, path: &str) -> Self {
         let found = SECTIONS.iter().find(|(other, _)| *other == path);
         found.map_or(self, |(_, section)| *section)
@@ -220,7 +221,8 @@ const KEY_TYPES: &[(Section, KeyType, &[&str])] = &[
     (Section::ResourceLimits, KeyType::U64, &["poll_period"]),
 ];
 
-/// Returns the type of the key with this name in this section.
+/// Returns the type, such as a number or a fixed choice of words, to which corosync converts the
+/// key `name` in this section of corosync.conf. A key without a special type is a string.
 pub(super) fn type_in(section: Section, name: &str) -> KeyType {
     let mut rows = KEY_TYPES.iter();
     let row = rows.find(|(other, _, names)| *other == section && names.contains(&name));

@@ -250,9 +250,9 @@ impl Keys {
         }
     }
 
-    /// Returns the cmap keys of a running corosync (`self`) that survive the reload of a
-    /// corosync.conf with the keys `file`. They still have their old values. A reload removes the
-    /// keys that `file` lacks, but only below the prefixes in [`RELOADED`].
+    /// Performs the deleting half of a configuration reload. `self` has a running corosync's cmap
+    /// keys, and `file` those of the new corosync.conf. Returns `self` without the keys that `file`
+    /// lacks and that begin with a prefix in `RELOADED`. No value is updated.
     pub fn kept(&self, file: &Keys) -> Self {
         let kept = self.0.iter().filter(|(key, _)| {
             file.get(key).is_some() || !RELOADED.iter().any(|prefix| key.starts_with(prefix))

@@ -86,8 +86,8 @@ const MAX_ERRORS: usize = 100;
 /// nodes, links and timeouts that follow from the keys. The node list must be present.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClusterConfig {
-    /// Resolves the host names and checks the paths in this configuration, and in those that
-    /// reloads bring.
+    /// The environment (known host names and existing files) in which this corosync.conf was
+    /// validated. It is kept so that a reloaded file is validated in the same environment.
     machine: Arc<Machine>,
     /// The file's settings as cmap keys, plus the node ids that corosync derives from addresses.
     pub keys: Keys,
@@ -210,7 +210,9 @@ impl ClusterConfig {
         })
     }
 
-    /// Validates a file's keys as corosync does at its start, and returns the configuration.
+    /// Checks whether corosync would start with these cmap keys, which were parsed from a
+    /// corosync.conf. Returns the resulting configuration, or the errors that corosync would
+    /// report.
     fn check_startup(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         let mut rejections = logging::check(keys, machine);
         rejections.extend(daemon_checks::check_state_dir(keys, machine).err());
@@ -237,8 +239,8 @@ impl ClusterConfig {
         })
     }
 
-    /// Builds a configuration from validated keys and the links and timeouts that were read from
-    /// them.
+    /// Assembles a configuration from validated cmap keys and from `totem`, which has their links
+    /// and timeouts. Reads the node list, and fails if that is empty or has duplicate ids.
     fn with_totem(keys: Keys, totem: Totem) -> Result<Self, Rejection> {
         let nodes = nodelist::nodes(&keys, &totem)?;
         Ok(ClusterConfig {
@@ -400,9 +402,9 @@ impl ClusterConfig {
         })
     }
 
-    /// Returns a sentence for users that says how the effective token timeout is calculated.
-    /// `origin` is the phrase that names the source of the base timeout, for example "the default
-    /// of token".
+    /// Returns a sentence that tells the user how the effective token timeout follows from the base
+    /// timeout `totem.token` and the number of nodes. `origin` is inserted into the sentence to say
+    /// where the base timeout comes from, for example "the default of token".
     pub(crate) fn explain_token_from(&self, origin: &str) -> String {
         self.totem.parameters.explain_token(&self.keys, origin)
     }
@@ -415,9 +417,9 @@ impl ClusterConfig {
         self.totem.parameters.runtime_keys()
     }
 
-    /// Returns the configuration that is in effect after a corosync that ran with `before` has
-    /// reloaded `self` once. It is a copy of `self` whose knet ping timers are computed from the
-    /// token timeout of `before`. Returns `None` if the copy would equal `self`.
+    /// Reproduces a quirk of corosync's reload from the configuration `before` to `self`: knet's
+    /// ping timers still follow the old token timeout. Returns a copy of `self` with these outdated
+    /// timers, or `None` if the copy would equal `self`.
     ///
     /// Up to version 3.1.10, corosync computes knet's ping timers before it reads the new token
     /// timeout. After one reload, the timers therefore still follow from the old token timeout.

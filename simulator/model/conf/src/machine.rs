@@ -24,7 +24,8 @@ pub(super) enum IpVersion {
 }
 
 impl IpVersion {
-    /// Describes the addresses that this setting accepts, for an error of the form "X is not …".
+    /// Returns a phrase for error messages that says which node addresses are valid with this
+    /// `totem.ip_version`, such as "an IPv4 address or a host name with one".
     pub(super) fn expected(self) -> &'static str {
         match self {
             IpVersion::V4 => "an IPv4 address or a host name with one",
@@ -49,8 +50,8 @@ impl IpVersion {
     }
 }
 
-/// The machine for which a corosync.conf is checked. It resolves host names, and knows which files
-/// exist. The default is the local machine, as for `corosync -t`.
+/// The environment in which a corosync.conf is validated: how host names resolve, and which files
+/// and accounts exist. The default is the local machine, as for `corosync -t`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Machine {
     /// Addresses and host names that the user has supplied. They take precedence over the system's

@@ -74,12 +74,12 @@ pub(super) struct Setting {
     /// The names of the enclosing sections and of the key, without the numbers that cmap inserts:
     /// `nodelist.node.name`.
     pub(super) path: String,
-    /// A number that identifies the enclosing section among sections of the same name. Two settings
-    /// count as a key that is given twice only if both `path` and this number are equal, so the
-    /// `name` of two nodes does not. In a node, this is the node's position in the node list. In an
-    /// interface or logger section, it is the index of the section's first line. In `member` and
-    /// `uidgid`, where keys may be repeated, it is the index of the setting's own line. Otherwise
-    /// it is 0.
+    /// Tells apart sections of the same name, such as two `node` sections, for detecting duplicate
+    /// keys. Two settings are duplicates only if both `path` and this number are equal.
+    ///
+    /// In a node, the number is the node's position in the node list. In an interface or logger
+    /// section, it is the index of the section's first line. In `member` and `uidgid`, where keys
+    /// may be repeated, it is the index of the setting's own line. Elsewhere it is 0.
     pub(super) instance: usize,
     /// The line number, counted from 1.
     pub(super) line: usize,
@@ -130,10 +130,12 @@ struct Parser<'a> {
     parsed: Parsed,
     /// The sections around the current line, with the innermost section last.
     open: Vec<OpenSection>,
-    /// The position in the node list of the current or next section `node`.
+    /// The `N` for the cmap keys `nodelist.node.N.…` of the section `node` that is being parsed, or
+    /// else of the next one. It counts from 0, and rises when such a section ends.
     node_position: usize,
-    /// The keys of the current interface or logger section. They are held back because their names
-    /// in cmap depend on `linknumber`, `subsys` or `name`, which may come later in the section.
+    /// The settings of the open `interface` or logging subsection that are not stored in cmap yet.
+    /// Their full names depend on the section's `linknumber`, `subsys` or `name`, which may come in
+    /// a later line. They are therefore stored when the section closes.
     items: Vec<(String, Value)>,
     /// The values of `memberaddr` in the current interface section, with the latest value first.
     members: Vec<Value>,
@@ -193,8 +195,9 @@ fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t')
 }
 
-/// Returns `range` without the blanks that `line` has at both ends of the range. With `is_name`,
-/// trailing `:` and `{` are removed too. The first byte that is not blank always stays.
+/// Trims the blanks around a name or value, which is at `range` in `line`, and returns the smaller
+/// range. With `is_name`, trailing `:` and `{` are trimmed too. The first byte that is not blank is
+/// never trimmed.
 fn trim(line: &[u8], range: Range<usize>, is_name: bool) -> Range<usize> {
     let text = &line[range.clone()];
     let blanks = text.iter().take_while(|byte| is_blank(**byte)).count();
@@ -294,7 +297,9 @@ impl Parser<'_> {
         })
     }
 
-    /// Stores a cmap key, and remembers the key's place for later errors.
+    /// Adds a cmap key to the parser's result. `place` is where the key stands in corosync.conf,
+    /// and is stored so that later errors can point at that line. Fails if the key's name is
+    /// invalid.
     fn set(&mut self, key: &str, value: Value, place: Option<&Place>) -> Result<(), Rejection> {
         let result = self.parsed.keys.set(key, value);
         result.map_err(|_| Rejection::new(Problem::KeyName, [key.to_owned()]))?;
@@ -304,8 +309,9 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Converts `text` to the key's type and stores the key. An invalid value is an error, but is
-    /// still stored as text, so that later checks do not report the key as missing.
+    /// Converts a value from corosync.conf to `key_type`, and adds it to the parser's result as the
+    /// cmap key `key`. Returns an error for an invalid value. That value is still stored, as text,
+    /// so that later checks do not also report the key as missing.
     fn set_typed(
         &mut self,
         key: &str,
@@ -502,9 +508,10 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Stores the keys of a section `logging_daemon` that has just ended. Their cmap names begin
-    /// with `PATH.DAEMON`, followed by the subsystem if there is one. If the daemon is `corosync`,
-    /// they go below `logging` or `logging.logger_subsys.SUBSYSTEM` instead.
+    /// Stores the settings of a section `logging_daemon`, which configures the log of one daemon,
+    /// when the section closes. They become the cmap keys `PATH.DAEMON.KEY`, or
+    /// `PATH.DAEMON.SUBSYSTEM.KEY` if there is a subsystem. For the daemon `corosync`, they go
+    /// below `logging` or `logging.logger_subsys.SUBSYSTEM` instead.
     fn close_daemon(
         &mut self,
         daemon: &str,
@@ -547,8 +554,9 @@ impl Parser<'_> {
         last
     }
 
-    /// Stores the keys that were collected in a logger section below the cmap name `prefix`, such
-    /// as `logging.logger_subsys.QUORUM`. `path` is the section's path in the file. If a key is
+    /// Stores the settings of a logging subsection that has just closed, which have waited in
+    /// `self.items`, as the cmap keys `PREFIX.KEY`. An example of `prefix` is
+    /// `logging.logger_subsys.QUORUM`. `path` is the section's path in the file. If a key is
     /// repeated, its first value counts.
     fn set_items(&mut self, prefix: &str, path: &str) -> Result<(), Rejection> {
         for (name, value) in std::mem::take(&mut self.items).into_iter().rev() {

@@ -12,8 +12,9 @@ use crate::error::ConfigError;
 const NEEDED: &str =
     "expected the file /etc/corosync/corosync.conf, on Proxmox /etc/pve/corosync.conf";
 
-/// Headings that identify the output of a cluster tool, each with the tool's name. The first line
-/// of a text that matches decides, because pvecm prints corosync-quorumtool's output below its own.
+/// Headings by which the output of a cluster tool is recognized, if a user supplies it in place of
+/// a corosync.conf. A row has a heading and the tool that prints it. The earliest heading in the
+/// text decides, because pvecm prints corosync-quorumtool's output below its own.
 const HEADINGS: [(&str, &str); 7] = [
     ("Cluster information", "pvecm status"),
     ("Quorum information", "corosync-quorumtool or pvecm status"),

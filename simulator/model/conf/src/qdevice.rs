@@ -23,8 +23,9 @@ pub struct Device {
     /// The cluster node that also runs the server corosync-qnetd, or `None` if the server is
     /// outside the cluster.
     pub server: Option<NodeId>,
-    /// The number of the link on which a cluster node has the address of corosync-qnetd, if that
-    /// server runs on a node. It is `None` if no node has the server's address.
+    /// The cluster link over which the quorum device's server, corosync-qnetd, is reached if it
+    /// runs on a cluster node. That is the N of the node's `ringN_addr` that equals the server's
+    /// address. It is `None` if no node has that address.
     pub server_link: Option<u8>,
     /// Whether heuristics are active: commands that each node runs, and whose results influence the
     /// server's decision.
@@ -49,8 +50,8 @@ const RANGES: [(&str, i64, i64); 5] = [
     ("net.connect_timeout", 1000, 120_000),
 ];
 
-/// The boolean keys of `quorum.device`. Each has the word that it accepts besides on and off, if
-/// there is one, such as `sync` for `heuristics.mode`.
+/// The on/off settings of the section `quorum.device`, for validating their values. A row has the
+/// key's name and its third permitted value, if any: `heuristics.mode` also accepts `sync`.
 const SWITCHES: [(&str, Option<&str>); 3] = [
     ("heuristics.mode", Some("sync")),
     ("net.tls", Some("required")),
@@ -355,9 +356,10 @@ impl ClusterConfig {
         }
     }
 
-    /// Returns a note on the drawback of the algorithm lms (last man standing): while the server is
-    /// down, the cluster survives no loss of a node. This is no warning, because an administrator
-    /// may have accepted the drawback.
+    /// Returns a remark for the user if the quorum device uses the algorithm lms (last man
+    /// standing) with more than two nodes. While corosync-qnetd is down, such a cluster loses
+    /// quorum when any node fails. It is only a note and not a warning, because the administrator
+    /// may accept that.
     pub(super) fn note_on_lms(&self) -> Option<Advice> {
         let (nodes, votes) = (self.nodes.len(), self.device_config()?.votes);
         let is_lms = self.text(ALGORITHM).as_deref() == Some("lms") && self.has_single_votes();

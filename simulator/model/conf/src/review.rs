@@ -67,8 +67,9 @@ impl Review {
         review
     }
 
-    /// Adds the advice and notes. Unused keys and trailing comments are reported even for an
-    /// invalid file.
+    /// Examines the corosync.conf for dangerous, deprecated and unused settings, and stores the
+    /// warnings in `self.advice` and the lesser remarks in `self.notes`. Unused keys and comments
+    /// after a value are reported even if the file is invalid.
     fn collect_advice(&mut self) {
         for unused in unused_keys::find(&self.parsed) {
             if unused.is_serious {
@@ -112,8 +113,8 @@ impl Review {
         self.advice.extend(advice);
     }
 
-    /// Adds a warning to the review. Fills in the line of the warning's key, and the new warnings
-    /// that the cluster would get if the user made the suggested change.
+    /// Adds a warning about a setting to this review of a corosync.conf. Completes the warning with
+    /// the setting's line number, and with any new risks that its suggested fix would bring.
     pub fn advise(&mut self, mut advice: Advice) {
         advice.line = advice.line.or_else(|| self.parsed.line_of(&advice.key));
         // Trying a fix validates the whole configuration again, so limit how often that happens.
@@ -125,9 +126,9 @@ impl Review {
         self.advice.push(advice);
     }
 
-    /// Returns a sentence for users that says how the token timeout of `config` is calculated. If
-    /// the reviewed file is for corosync 2 and does not set `totem.token`, the sentence attributes
-    /// the value to corosync 2's default, although the translation for corosync 3 sets the key.
+    /// Returns a sentence that tells the user how the token timeout of `config` is calculated. A
+    /// file for corosync 2 that lacks `totem.token` is a special case. The sentence then names
+    /// corosync 2's default as the source, although `config`, the file's translation, sets the key.
     #[must_use]
     pub fn explain_token(&self, config: &ClusterConfig) -> String {
         if self.upgraded.is_some() && self.parsed.keys.get("totem.token").is_none() {
@@ -136,7 +137,8 @@ impl Review {
         config.explain_token()
     }
 
-    /// Adds a note to the review, and fills in the line of the note's key.
+    /// Adds a remark that is less urgent than a warning to this review of a corosync.conf.
+    /// Completes the remark with the line number of the setting that it is about.
     pub fn note(&mut self, mut note: Advice) {
         note.line = note.line.or_else(|| self.parsed.line_of(&note.key));
         self.notes.push(note);

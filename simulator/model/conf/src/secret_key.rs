@@ -3,8 +3,8 @@
 /// The prefix of the text that replaces a secret key. It marks a key as already replaced.
 const PLACEHOLDER: &[u8] = b"placeholder-";
 
-/// Returns a copy of a corosync.conf in which each value of `totem.key` is replaced by a
-/// placeholder, even in a comment.
+/// Returns a copy of a corosync.conf without the cluster's secret key, so that the copy can be
+/// stored or shared. Each value of `totem.key` is replaced by a placeholder, even in a comment.
 ///
 /// corosync treats the copy as it treats the original: a placeholder has the length of its key, and
 /// different keys get different placeholders. An existing placeholder stays as it is, so that it

@@ -4,8 +4,9 @@ use std::fmt;
 
 use crate::escape;
 
-/// The most characters of a long line that an error shows before the marked column, and the most
-/// characters that it marks. The whole excerpt is at most twice as long.
+/// Limits how much of a very long source line an error message quotes. At most this many characters
+/// are shown before the mistake, and at most this many are underlined. The whole quote is at most
+/// twice this length.
 const MAX_CONTEXT: usize = 512;
 
 /// The part of a line in a source file at which an error points.

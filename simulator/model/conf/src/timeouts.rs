@@ -32,7 +32,8 @@ enum Fallback {
     ZeroAllowed(u32),
     /// The default of `token_retransmit`: `token / (token_retransmits_before_loss_const + 0.2)`.
     TokenRetransmit,
-    /// The default of `hold`: 80 % of `token_retransmit`, less a clock tick of 10 ms.
+    /// The rule for the default of `totem.hold`, the time for which a node keeps the token while
+    /// there are no messages. It is 80 % of `token_retransmit`, minus a clock tick of 10 ms.
     Hold,
     /// The default of `consensus`: 1.2 times the token timeout.
     Consensus,
@@ -73,8 +74,9 @@ const TOKEN_COEFFICIENT: u32 = 650;
 pub(super) struct Parameters {
     /// The value of each entry of [`PARAMETERS`], at the entry's index.
     values: [u32; PARAMETERS.len()],
-    /// The parameters that `PARAMETERS` does not list, by name: two yes/no switches and the
-    /// compression's level and model. They are only needed for `runtime.config.totem.*`.
+    /// The names and values of four further settings of the section `totem`: two yes/no switches,
+    /// and the level and model of compression. They are kept only to be published as the cmap keys
+    /// `runtime.config.totem.*`.
     others: [(&'static str, Value); 4],
 }
 

@@ -11,7 +11,8 @@ use crate::advice::Advice;
 use crate::known_keys::{self, affects_quorum_or_timing};
 use crate::parser::{Parsed, Setting};
 
-/// The search for unused keys stops after this number of results.
+/// The most ineffective settings (unknown, repeated or ignored keys) that are collected from one
+/// corosync.conf. The rest of the file is then not examined for more.
 const MAX_UNUSED_KEYS: usize = crate::MAX_ERRORS * 10;
 
 /// A line of corosync.conf that has no effect.
@@ -42,16 +43,17 @@ pub(super) fn find(parsed: &Parsed) -> Vec<UnusedKey> {
     found
 }
 
-/// Creates the finding that a line of corosync.conf has no effect, with `advice` pointing at that
-/// line. `is_serious` makes it a warning and not just a note.
+/// Creates the report that a line of corosync.conf has no effect. `advice` has the report's text,
+/// and gets the line number of `setting`. The report is a warning if `is_serious`, and otherwise a
+/// less urgent note.
 fn unused(setting: &Setting, mut advice: Advice, is_serious: bool) -> UnusedKey {
     advice.line = Some(setting.line);
     UnusedKey { advice, is_serious }
 }
 
-/// Returns the finding that a key is set twice in corosync.conf, which points at the line whose
-/// value corosync ignores. It is a warning and not just a note if the values differ and the key
-/// affects quorum or timing (`affects_cluster`).
+/// Creates the report that a key is set twice in corosync.conf. It points at the line whose value
+/// corosync ignores. It is a warning if the values differ and the key affects quorum or timing
+/// (`affects_cluster`), and otherwise a less urgent note.
 fn repeated(first: &Setting, second: &Setting, affects_cluster: bool) -> UnusedKey {
     // In the sections inside logging, the first value counts. Elsewhere the last value does.
     let (lost, kept) = if first.path.starts_with("logging.logg") && first.instance > 0 {
@@ -64,8 +66,9 @@ fn repeated(first: &Setting, second: &Setting, affects_cluster: bool) -> UnusedK
     unused(lost, advice, affects_cluster && lost.value != kept.value)
 }
 
-/// Reports a key that corosync knows, but ignores because of its value or of the file's other
-/// settings, such as `quorum.votes` beside a node list. Returns `None` if the key takes effect.
+/// Checks whether corosync ignores a known key of corosync.conf, because of its value or of other
+/// settings. An example is `quorum.votes` in a file with a node list. Returns a report for the user
+/// if so, and `None` if the key takes effect.
 fn ignored(setting: &Setting, parsed: &Parsed) -> Option<UnusedKey> {
     let keys = &parsed.keys;
     let has_last_man_standing = keys.u8("quorum.last_man_standing").unwrap_or(0) != 0;
@@ -104,8 +107,9 @@ fn ignored(setting: &Setting, parsed: &Parsed) -> Option<UnusedKey> {
     Some(unused(setting, advice, is_serious))
 }
 
-/// Reports a key that corosync 3.1.7 does not read. The advice says which version has the key, or
-/// which of the `known` keys was probably meant.
+/// Creates the report about a key in corosync.conf that corosync 3.1.7 does not read. The report
+/// says that the key belongs to another version of corosync, or suggests a similar name from
+/// `known`, the list of valid keys.
 fn unknown(setting: &Setting, known: &[String]) -> UnusedKey {
     let path = &setting.path[..];
     let note = |reason, change: &str| unused(setting, Advice::new(path, reason, change), false);

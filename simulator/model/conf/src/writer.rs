@@ -14,8 +14,9 @@ use crate::keys::node_key;
 #[derive(Default)]
 struct SectionTree {
     values: Vec<(String, String)>,
-    /// The subsections by name. `node` and `interface` can be repeated, so they also have their
-    /// number from cmap.
+    /// The sections nested in this section of corosync.conf, by name and index. Only the repeatable
+    /// sections `node` and `interface` have an index, which is the N of cmap keys like
+    /// `nodelist.node.N.name`.
     sections: BTreeMap<(String, Option<u32>), SectionTree>,
 }
 

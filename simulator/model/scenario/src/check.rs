@@ -24,19 +24,19 @@ pub struct Check {
     pub failure: Option<String>,
     /// The reason for which the check was skipped. A skipped check has neither held nor failed.
     pub skipped: Option<String>,
-    /// Where or when a program first did something that the simulation cannot model, as in
-    /// `on node 1, at 5s`. It is set only if the check was skipped for that reason. It is kept
-    /// apart from `skipped` because it varies between runs, and `quorate search` counts equal
-    /// reasons.
+    /// For a check that was skipped because the simulation cannot model what a program did: where
+    /// or when the program first did that, as in `on node 1, at 5s`. It is `None` for all other
+    /// checks. It is no part of the reason in `skipped`, so that `quorate search` can count equal
+    /// reasons over many runs.
     pub occasion: Option<String>,
     /// The exit status and the output, if the check has run a shell command.
     pub command: Option<CommandResult>,
     /// The kind of failure, such as a timeout or a crashed program, by which the failures of
     /// different runs are compared. `None` stands for the general kind [`Failure::Check`].
     pub cause: Option<Failure>,
-    /// Whether the check is about a program's exit status, or about a signal that has ended the
-    /// run. If such a check fails, `quorate` exits with that status. All other checks are called
-    /// *expectations*.
+    /// Whether this check examines how a program has exited, or reports a signal that has ended the
+    /// run. If such a check fails, `quorate` passes that exit status on as its own. All other
+    /// checks are called *expectations*.
     pub is_of_exit: bool,
 }
 
@@ -82,9 +82,9 @@ impl Check {
         }
     }
 
-    /// Creates a check that was skipped because a program has done something that the simulation
-    /// cannot model, such as reading packet counters. `occasion` says where or when that first
-    /// happened.
+    /// Creates a skipped check that warns of a limit of the simulation: a program has done
+    /// something that cannot be modelled, such as reading packet counters. `occasion` says where or
+    /// when it first did so.
     #[must_use]
     pub fn limit(
         name: impl Into<String>,
@@ -104,8 +104,9 @@ impl Check {
         format!("not examined: {self}")
     }
 
-    /// Returns the check's failure in a form that can be compared between runs, or `None` if the
-    /// check has not failed.
+    /// Returns why this check has failed, as a `Failure`, or `None` if it has not failed. A
+    /// `Failure` omits details such as the time, so comparing two of them shows whether two runs
+    /// have hit the same bug.
     #[must_use]
     pub fn as_failure(&self) -> Option<Failure> {
         let difference = self.failure.clone()?;

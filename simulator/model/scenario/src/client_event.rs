@@ -17,7 +17,8 @@ use crate::log::Epoch;
 /// which scenarios treat as if it were one of corosync's services.
 pub const NCSSDK: &str = "ncssdk";
 
-/// The name of an event, and the names of its arguments.
+/// Describes one kind of event that a client program can receive: the name of its callback, such as
+/// `confchg`, and the names of the callback's arguments.
 type Signature = (&'static str, &'static [&'static str]);
 
 /// The name and the argument names of the only callback of libncssdk (Novell's Cluster Services
@@ -66,22 +67,24 @@ pub enum Handling {
     Unknown,
 }
 
-/// The state of a node's programs towards one corosync service, such as cpg: disconnected,
+/// How far the programs on a node use one corosync service, such as cpg: no longer connected,
 /// connected, or subscribed to its events. The variants are ordered from the least use to the most.
-/// The value selects the explanation when an expected callback has not run.
+/// A failure message uses this to explain why an expected callback has not run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Usage {
     /// All connections to the service have ended.
     Closed,
     /// A program is connected to the service, but is not subscribed to its events.
     Connected,
-    /// A program has asked only for the current state, with `CS_TRACK_CURRENT`.
+    /// A program has requested a single event with the current state (`CS_TRACK_CURRENT`), and has
+    /// not subscribed to later changes.
     AskedOnce,
     /// A program is subscribed to the service's events.
     Subscribed,
 }
 
-/// The events that the client programs of a run were sent, and the services that they have used.
+/// A record of every event that corosync has sent to the programs in one run, and of the services
+/// that they have connected to. A scenario's expectations about events are checked against it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClientTrace {
     /// The events, in the order in which they were sent.
@@ -99,7 +102,8 @@ pub(crate) fn sources() -> impl Iterator<Item = (&'static str, &'static [Signatu
     services.into_iter().chain([(NCSSDK, [EPOCH].as_slice())])
 }
 
-/// Returns the events that the named service can send, or with `None` the events of all services.
+/// Lists the kinds of event that a corosync service such as `cpg` can send to clients, each as its
+/// callback's name and argument names. With `None`, lists those of all services.
 fn events(service: Option<&str>) -> impl Iterator<Item = &'static Signature> {
     let chosen = sources().filter(move |(name, _)| service.is_none_or(|service| service == *name));
     chosen.flat_map(|(_, events)| events)

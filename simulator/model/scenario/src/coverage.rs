@@ -29,8 +29,8 @@ impl Counts {
 pub struct Coverage {
     /// How often steps have run each kind of operation.
     pub operations: Counts,
-    /// How often a step with `on_call` or `on_event` has run at the call or event that it waited
-    /// for.
+    /// Counts the scenario steps that were set off by a program's call (`on_call`) or by an event
+    /// on a node (`on_event`), for each kind of call or event.
     pub triggers: Counts,
     /// How often programs have called each function of the C API.
     pub calls: Counts,
@@ -48,7 +48,8 @@ pub struct Coverage {
 }
 
 impl Coverage {
-    /// Adds all counters of another run. The set [`Self::losses`] is not merged.
+    /// Adds another run's counts of operations, calls, errors and events to these, to get totals
+    /// over many runs. `losses`, the set of files that have lost writes, stays unchanged.
     pub fn merge(&mut self, other: Self) {
         self.operations.merge(other.operations);
         self.triggers.merge(other.triggers);

@@ -53,7 +53,8 @@ impl Losses {
         }
     }
 
-    /// Checks that each listed file is in the directory of one of these nodes.
+    /// Checks the paths in a scenario's `lose_writes`, the files that a power cut may damage. Each
+    /// must begin with the directory of one of `nodes`, as `node1/log` does.
     pub(crate) fn validate(&self, nodes: &[NodeId]) -> Result<(), FileOnNoNode> {
         let Self::Only(files) = self else {
             return Ok(());

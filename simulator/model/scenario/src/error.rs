@@ -51,7 +51,9 @@ impl fmt::Display for Reason<'_> {
 }
 
 impl ScenarioError {
-    /// Returns the message without the position and the key, for a caller that already knows them.
+    /// Returns only what is wrong with the scenario, without the message's prefix
+    /// `FILE:LINE:COLUMN: KEY:`. An error in corosync.conf or an unreadable file keeps its whole
+    /// message.
     #[must_use]
     pub fn reason(&self) -> String {
         match self {
@@ -74,7 +76,8 @@ impl ScenarioError {
 /// The reasons for rejecting a scenario.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ScenarioErrorKind {
-    /// Any reason that has no variant of its own, because only one place in the code reports it.
+    /// A mistake in the scenario that is described by free text. This is for mistakes that only one
+    /// place in the code reports, and that therefore need no variant of their own.
     #[error("{0}")]
     Other(String),
     /// The key `nodes` of `[cluster]` is neither a permitted number of nodes nor a list of unique
@@ -88,8 +91,8 @@ pub enum ScenarioErrorKind {
          dead-members or corosync-3.1"
     )]
     Compat,
-    /// A key of the scenario or its value is invalid. The string is the whole reason and names the
-    /// key itself, so no `KEY: ` is put before it.
+    /// A mistake in one of the scenario's keys, with a message that names the key, such as "foo:
+    /// unknown key". Unlike other messages, it is not prefixed with `KEY: ` when it is shown.
     #[error("{0}")]
     Key(String),
     /// A step has more than one of `at`, `after`, `pace`, `on_call` and `on_event`.

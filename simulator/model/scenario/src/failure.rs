@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::Allowed;
 
-/// The reason why a run has failed, without the details that vary between runs.
+/// The cause of a failed test run, such as a crashed program or a timeout. It omits details like
+/// the time of the failure, so that the failures of different runs can be compared.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Failure {
     /// The named program has failed. The node is left out, because one bug can strike on any node.
@@ -33,8 +34,8 @@ pub enum Failure {
     /// The cluster, and not a program, has broken one of its guarantees, as when two partitions are
     /// quorate at once.
     ClusterInvariant,
-    /// A check that no other variant covers has failed. `difference` is what the check has found in
-    /// place of the expected result.
+    /// Any other failed check, such as a scenario's expectation that a node is quorate. `name` says
+    /// what was expected, and `difference` what was found instead.
     Check { name: String, difference: String },
 }
 
@@ -61,13 +62,15 @@ pub enum Misuse {
     NotResubscribed(String),
     /// The program has read none of the service's events.
     IgnoresEvents(String),
-    /// The program has stopped dispatching: unread events wait on all of its connections.
+    /// The program has stopped reading corosync's events with calls such as `cpg_dispatch`. Unread
+    /// events are waiting on all of its connections.
     StoppedReading,
 }
 
 impl Failure {
-    /// Returns whether two failures can come from one bug. The node of a misuse and the length of a
-    /// timeout do not matter.
+    /// Returns whether two runs have failed in the same way, and so probably from the same bug.
+    /// This is equality with two exceptions: a program's misuse of corosync matches on any node,
+    /// and all timeouts match each other.
     #[must_use]
     pub fn is_like(&self, other: &Self) -> bool {
         match (self, other) {

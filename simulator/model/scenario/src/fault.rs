@@ -141,8 +141,9 @@ impl Function {
         }
     }
 
-    /// Returns whether the function only asks for the present state, so that a program may poll
-    /// with it.
+    /// Returns whether this C function only reads corosync's current state, as `votequorum_getinfo`
+    /// does. A program may call such a function in a busy loop, so the simulator limits the rate of
+    /// these calls.
     #[must_use]
     pub fn is_query(self) -> bool {
         ["_get", "_iter_init", "_iteration_initialize", "_trackstart"]
@@ -190,7 +191,8 @@ pub struct Fault {
 /// start of the run or at the step `fault_on` that activates the fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CallFilter {
-    /// The fault affects the calls whose numbers, counted from 1, are in this inclusive range.
+    /// Injects the fault from the Nth to the Mth matching call, inclusive. The two values are N and
+    /// M, and calls are counted from 1.
     Range(u64, u64),
     /// The fault affects every Nth call, where N is this value.
     Every(u64),
@@ -214,8 +216,9 @@ pub enum Action {
     /// The call is executed, but the daemon withholds its reply until a step ends the fault with
     /// `fault_off`.
     Stall,
-    /// Floods programs with events before the call is executed. Each connection to the same service
-    /// on the same node is sent its last event of each kind again, this many times.
+    /// Floods programs with duplicate events, and then executes the call. Every client of the
+    /// called service on the caller's node gets its latest event of each kind again. The value is
+    /// the number of repetitions.
     Burst(u32),
     /// The daemon withholds its events from programs, so that their callbacks do not run, until a
     /// step ends the fault with `fault_off`. Calls are not affected.
@@ -232,7 +235,9 @@ pub struct Call {
 }
 
 impl Fault {
-    /// Returns whether the fault applies to this service on this node, whatever the function.
+    /// Returns whether this injected fault is aimed at a corosync service, such as cpg, on the
+    /// given node. A fault that is limited to one function counts as aimed at that function's
+    /// service.
     #[must_use]
     pub fn concerns(&self, node: NodeId, service: Service) -> bool {
         let of_function = self.function.and_then(|function| function.service);

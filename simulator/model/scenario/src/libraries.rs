@@ -96,8 +96,9 @@ impl fmt::Display for Vendor {
 #[derive(Debug)]
 pub struct CorosyncLibraryUsers {
     file: PathBuf,
-    /// The byte offset in `file` from which `warnings` reads. The programs before it were recorded
-    /// during earlier `quorate` commands, and are not reported again.
+    /// The size that `file`, the list of programs that have used corosync's own libraries, had when
+    /// this command began to record. `warnings` reads from this offset on, and so does not repeat
+    /// the programs of earlier `quorate` commands.
     start: usize,
 }
 
@@ -113,9 +114,9 @@ impl CorosyncLibraryUsers {
         }
     }
 
-    /// Starts to record which programs use corosync's libraries, by creating the list's file in the
-    /// directory `cluster` if it is missing. The result reports only the programs that are recorded
-    /// after this call.
+    /// Starts to record which programs connect with corosync's original libraries instead of
+    /// Quorate's. Their names go into a file in the directory `cluster`, which is created if it is
+    /// missing. The returned handle ignores the names that the file already has.
     ///
     /// # Errors
     ///
@@ -134,8 +135,9 @@ impl CorosyncLibraryUsers {
         self.file.exists()
     }
 
-    /// Notes that a process has connected with corosync's libraries, by appending its name to the
-    /// record's file if that file exists. `process` is the directory `/proc/PID`.
+    /// Records that a process has connected with corosync's original libraries, so that the user
+    /// can be warned later. `process` is its directory `/proc/PID`, from which its name is read.
+    /// Does nothing if recording is off, that is, if the file for the names does not exist.
     pub fn add(&self, process: &Path) {
         if let Ok(mut file) = File::options().append(true).open(&self.file) {
             let name = std::fs::read(process.join("comm"));
@@ -145,8 +147,8 @@ impl CorosyncLibraryUsers {
         }
     }
 
-    /// Returns a warning for each distinct program in the record, with advice on how to make it use
-    /// Quorate's libraries.
+    /// Returns one warning for each program that has used corosync's original libraries although
+    /// the user has asked for Quorate's. The warning says how to make the program load Quorate's.
     #[must_use]
     pub fn warnings(&self) -> BTreeSet<String> {
         let bytes = std::fs::read(&self.file).unwrap_or_default();

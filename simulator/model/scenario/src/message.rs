@@ -25,7 +25,8 @@ pub enum Request {
     Change {
         /// The operation, in the syntax of a scenario step: `kill = 3`.
         step: String,
-        /// The content of each file that the step names, by the file's name.
+        /// The files that the operation in `step` needs, such as the new corosync.conf of a
+        /// `reload`. Maps each file's name to its content.
         #[serde(default)]
         files: BTreeMap<String, Vec<u8>>,
     },
@@ -37,8 +38,8 @@ pub enum Request {
     },
     /// Asks for the cluster's [`Status`].
     Status {
-        /// The number of the last log event that the requester has already seen. The status
-        /// contains only later events.
+        /// Limits the log events in the reply to those with a higher number than this. A client
+        /// that polls for the status passes the number of the last event that it has seen.
         #[serde(default)]
         events_after: u64,
     },
@@ -56,9 +57,9 @@ pub enum Request {
         /// How long to wait at most, in milliseconds of real time.
         limit_ms: u64,
     },
-    /// Waits until programs have a number of connections to a node, and then waits as
-    /// [`Request::Wait`] does. Connections of the requesting process and its ancestors are not
-    /// counted.
+    /// Waits until programs have opened at least `connections` connections to a node's corosync,
+    /// and then until the cluster and all programs are idle. Connections of the requesting process
+    /// and its ancestors are not counted.
     WaitConnected {
         /// The id of the node whose connections from programs are counted.
         node: u32,
@@ -67,10 +68,10 @@ pub enum Request {
         /// How long to wait at most, in milliseconds of real time.
         limit_ms: u64,
     },
-    /// Makes a child of the requesting process count as a program that runs on a node of the
-    /// cluster. Virtual time then waits for the child and its descendants, and they are killed when
-    /// a request powers the node off or the cluster stops. The reply is sent when all programs are
-    /// blocked, that is, asleep in the kernel.
+    /// Registers a child of the requesting process as a program under test on one of the cluster's
+    /// nodes. Virtual time then advances only while that child and its descendants are blocked
+    /// (asleep in the kernel). They are killed when a request powers the node off, or when the
+    /// cluster stops. The reply is sent once all programs are blocked.
     Attach {
         /// The id of the node on which the process is to count as running.
         node: u32,
@@ -78,27 +79,30 @@ pub enum Request {
         /// the requesting process.
         process: u32,
     },
-    /// Advances virtual time as [`Request::Advance`] does, but replies only when all programs have
-    /// reacted and are blocked (asleep in the kernel) again.
+    /// Advances virtual time by a duration, or until the process `exit` has ended. Unlike with
+    /// `Request::Advance`, the reply waits until all programs have reacted and are blocked (asleep
+    /// in the kernel) again.
     AdvanceUntil {
         /// The virtual time to advance by, in microseconds. It may be at most a day.
         us: u64,
-        /// The id of a process to watch: if it exits, the clock stops advancing and the reply is
-        /// sent early. `Request::Attach` must have made that process a program of a node.
+        /// The pid of a process whose exit ends the advance of virtual time early, or `None` to
+        /// advance by the whole duration. The process must have been registered with
+        /// `Request::Attach`.
         #[serde(default)]
         exit: Option<u32>,
     },
-    /// Makes the virtual time of a cluster with manual pace, which otherwise advances only on
-    /// request, also advance with real time until the requester closes its control connection.
-    /// There is no reply.
+    /// Lets the cluster's virtual clock run with real time, until the requester closes its control
+    /// connection. This is for a cluster whose clock otherwise advances only on request (manual
+    /// pace). There is no reply.
     FollowRealTime,
     /// Stops the cluster. The server closes the connection when it has removed all the cluster's
     /// files.
     Stop,
 }
 
-/// Creates the request that applies an operation. The operation must not name a file, because the
-/// request contains none.
+/// Creates the control request that asks a test cluster to carry out an operation such as
+/// `kill = 3`. The request carries no files, so it does not suit an operation that needs one, such
+/// as `reload`.
 impl From<&Operation> for Request {
     fn from(operation: &Operation) -> Self {
         Self::Change {
@@ -139,9 +143,9 @@ pub enum Reply {
     Done {
         /// Virtual time since the cluster was created, in microseconds.
         time_us: u64,
-        /// Whether the thing that the request has waited for has occurred. For `Request::Step`, it
-        /// is true if the cluster had a scheduled event to advance to. For `Request::AdvanceUntil`,
-        /// it is true if the process in `exit` has exited.
+        /// The outcome of a request that advances virtual time. After `Request::Step`, true means
+        /// that the cluster had a scheduled event to advance to. After `Request::AdvanceUntil`,
+        /// true means that the watched process (`exit`) has exited.
         happened: bool,
     },
     /// The answer to [`Request::Status`].
@@ -216,7 +220,7 @@ pub struct Status {
     /// How often the cluster itself has broken a rule of quorum, as by having two quorate
     /// partitions.
     pub violations: usize,
-    /// The number of the scenario's steps that have not run yet.
+    /// How many steps remain to be run of the test scenario that the cluster was started with.
     pub steps_left: usize,
     /// A message for each of the scenario's expectations that did not hold.
     pub failures: Vec<String>,

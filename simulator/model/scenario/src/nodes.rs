@@ -37,14 +37,15 @@ pub trait Nodes {
     /// Returns what a node's votequorum reports, or `None` if corosync does not run there. The
     /// node's id, name and state are not filled in.
     fn votequorum(&self, node: NodeId) -> Option<NodeStatus>;
-    /// Returns a number that changes whenever any node installs a new membership.
+    /// Returns a counter that changes whenever any node enters a new membership (ring). A caller
+    /// detects membership changes by comparing two results.
     fn rings(&self) -> u64;
     /// Returns the partitions of the network, each as the list of nodes that can reach each other.
     fn groups(&self) -> Vec<Vec<NodeId>>;
-    /// Returns whether the simulated network keeps two nodes from reaching each other. That does
-    /// not affect the programs' own sockets, so the caller warns about programs that talk across
-    /// the gap. A real cluster returns false, because its network faults drop the programs' packets
-    /// too.
+    /// Returns whether a simulated network fault, such as a partition, separates two nodes. Such a
+    /// fault blocks only corosync's traffic, so the caller warns if programs on these nodes still
+    /// talk over their own sockets. A real cluster always returns false, because its faults block
+    /// the programs' packets too.
     fn are_cut_apart(&self, _one: NodeId, _other: NodeId) -> bool {
         false
     }
@@ -54,9 +55,9 @@ pub trait Nodes {
     /// Returns a message for each time that the cluster has broken a rule of quorum, as by having
     /// two quorate partitions.
     fn violations(&self) -> Vec<String>;
-    /// Returns a message for each time that two partitions were both quorate only temporarily, as
-    /// when one still counts a quorum device's outdated vote. The simulated cluster also lists
-    /// these in `violations`.
+    /// Returns a message for each brief split brain, in which two partitions were quorate at once.
+    /// That happens, for example, while one partition still counts an outdated vote of a quorum
+    /// device. The simulated cluster also reports these cases in `violations`.
     fn overlaps(&self) -> Vec<String> {
         Vec::new()
     }
@@ -67,8 +68,9 @@ pub trait Nodes {
     }
     /// Removes and returns the log records that have accumulated since the last call.
     fn take_log(&mut self) -> Vec<Record>;
-    /// Removes and returns the starts, signals and power cuts that operations have ordered for
-    /// programs. The cluster does not control programs, so the caller has to carry these out.
+    /// Takes the queued requests to start, signal or kill the programs under test. Scenario
+    /// operations such as `signal` and `power_off` queue them. The cluster does not control
+    /// processes, so the caller must carry them out.
     fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)>;
     /// Removes and returns the applied operations that affect the nodes' disks and dates, such as
     /// `disk_error`, `clock_step` and power cuts. The cluster models neither disks nor dates, so
@@ -76,23 +78,23 @@ pub trait Nodes {
     fn take_machine_operations(&mut self) -> Vec<Operation> {
         Vec::new()
     }
-    /// Returns a snapshot of the nodes' states and the configuration, against which an operation
-    /// can be validated.
+    /// Returns a copy of the cluster's configuration and of each node's state (up, down, paused).
+    /// With it, the caller can check whether an operation such as `kill = 3` is possible now.
     fn situation(&self) -> Situation;
     /// Applies an operation to the cluster. If the operation is a request to votequorum, the result
     /// is votequorum's answer.
     fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal>;
-    /// Applies a `link_down` or `link_up` without checking that the simulation can model the
-    /// resulting network. This is for a change that another change of a link follows at the same
-    /// instant, so that the state in between does not last.
+    /// Takes a network link down or up (`link_down`, `link_up`), as one of several link changes at
+    /// the same instant. Unlike `apply`, this does not refuse a resulting network that the
+    /// simulation cannot model, because the next change replaces that state at once.
     fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         self.apply(operation)
     }
     /// Writes a warning about a node to the event log.
     fn warn(&mut self, node: NodeId, text: String);
-    /// Advances virtual time to `time`, at which the scenario's next step is to run. Returns false
-    /// if the step is late, because that time has already passed. A real cluster cannot control
-    /// time, and returns true.
+    /// Runs a simulated cluster until the virtual time `time`, at which the next scenario step is
+    /// due. Returns false if the step is late, because the clock was already past `time`. A real
+    /// cluster cannot control time, and always returns true.
     fn reach(&mut self, time: Duration) -> bool;
 
     /// Applies an operation only to those of its nodes whose state permits it, and logs a warning

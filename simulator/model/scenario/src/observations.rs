@@ -22,18 +22,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::trigger::ClusterEvent;
 
-/// When the steps of one run happened, and which calls and events followed them. `quorate search`
-/// uses this to repeat the run with a further failure at one of these calls or events.
+/// A record of the timing of one test run: when the scenario's steps ran, and which calls of
+/// programs and events of the cluster followed. `quorate search` picks one of these calls or
+/// events, and repeats the run with an additional failure, such as a killed node, at that moment.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Observations {
     /// For each step that has run, the time since the previous step. A step that is written with
     /// this value as its key `after` runs at the same time again.
     pub waits: Vec<Duration>,
-    /// The virtual time of each step that has run.
+    /// The virtual time at which each executed step of the scenario ran.
     pub step_times: Vec<Duration>,
-    /// The programs' calls and the cluster's events at which `quorate search` could inject a
-    /// further failure when it repeats the run. Only the first few after each step, new membership
-    /// or new connection are kept, up to the scenario's last step.
+    /// The moments of this run at which `quorate search` could add a failure, such as a killed
+    /// node, in a later run. Each is a program's call or an event on a node. Only the first few
+    /// after each scenario step, new membership or new connection are recorded, and none after the
+    /// last step.
     pub points: Vec<Point>,
     /// A hash of each short sequence of calls, errors, events or memberships that a node has seen.
     /// `quorate search` compares them with those of earlier runs, to tell whether the programs have
@@ -63,21 +65,23 @@ pub struct Point {
     /// previous scenario step, including this time. A step that is to run at this moment uses the
     /// value as its key `nth`.
     pub nth: u64,
-    /// How often this function had been called, or this event had happened, on this node since the
-    /// last scenario step, new membership or new connection, including this time. `quorate search`
-    /// prefers to inject failures at low values, where the programs are still reacting to that
-    /// change.
+    /// How early this call or event came in the programs' reaction to the latest change (a scenario
+    /// step, new membership or new connection). It is N for the node's Nth call of this function,
+    /// or Nth event of this kind, since that change. `quorate search` prefers to inject failures at
+    /// low values.
     pub rank: u64,
-    /// The number of short pauses in the message traffic between the last scenario step, new
-    /// membership or new connection and this call or event. `quorate search` prefers to inject
-    /// failures at low values, because later bursts of messages are ordinary traffic.
+    /// The number of the burst of activity to which this call or event belongs. Bursts count from 0
+    /// at each scenario step, new membership or new connection, and a pause of more than 20 ms
+    /// begins the next one. `quorate search` prefers to inject failures in early bursts, because
+    /// later ones are ordinary traffic.
     pub round: u32,
-    /// Whether this is one of the calls by which a program sets up its connection to corosync.
+    /// Whether this moment is a call that a program makes while it initializes, right after
+    /// connecting to corosync. `quorate search` seldom injects a failure at such a call.
     pub is_setup: bool,
-    /// Whether this is the first call of corosync on any node since the last scenario step, new
-    /// membership or new connection, not counting calls that set up a connection. The programs
-    /// begin to react to the change with this call, so it is a promising moment to inject a
-    /// failure.
+    /// Whether this is the call with which the programs begin to react to a scenario step, a new
+    /// membership or a new connection. That is the first call of corosync on any node afterwards,
+    /// apart from calls that set up a connection. `quorate search` prefers to inject a failure
+    /// there.
     pub opens_round: bool,
 }
 

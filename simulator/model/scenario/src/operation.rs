@@ -119,9 +119,10 @@ pub struct Transition {
 }
 
 impl Operation {
-    /// Returns the nodes that the operation concerns, the states that their corosync must be in,
-    /// and its state afterwards: `pause` requires `Up` and leaves `Paused`. The validator, the
-    /// search and the cluster all follow this one table.
+    /// Returns the nodes that this operation acts on, the states that their corosync must be in
+    /// before, and its state afterwards. For example, `pause` requires `Up` and leaves `Paused`.
+    /// Scenario validation, `quorate search` and the simulated cluster all take these rules from
+    /// here.
     #[must_use]
     pub fn transition(&self) -> Transition {
         // The sets of permitted states. A paused corosync still runs, but answers no request.
@@ -172,8 +173,8 @@ impl Operation {
         Transition { nodes, from, to }
     }
 
-    /// Returns the operation's list of nodes for editing, if the operation does the same thing to
-    /// each node of a list, as `kill` does.
+    /// Returns the mutable list of nodes of an operation that treats each node alike, such as
+    /// `kill = [2, 3]`. Returns `None` for other operations, such as `partition`.
     pub fn nodes_mut(&mut self) -> Option<&mut Vec<NodeId>> {
         match self {
             Self::Up(nodes)
@@ -189,9 +190,9 @@ impl Operation {
         }
     }
 
-    /// Returns whether the operation works only if programs run in virtual time. That is so for
-    /// those that affect disks or dates (`lose_writes`, `disk_error` and `clock_step`), which
-    /// programs in real time would not notice.
+    /// Returns whether the operation needs the programs to run in virtual time, under the
+    /// simulator's clock. That is true of `lose_writes`, `disk_error` and `clock_step`. Programs
+    /// that run in real time would not notice these faults of disks and dates.
     #[must_use]
     pub fn requires_virtual_time(&self) -> bool {
         matches!(
@@ -247,7 +248,8 @@ pub struct Votes {
 }
 
 impl Votes {
-    /// Returns the node that sends the request to votequorum.
+    /// Returns the node that calls `votequorum_setvotes` for this change of votes. That is `on` if
+    /// the scenario gives it, and otherwise the node whose votes change.
     #[must_use]
     pub fn sender(&self) -> NodeId {
         self.on.unwrap_or(self.node)
@@ -275,7 +277,8 @@ pub struct ExpectedVotes {
 pub struct RingSeq {
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The value to which the stored sequence number is raised, unless it is higher already.
+    /// The new value for the membership counter (ring sequence number) on the node's disk. A
+    /// counter that is already higher is not lowered.
     #[serde(alias = "number")]
     pub seq: u64,
 }
@@ -291,7 +294,8 @@ pub struct FlowControl {
     /// The nodes whose flow control is turned on. The key is `node`, although it can be a list.
     #[serde(with = "nodes")]
     pub node: Vec<NodeId>,
-    /// How long the flow control stays on, in virtual time.
+    /// How long, in virtual time, the nodes behave as if their send queues were full, and refuse
+    /// the programs' multicasts.
     #[serde(rename = "for", with = "crate::time")]
     pub time: Duration,
 }
@@ -318,15 +322,16 @@ pub struct OwnConfig {
 pub struct Reload {
     /// The name of the file that replaces corosync.conf.
     pub file: String,
-    /// The node that is to order all nodes in its membership to reload, and the parsed new
-    /// corosync.conf. If that node is down, the file is only replaced. Validation fills this in,
-    /// and it is `None` until then.
+    /// The id of the node that triggers the cluster-wide reload, and the parsed new corosync.conf.
+    /// It is `None` until the scenario's validation fills it in. If that node is down, the file is
+    /// replaced but nothing is reloaded.
     #[serde(skip)]
     pub loaded: Option<(NodeId, Box<ClusterConfig>)>,
 }
 
 impl Reload {
-    /// Creates a reload of the named file, which is read only when the operation is validated.
+    /// Creates the argument of a `reload` operation that replaces corosync.conf by `file`. The file
+    /// is not read yet; that happens when the operation is validated.
     #[must_use]
     pub fn of(file: impl Into<String>) -> Self {
         let file = file.into();

@@ -35,8 +35,9 @@ pub struct Program {
     /// accounts that must exist there. If this is set, the program's nodes get Linux namespaces of
     /// their own.
     pub private: Option<Private>,
-    /// Whether the program only helps the test, for example by generating load, and is not under
-    /// test itself. A search sends it no signals, and its use of corosync is not checked.
+    /// Whether the program is only a helper of the test, such as a load generator, and is not
+    /// itself under test. `quorate search` sends no signals to a helper, and its use of corosync is
+    /// not checked.
     pub is_client: bool,
     /// Whether `words` is only a default, which the user can override by giving a program on the
     /// command line of `quorate` (the key `replaceable`).
@@ -66,9 +67,9 @@ pub struct Private {
 }
 
 impl Private {
-    /// Collects what all programs on a node require in its namespaces: the directories of which the
-    /// node gets its own copy, and the accounts. Returns `None` if no program requires any
-    /// namespaces there.
+    /// Returns the private directories (such as an own `/run`) and the user accounts that `node`
+    /// needs, by merging the requests of all `programs` that run there. Returns `None` if none of
+    /// them asks for any, so that the node needs no Linux namespaces.
     #[must_use]
     pub fn of_node(programs: &[Program], node: NodeId) -> Option<Self> {
         let here = programs
@@ -108,17 +109,18 @@ impl Program {
 /// its command exits with 0.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Properties {
-    /// The commands that must succeed at any moment of the run.
+    /// The shell commands of the scenario's key `invariant`, which must succeed whenever they are
+    /// run. They run after each step, and at random times in between.
     pub invariants: Vec<Property>,
-    /// The shell commands that check that the programs work despite the failures. After the last
-    /// step, they are retried on the quorate nodes until they succeed, while partitions and dead
-    /// nodes stay as they are.
+    /// The shell commands of the scenario's key `progress`, which check that the programs still
+    /// work while parts of the cluster are down. After the last step, they are retried on the
+    /// quorate nodes until they succeed. Partitions and dead nodes are not repaired before that.
     pub progress: Vec<Property>,
     /// The shell commands that check that the programs recover. They are retried until they succeed
     /// at the end of the run, once the network is healed and all nodes run again.
     pub eventually: Vec<Property>,
-    /// The virtual time for which `progress` and `eventually` are each retried before the run
-    /// fails.
+    /// The time limit, in virtual time, for retrying the shell commands in `progress` until they
+    /// succeed. Those in `eventually` get the same limit. The run fails if it is exceeded.
     pub within: Duration,
 }
 
@@ -140,9 +142,9 @@ impl Properties {
         self.invariants.is_empty() && !self.follow_repairs()
     }
 
-    /// Returns whether the scenario has shell commands in `progress` or `eventually`. Only then
-    /// does the run undo the faults that the steps have left, so that these commands can check that
-    /// the programs recover.
+    /// Returns whether the scenario has shell commands that check the programs' recovery after the
+    /// last step (the keys `progress` and `eventually`). If so, the run first repairs damage that
+    /// the steps have done, such as a failing disk.
     #[must_use]
     pub fn follow_repairs(&self) -> bool {
         !(self.progress.is_empty() && self.eventually.is_empty())
@@ -174,14 +176,15 @@ pub struct Property {
 /// The nodes on which the command of a property runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum PropertyNodes {
-    /// The shell command has no key `nodes`. A command of `progress` then runs on all nodes. One of
-    /// `invariant` or `eventually` runs on the main program's node, even if that node is powered
-    /// off.
+    /// The scenario names no nodes for the shell command, so the default applies. A `progress`
+    /// command runs on all nodes. An `invariant` or `eventually` command runs on the main program's
+    /// node, even if that node is powered off.
     #[default]
     Default,
     /// `nodes = "all"`: the command runs on every node that is not powered off.
     All,
-    /// The command runs on each of these nodes that is not powered off.
+    /// The scenario lists the nodes on which to run the shell command. Nodes that are powered off
+    /// at the time are skipped.
     Listed(Vec<NodeId>),
 }
 
@@ -334,13 +337,14 @@ impl TryFrom<String> for Signal {
 /// programs carries them out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ProgramAction {
-    /// Kills the programs at one instant, and does not restart them automatically.
+    /// Kills all programs of a node at once, because the node has lost power. Their automatic
+    /// restarts are cancelled.
     PowerOff,
     /// Starts the programs that are not running.
     Start,
     /// Sends a signal to the programs that are running.
     Signal(Signal),
-    /// Installs the node's current corosync.conf where its programs read it, after a step has
-    /// replaced that file. This applies only to a node with a mount namespace of its own.
+    /// Updates the corosync.conf that a node's programs see, because a scenario step has replaced
+    /// the node's configuration. This affects only a node that has its own mount namespace.
     Configure,
 }

@@ -26,15 +26,17 @@ pub enum DeviceAction {
     },
     /// Changes whether a running device casts its vote for its node.
     Vote(bool),
-    /// Makes the quorum device call `votequorum_qdevice_master_wins` with this value. With `true`,
-    /// a partition is quorate if the device votes for one of its nodes.
+    /// Turns votequorum's mode `master_wins` on or off, by having the quorum device call
+    /// `votequorum_qdevice_master_wins`. In that mode, a partition is quorate if the device votes
+    /// for one of its nodes.
     MasterWins(bool),
     /// With `true`, freezes the quorum device as SIGSTOP would, so that it stops polling. With
     /// `false`, lets the device continue.
     Hang(bool),
-    /// Kills the device, which stays registered with votequorum.
+    /// Kills the node's quorum device as if it had crashed. It stops polling, but stays registered
+    /// with votequorum.
     Stop,
-    /// Unregisters and stops the device.
+    /// Removes the node's quorum device cleanly: it unregisters from votequorum and stops.
     Unregister,
     /// Enables and starts the service `corosync-qdevice` if true. Disables the service and stops it
     /// cleanly if false.
@@ -42,9 +44,9 @@ pub enum DeviceAction {
 }
 
 impl DeviceAction {
-    /// Returns whether the action sets the device's vote or registration by hand. In a scenario
-    /// with such an action, the simulated server `corosync-qnetd` does not decide how the devices
-    /// vote.
+    /// Returns whether this action controls a quorum device's vote or registration directly.
+    /// Normally the simulated server `corosync-qnetd` decides how the devices vote. A scenario with
+    /// any such action takes over that job, for all devices.
     #[must_use]
     pub fn replaces_qnetd(self) -> bool {
         !matches!(self, Self::Hang(_) | Self::Stop | Self::Enabled(_))

@@ -30,7 +30,8 @@ pub struct OutstandingFaults {
     pub is_qnetd_down: bool,
     /// The nodes whose quorum device is frozen.
     pub hung_devices: BTreeSet<NodeId>,
-    /// The links that are cut, the oldest first.
+    /// The network links that scenario steps have cut with `link_down` and not yet restored, in the
+    /// order in which they were cut.
     pub links_down: Vec<Link>,
     /// The groups of nodes that the last `partition` or `cut` has separated. The list is empty if
     /// there was none since the last `heal`.
@@ -85,8 +86,9 @@ impl OutstandingFaults {
         }
     }
 
-    /// Returns the operations that let the programs' requests and disk writes succeed again: a
-    /// `fault_off` for each active fault, and the end of each `disk_error`.
+    /// Returns the operations that end all errors injected into the programs' corosync calls and
+    /// disk writes. These are a `fault_off` for each active `[[fault]]`, and a `disk_error` of zero
+    /// duration for each failing disk.
     pub fn call_repairs(&self) -> impl Iterator<Item = Operation> {
         // A disk error with a duration of 0 ends the previous error.
         let disks = self.failing_disks.iter().map(|&node| DiskError {

@@ -44,21 +44,23 @@ pub struct Scenario {
     /// Whether quorum devices of model `net` vote as `corosync-qnetd` decides. It is false if the
     /// scenario's steps control the devices' votes.
     pub qnetd: bool,
-    /// Whether knet's links go down and up at the instant when the network changes, and not after
-    /// their timeouts. The replay of a recording from a real node sets this, because the recorded
-    /// times already include the timeouts.
+    /// Whether the simulated nodes notice at once that a network link has failed or recovered.
+    /// Normally knet, corosync's transport, needs some pings for that. The replay of a log from a
+    /// real node sets this, because the logged times already include that delay.
     pub has_instant_links: bool,
-    /// The operations that run before the programs start. Each waits until the cluster is idle.
+    /// The changes that prepare the cluster before the programs start, from the tables `[[setup]]`.
+    /// After each one, the cluster runs until it has finished reacting.
     pub setup: Vec<Operation>,
     /// The faults that are injected into the calls of programs.
     pub faults: Vec<Fault>,
     /// The programs of the tables `[[program]]`, which the run starts on its nodes.
     pub programs: Vec<Program>,
-    /// The main program of the table `[main]`. A program on the command line replaces its command.
+    /// The table `[main]`, which names the default program to test and its node. A program that the
+    /// user gives on the command line of `quorate` replaces the table's command.
     pub main: Option<Main>,
-    /// A fallback working directory for the programs, relative to the scenario's file. It is used
-    /// if the first file that their command lines name exists there, and not in the current
-    /// directory.
+    /// The directory in which the scenario's programs are located, relative to the scenario's file.
+    /// It lets a stored scenario be replayed from anywhere. The programs run in it only if the
+    /// first file in their command lines is found there, and is missing from the current directory.
     pub directory: Option<String>,
     /// If `quorate search` has written the scenario to reproduce a failure, the release that did
     /// so, such as `quorate 0.1.1`.
@@ -69,21 +71,24 @@ pub struct Scenario {
     pub libraries: Libraries,
     /// The shell commands that state what the programs must achieve.
     pub properties: Properties,
-    /// Whether to postpone resuming the programs that steps have stopped with SIGSTOP, until the
-    /// shell commands in `progress` have succeeded on the other nodes.
+    /// Whether the cluster's other nodes must keep working while a program hangs. If true, programs
+    /// that steps have frozen with SIGSTOP stay frozen until the shell commands in `progress`,
+    /// which check that the programs work, have succeeded on the other nodes.
     pub progress_while_stopped: bool,
-    /// Whether to postpone restarting the programs that steps have ended, until the shell commands
-    /// in `progress` have succeeded on the other nodes.
+    /// Whether the cluster's other nodes must keep working while a program is dead. If true,
+    /// programs that steps have ended are not restarted until the shell commands in `progress`,
+    /// which check that the programs work, have succeeded on the other nodes.
     pub progress_while_ended: bool,
     /// The way in which the programs' threads are scheduled: by the kernel, or in a repeatable
     /// order that follows from `seed`. The order is repeatable if the scenario has
     /// `schedule = "seeded"`, `stalls = true`, `slow_children = true` or a `[[program]]`.
     pub schedule: Schedule,
-    /// Whether the scheduler delays the start of some of the processes that programs fork, to
-    /// expose races between a parent and its child.
+    /// Whether the simulator delays some child processes right after a program under test has
+    /// forked them (the key `slow_children`). This exposes races between parent and child.
     pub has_slow_children: bool,
-    /// Whether the random numbers that the programs get from the system are derived from `seed`, so
-    /// that they are the same in every run (the key `random = "seeded"`).
+    /// Whether the simulator replaces the system's random numbers, as from `getrandom`, by numbers
+    /// derived from `seed`. The programs then get the same ones in every run. The key is
+    /// `random = "seeded"`.
     pub seeded_random: bool,
     /// Whether the event log is also written to the directory that all nodes share, so that the
     /// shell commands of checks and properties can read it.
@@ -92,30 +97,32 @@ pub struct Scenario {
     pub steps: Vec<Step>,
     /// The exit code that the main program is expected to end with, if the scenario states one.
     pub exit_code: Option<i32>,
-    /// How often the cluster itself is expected to break a rule of quorum, or `None` if any number
-    /// is accepted.
+    /// The number of quorum violations, such as two quorate partitions at once, that the cluster
+    /// must have had by the end of the run. Any other number fails the run. `None` turns this check
+    /// off.
     pub violations: Option<usize>,
     /// The node on which the scenario's shell commands (`check`, `invariant` and so on) run if they
     /// name no node, and the table `[main]` names none either.
     pub default_node: Option<NodeId>,
-    /// Whether the scenario sets the key `violations` explicitly, and does not just get its
-    /// default.
+    /// Whether the scenario file itself says how many quorum violations (such as two quorate
+    /// partitions) it expects, with the key `violations`. If false, that number is the default.
     pub names_violations: bool,
-    /// Whether the run accepts two quorate partitions, provided that the programs end the split by
-    /// fencing (powering off) a node. That is the case with votequorum's option `two_node`, unless
-    /// the scenario has the key `violations`.
+    /// Whether a split brain (two quorate partitions) is tolerated as long as the programs end it
+    /// by fencing, that is, by powering off a node. This is true for a cluster with votequorum's
+    /// option `two_node`, unless the scenario states an expected number of `violations`.
     pub relies_on_fencing: bool,
     /// The corosync events and callbacks that programs must have had by the end of the run, as the
     /// table `[expect]` lists them.
     pub received: Vec<EventExpectation>,
-    /// The behaviours that the key `allow` accepts, such as a program that never connects, and that
-    /// would otherwise fail the run or cause a warning.
+    /// The misbehaviours that this scenario tolerates, from its key `allow`. An example is a
+    /// program that never connects to corosync. Any that is not listed fails the run or causes a
+    /// warning.
     pub allow: Vec<Allowed>,
     /// The date that the programs' clocks show at virtual time 0, or `None` for the present.
     pub date: Option<SystemTime>,
-    /// The virtual time that programs get to react to a change in the cluster, such as a node's
-    /// failure. A program does not count as idle while it waits for a timeout of its own that
-    /// expires within this time, so a step that waits for idle programs is delayed until then.
+    /// How long, in virtual time, the run waits for the programs' delayed reactions to a change
+    /// such as a node's failure. A program that sleeps on a timer which expires within this time
+    /// still counts as busy. The steps that wait for idle programs therefore run after that timer.
     pub settle: Duration,
     /// Warnings about lines that are ignored in the files that the scenario names, such as a
     /// malformed line of its hosts file.
@@ -137,7 +144,8 @@ pub enum Allowed {
     LostConnection,
     /// A program reads none of the events that it is sent, or stops reading them.
     UnreadEvents,
-    /// A program exits with an error, and `restart_after` starts it again.
+    /// Tolerates that a program exits with an error, provided that its key `restart_after` starts
+    /// it again.
     Restart,
     /// Two partitions are both quorate for a while, because one of them still counts an outdated
     /// vote of the quorum device until that vote expires.
@@ -150,9 +158,9 @@ pub enum Allowed {
 }
 
 impl Allowed {
-    /// Returns the default of the key `allow` (the behaviours that do not fail a run) for a run
-    /// without a scenario file. It has every variant but `WorkerCrash` and `BriefSplit`, so any use
-    /// of corosync is accepted.
+    /// Returns the misbehaviours that a run tolerates if the user has given no scenario file, and
+    /// hence no key `allow`. These are all but `WorkerCrash` and `BriefSplit`, so the programs may
+    /// use corosync in any way.
     #[must_use]
     pub fn without_scenario() -> Vec<Self> {
         Self::ALL
@@ -161,10 +169,9 @@ impl Allowed {
             .collect()
     }
 
-    /// Returns the default of the key `allow` (the behaviours that cause no failure or warning) for
-    /// a cluster that `quorate serve` runs without a scenario file. Mistakes in the use of corosync
-    /// are not in the list: that command only warns of them, and a user who has allowed nothing
-    /// should see those warnings.
+    /// Returns the misbehaviours that `quorate serve` silently tolerates if the user has given no
+    /// scenario file. The only one is a brief split brain that a quorum device causes. A program's
+    /// misuse of corosync is left out, so that the user sees the warnings about it.
     #[must_use]
     pub fn served_without_scenario() -> Vec<Self> {
         vec![Self::DeviceOverlap]
@@ -241,7 +248,8 @@ pub enum When {
     Event(EventTrigger),
 }
 
-/// Serializes [`When::Idle`] as the value in `pace = "idle"`.
+/// Serializes the string "idle". Serde uses this to write `When::Idle` as a scenario step's
+/// `pace = "idle"`.
 fn idle<S: Serializer>(to: S) -> Result<S::Ok, S::Error> {
     to.serialize_str("idle")
 }
@@ -285,14 +293,16 @@ pub enum Schedule {
     /// requests as they arrive. The order can differ between runs.
     #[default]
     Plain,
-    /// The seed decides the order of threads, so that a run can be repeated exactly:
+    /// The simulator runs the programs' threads in an order that follows from the scenario's random
+    /// seed, so that a run can be repeated exactly:
     ///
     /// * In virtual time, the simulation acts only while all programs are blocked, and wakes one
     ///   thread at a time (lockstep).
     /// * Programs start, receive signals and end one at a time. They have the host name of their
     ///   node, and their starts, ends and output are events of the log.
-    /// * The seed decides what corosync leaves open when a ring breaks.
-    /// * A search varies the kinds of steps, their timing and the seed from one run to the next.
+    /// * When a membership breaks apart, the seed also decides which nodes still receive the last
+    ///   messages, and when they notice the break.
+    /// * `quorate search` varies the kinds of steps, their timing and the seed between runs.
     Seeded,
     /// Threads run in a repeatable order that follows from the scenario's seed, as with `Seeded`.
     /// In addition, a thread is now and then delayed (stalled) at a lock, a `fork` or a call of
@@ -301,8 +311,9 @@ pub enum Schedule {
 }
 
 impl Schedule {
-    /// Returns whether the seed decides the order of threads, with or without random delays of
-    /// threads (stalls).
+    /// Returns whether the simulator, and not the kernel, orders the programs' threads. The order
+    /// then follows from the scenario's random seed, and is the same in every run. This includes
+    /// the variant that also delays threads at random (stalls).
     #[must_use]
     pub fn is_seeded(self) -> bool {
         self != Self::Plain
@@ -386,9 +397,10 @@ impl Scenario {
         self.programs.push(program);
     }
 
-    /// Returns whether programs are to use the installed client libraries or Quorate's, for the
-    /// case that no key or option chooses. The result is Quorate's if the scenario expects
-    /// `callbacks`, because only these libraries report which callbacks a program has set.
+    /// Chooses between the installed client libraries and Quorate's, if the user has not chosen.
+    /// Returns Quorate's if the scenario checks that callbacks have run (the key `callbacks`),
+    /// because only Quorate's libraries report a program's callbacks. Otherwise returns the
+    /// installed ones.
     #[must_use]
     pub fn default_libraries(&self) -> Libraries {
         let of_steps = self.steps.iter().flat_map(|step| &step.received);

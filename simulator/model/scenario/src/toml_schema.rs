@@ -120,7 +120,7 @@ pub(super) struct RawCluster {
     /// exist.
     #[serde(default)]
     pub(super) other_machine: bool,
-    /// Whether all nodes start at time 0. The default is true.
+    /// Whether corosync starts on all nodes as soon as the cluster is created. The default is true.
     pub(super) start: Option<bool>,
 }
 
@@ -190,9 +190,9 @@ pub(super) struct RawStep {
     pub(super) node: Option<Spanned<Id>>,
     /// How long the step waits for `connected` and `check` to hold.
     pub(super) within: Option<Spanned<Word>>,
-    /// The step's keys that change the cluster, such as `kill = 3`, of which a valid step has at
-    /// most one. Before deserialization, `gather_operations` has collected them in a list under the
-    /// TOML key `""`, from which serde fills this field.
+    /// The changes that this scenario step makes to the cluster, such as `kill = 3`. A valid step
+    /// has at most one. The field's TOML name is `""`, because `gather_operations` moves all such
+    /// keys into a list of that name before serde reads the step.
     #[serde(default, rename = "")]
     pub(super) operations: Vec<Spanned<Operation>>,
 }
@@ -235,9 +235,9 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
     step.insert(Spanned::new(0..0, "".into()), operations);
 }
 
-/// The keys that are valid only at the top level of a scenario. If the user writes one below a
-/// table header, TOML assigns it to that table, and `[cluster.quorum]` and `[files]` would accept
-/// it without an effect.
+/// The keys that a scenario file may have only before its first table header. They are listed so
+/// that a misplaced one can be reported. TOML would assign it to the table above it, and
+/// `[cluster.quorum]` and `[files]` would silently accept it.
 const TOP_LEVEL_KEYS: [&str; 15] = [
     "default_node",
     "invariant",
@@ -256,8 +256,8 @@ const TOP_LEVEL_KEYS: [&str; 15] = [
     "date",
 ];
 
-/// Returns the position and the name of a top-level key that the scenario has inside a table by
-/// mistake, if there is one.
+/// Looks for a key that belongs at the top of a scenario file, such as `invariant`, but stands
+/// below a table header by mistake. Returns the key's byte range in `text` and its name.
 pub(super) fn misplaced_key(text: &str) -> Option<(Range<usize>, &'static str)> {
     fn find_in(value: &DeValue<'_>) -> Option<(Range<usize>, &'static str)> {
         match value {

@@ -14,9 +14,9 @@ use toml::Value;
 
 use super::error::ScenarioErrorKind;
 
-/// A string that validation parses later, such as a keyword or a duration. A TOML value of another
-/// type becomes the empty string, so that the user gets the error which lists the permitted values
-/// and not one about types.
+/// A string from a scenario file that is interpreted later, such as a keyword or a duration.
+/// Deserializing it accepts any TOML value, and turns one that is no string into "". The user then
+/// gets validation's error, which lists the permitted values, instead of a type error.
 #[derive(Debug)]
 pub struct Word(String);
 

@@ -11,8 +11,8 @@ use crate::fault::{Call, Function};
 use crate::time;
 use crate::toml_values::nodes;
 
-/// The virtual time after which a step with `on_event` fails if its event has not come. It does not
-/// apply to a step with `or_after`.
+/// How long, in virtual time, a scenario step with `on_event` waits for its event, such as a new
+/// membership, before it fails. A step with `or_after` has its own limit, and then runs anyway.
 pub const EVENT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The value of a scenario step's key `on_call`, which makes the step wait until a program calls a
@@ -28,8 +28,8 @@ pub struct Trigger {
     /// The nodes whose programs' calls count. An empty list means all nodes.
     #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeId>,
-    /// The event that must happen before calls are counted for `nth`: a new membership or a
-    /// `cpg_join`. With `None`, counting begins at the previous step.
+    /// Postpones the counting of calls, so that the step runs at the `nth` call after a new
+    /// membership or after a `cpg_join`. With `None`, calls are counted from the previous step on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Since>,
     /// If the call has not come this long after the previous step, the step runs anyway.
@@ -45,9 +45,9 @@ impl Trigger {
     }
 }
 
-/// The value of `since` in `on_call`: the event from which calls are counted, which is a new
-/// membership or a `cpg_join`. Programs react to these events by exchanging messages, so a step can
-/// aim at that exchange and skip the ordinary traffic before it.
+/// The moment from which a scenario step that waits for the Nth call of a function (`on_call`)
+/// counts the calls: a new membership or a `cpg_join`. Programs react to both by exchanging
+/// messages. A step can thus hit that exchange, and skip the ordinary traffic before it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Since {
@@ -87,15 +87,15 @@ pub enum ClusterEvent {
     Delivery,
     /// The node enters a new ring, which is corosync's term for a membership.
     Membership,
-    /// The node ends one of the phases in which corosync's services exchange their state after a
-    /// new membership.
+    /// A node completes one phase of corosync's synchronization. After each membership change,
+    /// corosync's services exchange their state with the other nodes in several such phases.
     SyncPhase,
     /// A program begins to sync files to disk. This event requires the scenario's key
     /// `lose_writes`.
     Fsync,
-    /// Quorate's scheduler begins an artificial delay of a program's thread, which lasts long
-    /// enough that other threads can react to a step that runs now. This event requires
-    /// `stalls = true` in the scenario.
+    /// The simulator pauses a program's thread on purpose (a stall), to expose races. The pause is
+    /// long enough that other threads can react to a scenario step that runs at this moment. Stalls
+    /// occur only with `stalls = true` in the scenario.
     Stall,
 }
 
@@ -116,12 +116,14 @@ impl fmt::Display for ClusterEvent {
     }
 }
 
-/// Serializes an optional duration. The field must be skipped if it is `None`.
+/// Serializes the duration inside an `Option` as scenario text, such as "500ms". `None` would be
+/// written as zero, so the field needs `skip_serializing_if`.
 fn some_time<S: Serializer>(wait: &Option<Duration>, to: S) -> Result<S::Ok, S::Error> {
     time::serialize(&wait.unwrap_or_default(), to)
 }
 
-/// Returns whether `nth` has its default value, so that serialization can leave it out.
+/// Returns whether `nth`, the number of the call or event that a step waits for, has its default
+/// value 1. Serde then omits the key when it writes the step.
 fn is_first(nth: &u64) -> bool {
     *nth == 1
 }

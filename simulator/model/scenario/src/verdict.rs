@@ -39,22 +39,23 @@ pub struct Verdict {
     pub seed: u64,
     /// All checks, whether they have held, have failed or were skipped.
     pub checks: Vec<Check>,
-    /// The checks that have failed, but cause only a warning and do not fail the run. They occur
-    /// with `quorate serve`, where an external test controls the cluster, and may on purpose have
-    /// made a program exit or use corosync wrongly.
+    /// The failed checks that are only reported as warnings, and do not fail the run. Only
+    /// `quorate serve` has such checks. There an external test controls the cluster, and it may
+    /// have made a program exit or misuse corosync on purpose.
     pub tolerated: Vec<Check>,
-    /// The backtraces and core files of the programs that have crashed in a served cluster
-    /// (`quorate serve`), as text for the user.
+    /// A text for the user with the backtraces and the core files of crashed programs. It is for
+    /// `quorate serve`, which runs a cluster for an external test.
     pub evidence: String,
     /// The exit status of the program that has failed, if one has. As in a shell, it is 128 + N if
     /// signal N has killed the program. It is also 128 + N if signal N has ended the run early.
     pub failed_status: Option<i32>,
     /// What is known about the first program that has failed.
     pub failed_program: Option<FailedProgram>,
-    /// Messages for the user about failed programs, an interrupt, or a queue that has overflowed.
+    /// Error messages to show with the run's result. They say that a program has failed, that the
+    /// run was interrupted, or that a queue of corosync's events has overflowed.
     pub messages: Vec<String>,
-    /// The notices that the run has printed while it ran, for example that a program forces it to
-    /// run in real time.
+    /// A copy of the informational messages that Quorate has printed during the run. An example is
+    /// that a program forces the run to use real time instead of virtual time.
     pub notices: Vec<String>,
     /// The operations with which the run has undone the remaining faults after the last step, such
     /// as `heal`, with their virtual times.
@@ -64,19 +65,23 @@ pub struct Verdict {
     pub is_log_incomplete: bool,
     /// The last part of what the programs have printed, which is shown to explain a failure.
     pub output: String,
-    /// The lines of output that lead up to the first failure, each labelled with its origin. Only
-    /// the runs of a search fill this in.
+    /// Selected lines of the event log that help to explain the run's first failure, such as the
+    /// latest changes of the cluster and unusual output of programs. Each line names its origin.
+    /// Only runs that `quorate search` starts fill this in.
     pub excerpt: String,
-    /// The last lines that programs have printed before the first failure. Only the runs of a
-    /// search fill this in.
+    /// The last few lines that the programs under test have printed before the run's first failure,
+    /// for quoting in the failure report. Only runs that `quorate search` starts fill this in.
     pub last_words: String,
-    /// The number of scenario steps that had run when the last program ended, so that no program
-    /// has seen the later steps. It is `None` if a program outlasted the scenario.
+    /// How many of the scenario's steps had run by the time that all programs under test had ended.
+    /// Later steps cannot have affected any program. It is `None` if a program was still running at
+    /// the end of the scenario.
     pub steps_seen: Option<usize>,
-    /// Whether the run has tested the programs at all: a step or a fault has reached a living
-    /// program, or the shell command of a check or property has run.
+    /// Whether the run has disturbed or examined the programs under test at all. That is so if a
+    /// scenario step or an injected fault has reached a running program, or if one of the
+    /// scenario's checking shell commands has run. If not, a pass proves nothing.
     pub has_tested_programs: bool,
-    /// The operations, errors and events that have reached the programs.
+    /// Counts of what the programs under test have experienced in this run: operations such as
+    /// `kill`, errors such as `CS_ERR_TRY_AGAIN`, and corosync's events.
     pub coverage: Coverage,
     /// When the steps ran, and which calls and events followed them. `quorate search` uses this to
     /// choose the moments at which further runs inject failures.
@@ -87,7 +92,7 @@ pub struct Verdict {
 /// backtrace.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FailedProgram {
-    /// The number of steps that had run when the program failed.
+    /// The number of the scenario's steps that had been executed when this program failed.
     pub steps_run: usize,
     /// The last line that the program has printed, if it has exited or aborted. That line probably
     /// says why.
@@ -108,8 +113,8 @@ pub struct FailedProgram {
 pub enum Timeliness {
     #[default]
     InTime,
-    /// The run has timed out, but has passed when `quorate search` repeated it alone with twice the
-    /// timeout.
+    /// The run is merely slow and does not hang. It has exceeded its timeout, but has passed when
+    /// `quorate search` repeated it with twice the timeout and no other runs in parallel.
     Slow,
     /// The run has timed out, perhaps only because the machine was too busy, so it may pass when it
     /// is repeated.
@@ -165,7 +170,8 @@ impl Verdict {
         matches!(self.timeliness, Timeliness::TimedOut | Timeliness::Endless)
     }
 
-    /// Returns whether the run has timed out in a way that a busy machine could explain.
+    /// Returns whether the run has exceeded its real-time limit, and high load on the test machine
+    /// may be the only cause. Such a run is worth repeating before it counts as a failure.
     #[must_use]
     pub fn may_be_load(&self) -> bool {
         self.timeliness == Timeliness::TimedOut
@@ -176,8 +182,9 @@ impl Verdict {
         self.checks.iter().filter(|check| check.skipped.is_some())
     }
 
-    /// Returns `NAME: REASON` for each check that was skipped. The text has no time or node that
-    /// varies between runs, so that `quorate search` can count how often each check was skipped.
+    /// Lists what the run has left untested, as one text `NAME: REASON` for each skipped check. The
+    /// texts contain no times or nodes, so that `quorate search` can count equal texts over many
+    /// runs.
     pub fn unexamined(&self) -> impl Iterator<Item = String> {
         self.checks
             .iter()
@@ -205,9 +212,10 @@ impl Verdict {
         tolerated.chain(self.skipped().map(Check::warning))
     }
 
-    /// Returns the texts of the warnings that may explain why a run has failed. They are about the
-    /// failed checks in `tolerated`, and about the checks that were skipped because a program has
-    /// done something that the simulation cannot model.
+    /// Returns the warnings to print with a failed run, because they may explain the failure. There
+    /// is one for each check in `tolerated`, which has failed without failing the run. There is
+    /// also one for each check that was skipped because the simulation cannot model what a program
+    /// did.
     pub fn limits(&self) -> impl Iterator<Item = String> {
         let tolerated = self.tolerated.iter().map(Check::to_string);
         let limits = self.skipped().filter(|check| check.occasion.is_some());

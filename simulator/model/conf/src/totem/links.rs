@@ -199,9 +199,9 @@ impl Totem {
         Ok(())
     }
 
-    /// Checks that the local node, on which corosync is assumed to start, has a node id, or that
-    /// corosync can derive an id from the node's IPv4 address. The transport knet requires an
-    /// explicit id.
+    /// Checks that the node on which validation assumes corosync to start has an id. The transport
+    /// knet requires an explicit `nodeid`. With other transports, an IPv4 address is enough,
+    /// because corosync derives an id from it.
     pub(super) fn read_local_node(
         &mut self,
         keys: &mut Keys,
@@ -227,8 +227,9 @@ impl Totem {
         }
     }
 
-    /// Reads the addresses of the node list into the links, where they replace the addresses from
-    /// `totem.interface.member`. Adds the node ids that corosync derives from addresses to `keys`.
+    /// Fills each network link's list of nodes from the addresses `ringN_addr` in the node list.
+    /// These replace any addresses from the old section `totem.interface.member`. Node ids that
+    /// corosync derives from addresses are added to `keys`.
     pub(super) fn read_members(
         &mut self,
         keys: &mut Keys,
@@ -263,8 +264,9 @@ impl Totem {
         Ok(())
     }
 
-    /// Adds one address of the node at `position` in the node list to the address's link. A node
-    /// without an id gets an id derived from its `ring0_addr`, unless the transport is knet.
+    /// Resolves one address `ringN_addr` of the node at `position` in the node list, and adds the
+    /// node to link N. A node without a `nodeid` is an error with the transport knet. With other
+    /// transports, it gets an id derived from its `ring0_addr`.
     fn read_member(
         &mut self,
         keys: &mut Keys,
@@ -310,9 +312,9 @@ impl Totem {
     }
 }
 
-/// Builds the error for a setting whose text does not resolve to an address. The remedy depends on
-/// whether the text is a host name, an address of the wrong IP version, a link-local address with
-/// an unknown interface, or none of these.
+/// Builds the error for an address in corosync.conf that cannot be resolved. `text` is the value of
+/// the setting `key`. The message suggests a remedy that suits the cause: an unknown host name, the
+/// wrong IP version, or a link-local address on an unknown interface.
 fn unresolved(problem: Problem, key: &str, text: &str, version: IpVersion) -> Rejection {
     let (expected, remedy) = if is_host_name(text) {
         (

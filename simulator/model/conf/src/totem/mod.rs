@@ -69,7 +69,8 @@ struct Link {
 /// A node's address on one link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Member {
-    /// The node id, or 0 for an address from the old section `totem.interface.member`.
+    /// The id of the node that has this address. It is 0 if the address comes from the old section
+    /// `totem.interface.member`, which has no ids.
     id: u32,
     address: IpAddr,
 }
@@ -83,16 +84,17 @@ pub(super) struct Totem {
     links: [Link; MAX_LINKS],
     /// Whether an interface section has `broadcast: yes`.
     broadcast: bool,
-    /// The index in the node list of the node that plays the local machine while the file is
-    /// validated. This is the first node. If corosync can't identify that one, it is the node whose
-    /// index comes last in alphabetical order.
+    /// The node on which validation assumes corosync to start, as an index into the node list.
+    /// Normally this is 0. If the first node has neither a name nor a resolvable address, it is the
+    /// index that sorts last as text (9 sorts after 10).
     local: Option<usize>,
-    /// Whether the first node has a name or a resolvable address, by which corosync can identify
-    /// it.
+    /// Whether corosync would find its own entry in the node list. Validation assumes that corosync
+    /// runs on the first node, so this is true if that node has a name or a resolvable address.
     has_local_node: bool,
     pub(super) parameters: Parameters,
-    /// The token timeout in milliseconds from which knet's ping timers are computed. After a reload
-    /// this can be the old token timeout.
+    /// The token timeout, in milliseconds, from which knet's default ping interval and ping timeout
+    /// are derived. It normally equals the effective token timeout. After a reload it can be the
+    /// previous one, because corosync computes the ping timers before it reads the new timeout.
     pub(super) token_of_pings: u32,
     /// The addresses that were invented for host names that only the cluster's machines can
     /// resolve.
@@ -140,8 +142,9 @@ const RELOAD_STEPS: [Step; 8] = [
     Totem::check_links,
 ];
 
-/// The functions that read the transport, links and timeouts from the keys of a running corosync.
-/// That corosync has validated the keys already.
+/// The functions that `Totem::running` calls, in order, to read the transport, links and timeouts
+/// from the cmap keys of a live corosync. The list has no separate checks, because that corosync
+/// has already accepted the keys.
 const RUNNING_STEPS: [Step; 4] = [
     Totem::read_transport,
     Totem::reread_interfaces,
@@ -184,14 +187,16 @@ impl Totem {
         Self::run_steps(&RELOAD_STEPS, keys, machine)
     }
 
-    /// Reads the links and timeouts from the keys of a running corosync, which has validated these
-    /// keys already.
+    /// Builds the network configuration (transport, links and timeouts) from the cmap keys of a
+    /// live corosync. Most validation is skipped, because that corosync has already accepted the
+    /// keys.
     pub(super) fn running(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         Self::run_steps(&RUNNING_STEPS, keys, machine)
     }
 
-    /// Builds a `Totem` from cmap keys by calling the reading and checking functions in `steps` in
-    /// order. Stops after the first function that finds an error.
+    /// Reads the network configuration (transport, links and timeouts) from cmap keys. Each
+    /// function in `steps` fills in or validates one part, and they are called in order. Fails with
+    /// the errors of the first function that finds any.
     fn run_steps(steps: &[Step], keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         let mut totem = Totem::default();
         for step in steps {

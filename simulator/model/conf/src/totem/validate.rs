@@ -172,8 +172,8 @@ impl Totem {
         Ok(())
     }
 
-    /// Fails if two nodes have the same id. Like corosync, this misses some duplicates in a list of
-    /// more than ten nodes.
+    /// Rejects a node list in which two nodes have the same id. This deliberately copies a bug of
+    /// corosync, which overlooks some duplicates in a list of more than ten nodes.
     ///
     /// corosync visits the nodes in the order of their cmap keys, in which position 10 comes before
     /// position 2. It compares each node with the nodes from the start of that order, and stops at

@@ -66,8 +66,9 @@ impl Argument {
         Argument::Message(text(bytes), bytes.len())
     }
 
-    /// Returns whether this received argument has the value that a scenario expects. A scenario may
-    /// list nodes in any order, and gives a cpg message as plain text.
+    /// Compares an argument that a program's callback has received (`self`) with the value that a
+    /// scenario expects, and returns whether they match. The order in a list of nodes does not
+    /// matter, and a cpg message matches a string with the same text.
     pub(crate) fn satisfies(&self, expected: &Self) -> bool {
         match (self, expected) {
             (Argument::Message(text, _), Argument::Text(expected)) => text == expected,

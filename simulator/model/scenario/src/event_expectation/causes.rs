@@ -50,8 +50,9 @@ impl Comparison<'_> {
             .unwrap_or_else(|| self.cause_in_subscription(expected))
     }
 
-    /// Returns each service that programs have connected to on the nodes on which the event is
-    /// expected: how far they have got in subscribing to its events, and its name.
+    /// Lists the corosync services, such as `cpg`, that programs have used on the nodes that should
+    /// have received `expected`. Each name comes with its state of use, such as connected or
+    /// subscribed. This helps to explain why the event is missing.
     fn used_services(&self, expected: &ExpectedEvent) -> Vec<(Usage, &'static str)> {
         let here = self.trace.services.iter().filter(|((node, _), _)| {
             expected
@@ -62,8 +63,9 @@ impl Comparison<'_> {
             .collect()
     }
 
-    /// Returns a message that no program has connected to the nodes on which the event is expected,
-    /// or `None` if a program has.
+    /// Checks whether an expected event is missing simply because no program has ever connected to
+    /// corosync on the nodes concerned. If so, returns a message like "no program connected to node
+    /// 2".
     pub(super) fn missing_program(&self, expected: &ExpectedEvent) -> Option<String> {
         if !self.used_services(expected).is_empty() {
             return None;

@@ -39,7 +39,8 @@ pub enum EventKey {
     Received,
     /// `received_exactly`: programs have read the listed events, and no others.
     ReceivedExactly,
-    /// `callbacks`: the listed events have run a program's callbacks since the step began.
+    /// The key `callbacks`: for each listed corosync event, a program's callback function must have
+    /// been called since the scenario step began.
     Callbacks,
 }
 
@@ -55,24 +56,23 @@ impl EventKey {
     }
 }
 
-/// Selects the events of a [`ClientTrace`] that are recent enough to satisfy the expectations of
-/// one scenario step, so that a step does not pass on old events. The default value selects the
-/// whole run.
+/// Marks how far back a scenario step may look for the corosync events that it expects programs to
+/// have had. This keeps a step from passing because of old events. The default value permits all
+/// events of the run.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct EventWindow {
-    /// The number of events to skip at the start of the list of all events that programs were sent,
-    /// when `received` or `received_exactly` is checked. An earlier step has already compared them
-    /// with one of these keys, and they must not satisfy a second step.
+    /// How many of the run's corosync events, from the oldest on, are used up. An earlier scenario
+    /// step has compared them with its list `received` or `received_exactly`. Later lists of these
+    /// two kinds skip them, so that one event cannot satisfy two steps.
     pub checked: usize,
-    /// The number of the scenario step, counted from 1, from which on events count for the key
-    /// `callbacks`. An event that a program has read before that step began is too old. With 0, all
-    /// events count.
+    /// The earliest scenario step, counted from 1, whose corosync events can satisfy the key
+    /// `callbacks`. Events that programs have read before that step are ignored. With 0, none are.
     pub step: usize,
 }
 
 impl EventWindow {
-    /// Returns whether a program has read the event, and has done so during or after the scenario
-    /// step with the number `self.step`.
+    /// Returns whether a corosync event is recent enough to count: a program has read it in the
+    /// scenario step `self.step` or later. An unread event does not count.
     fn is_new(self, event: &Delivered) -> bool {
         // An unread event has `None`, which is less than any `Some`.
         event.read_in >= Some(self.step)
@@ -122,10 +122,12 @@ impl ExpectedEvent {
 }
 
 impl EventExpectation {
-    /// Checks whether programs have had the expected events, among those in `trace` that `window`
-    /// selects, and returns the result as a `Check` at the time `at`. A second `Check`, marked as
-    /// skipped, follows as a warning if `received` or `received_exactly` holds only because of an
-    /// event that is older than the step, or that has run no callback.
+    /// Compares this list of expected corosync events with those that programs have really had.
+    /// `trace` has the run's events, and `window` says which of them are recent enough. Returns one
+    /// passed or failed `Check` with the time `at`.
+    ///
+    /// A second, skipped `Check` follows as a warning if `received` or `received_exactly` has
+    /// passed only thanks to an event that is older than the step, or that has run no callback.
     #[must_use]
     pub fn check(&self, trace: &ClientTrace, window: EventWindow, at: Duration) -> Vec<Check> {
         let comparison = Comparison::new(self, trace, window);
@@ -153,9 +155,10 @@ struct Comparison<'a> {
     expectation: &'a EventExpectation,
     trace: &'a ClientTrace,
     window: EventWindow,
-    /// The events that programs on the expectation's nodes were sent, among which the expected
-    /// events are looked for. For `received` and `received_exactly`, those that an earlier step has
-    /// already compared with one of these keys are left out.
+    /// The corosync events that were really sent to programs on the nodes being checked. The
+    /// expected events are searched for in this list. For the keys `received` and
+    /// `received_exactly`, it omits the events that an earlier step has already checked with either
+    /// key.
     events: Vec<&'a Delivered>,
 }
 
@@ -177,8 +180,9 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Looks for the expected events in order, among the sent events for which `counts` is true.
-    /// Returns the index of the first expected event that is missing.
+    /// Returns the index of the first expected corosync event that programs were not sent in the
+    /// expected order, or `None` if all were sent. Sent events for which `counts` returns false are
+    /// ignored.
     fn first_missing(&self, counts: impl Fn(&Delivered) -> bool) -> Option<usize> {
         // All expected events share this iterator, so each search continues after the previous
         // match.
@@ -192,9 +196,10 @@ impl<'a> Comparison<'a> {
         })
     }
 
-    /// Begins a failure message with the expected event at the index `missing`, then `verb`, then
-    /// the previous expected event, as in `[quorum quorate true] was not received after [quorum
-    /// quorate false]`.
+    /// Returns the start of the message about a missing corosync event, such as
+    /// `[quorum quorate true] was not received after [quorum quorate false]`. `missing` is the
+    /// event's index in the expected list, and `verb` is a phrase like "was not received". The part
+    /// from "after" on names the preceding expected event, if there is one.
     fn describe(&self, missing: usize, verb: &str) -> String {
         let expected = &self.expectation.events;
         match expected[..missing].last() {
@@ -234,9 +239,9 @@ impl<'a> Comparison<'a> {
         self.window.is_new(event) && event.handling == Handling::Callback
     }
 
-    /// Returns whether a program has read the event in the current scenario step, and its library
-    /// has run a callback for it or may have. The result is uncertain for a library that does not
-    /// report which callbacks are set.
+    /// Returns whether a corosync event counts as having run a program's callback in the current
+    /// scenario step. A client library that does not report its callbacks gets the benefit of the
+    /// doubt: it is enough that the program has read the event in this step.
     fn may_have_run_callback(&self, event: &Delivered) -> bool {
         self.window.is_new(event)
             && matches!(event.handling, Handling::Callback | Handling::Unknown)
@@ -259,9 +264,10 @@ impl<'a> Comparison<'a> {
         ))
     }
 
-    /// Returns a warning if the expected events of `received` or `received_exactly` were read, but
-    /// have run no callback in the current step. The user then probably meant the key `callbacks`.
-    /// The warning has the form of a skipped `Check`.
+    /// Returns a warning, in the form of a skipped `Check`, if a passed expectation proves less
+    /// than the user may think. The keys `received` and `received_exactly` also pass if the
+    /// corosync event is old or has run no callback. The warning then suggests the stricter key
+    /// `callbacks`.
     fn weak_match_warning(&self, at: Duration) -> Option<Check> {
         let counts = |event: &Delivered| self.may_have_run_callback(event);
         let expected = match self.expectation.key {
@@ -301,8 +307,8 @@ pub(crate) fn comma_separated(nodes: &[NodeId]) -> String {
     nodes.join(", ")
 }
 
-/// Formats sent events for a failure message. Only the last [`MAX_LISTED`] events are listed, and
-/// unread events are marked.
+/// Displays the corosync events that programs were sent, for the message of a failed expectation.
+/// It shows only the last `MAX_LISTED` events, and marks those that no program has read.
 struct EventListing<'a>(&'a [&'a Delivered]);
 
 impl fmt::Display for EventListing<'_> {

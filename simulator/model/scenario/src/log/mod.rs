@@ -106,7 +106,8 @@ pub enum LogEvent {
         status: i32,
         /// How the program has ended, as in `exited with 3` or `was killed by SIGKILL`.
         text: String,
-        /// Whether the program's end makes the run fail.
+        /// Whether the program under test has ended in a way that counts as a failure of the test
+        /// run.
         failed: bool,
     },
     /// A program has printed a line.
@@ -143,7 +144,8 @@ pub enum LogEvent {
     /// has called `votequorum_qdevice_poll`.
     #[serde(alias = "waits_for_device")]
     SyncWaitsForQdevice,
-    /// The node has finished synchronizing with a new ring, or has gained or lost quorum.
+    /// Reports a node's quorum state and votes. It is logged when the node gains or loses quorum,
+    /// and when it has finished joining a new membership (ring).
     Quorum {
         /// Whether the node considers its partition quorate.
         quorate: bool,
@@ -159,7 +161,8 @@ pub enum LogEvent {
     /// The node's corosync multicasts a message to its ring.
     #[serde(alias = "sends")]
     Multicast {
-        /// A summary of the multicast message.
+        /// A short description of the votequorum message that the node has multicast to the other
+        /// nodes.
         message: String,
     },
     /// A client sent a request to the node's corosync.
@@ -177,8 +180,8 @@ pub enum LogEvent {
         #[serde(deserialize_with = "from_reply")]
         reply: String,
     },
-    /// A program's call of a corosync function has failed, in a way that leaves no `Request` or
-    /// `Reply` record in the log. An example is a refused attempt to connect.
+    /// A program's call of a corosync function has returned an error, as when an attempt to connect
+    /// is refused. This is logged only for calls that have no `Request` or `Reply` record.
     CallRefused {
         /// The name of the function that has failed, such as `cpg_initialize`.
         function: String,
@@ -190,7 +193,8 @@ pub enum LogEvent {
     Notification {
         /// The number that identifies the client's connection in the log.
         client: u64,
-        /// A summary of the event that the client has received.
+        /// A short description of the event, such as a change of quorum, that corosync has sent to
+        /// a client program.
         notification: String,
     },
     /// The node's corosync has accepted a program's cpg message, or a fragment of one.
@@ -199,15 +203,15 @@ pub enum LogEvent {
         /// rise, with gaps.
         number: u64,
     },
-    /// The node's corosync has queued a cpg message for a client. A [`Self::Notification`] with the
-    /// message follows.
+    /// The node's corosync has queued a cpg (closed process group) multicast for delivery to a
+    /// local client. The message itself is logged in a later `Notification` record.
     CpgDelivered {
         /// The number that identifies the receiving client's connection in the log.
         client: u64,
         /// The node that has sent the message.
         from: u32,
-        /// The number that identifies the message among its sender's messages, as logged in the
-        /// sender's [`Self::CpgSent`].
+        /// The sender's sequence number for this cpg message. The sender's `CpgSent` record has the
+        /// same number, which links the delivery to the sending.
         number: u64,
     },
     /// A process of the node has ended, but remains a member of its cpg group. This reproduces a
@@ -215,8 +219,8 @@ pub enum LogEvent {
     DeadMember {
         /// The name of the cpg group, escaped to printable ASCII.
         group: String,
-        /// How long the process, which has ended, remains listed in its cpg group: until the next
-        /// membership, or until its node's corosync ends.
+        /// How long corosync wrongly keeps the dead process in the member list of its cpg group:
+        /// until the next membership forms, or until corosync ends on the process's node.
         until: KeptUntil,
     },
     /// A client connected to a service of the node's corosync.
@@ -253,7 +257,8 @@ pub enum LogEvent {
     },
     /// The simulator has injected a fault, such as an error or a delay in a program's call.
     Fault {
-        /// The number of the connection that the fault affects, if it affects a single one.
+        /// The client connection that the injected fault has hit, by its number in the log. It is
+        /// `None` if the fault is not limited to one connection.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         client: Option<u64>,
         /// A summary of what the fault has done.
@@ -277,7 +282,7 @@ pub enum LogEvent {
         /// The key's new value as text, or `None` if the key was removed.
         value: Option<String>,
     },
-    /// The node reloads its configuration.
+    /// The node's corosync reloads corosync.conf.
     Reload,
     /// The node's corosync has logged a message, or the simulator warns about the node.
     Log {
@@ -314,7 +319,8 @@ pub enum LogEvent {
     /// The recorder, which watches a real node, can't connect to corosync or has lost its
     /// connection.
     Disconnected {
-        /// Why the recorder has no connection.
+        /// Why the tool that records a real node's events cannot connect to corosync, or has lost
+        /// its connection.
         reason: String,
     },
     /// The configuration that a real node had when the tool that records its events connected to
@@ -323,27 +329,30 @@ pub enum LogEvent {
         /// The cmap keys `totem.*`, `quorum.*` and `nodelist.*`, with their values as text.
         keys: BTreeMap<String, String>,
     },
-    /// The recorder, which watches a real node, received an event from a service other than
-    /// votequorum.
+    /// An event from a corosync service other than votequorum, such as `quorum`. It was received by
+    /// the tool that records a real node's events.
     #[serde(alias = "told")]
     ServiceEvent {
         /// The name of the service that has sent the event.
         service: String,
-        /// A summary of the event that the recorder has received.
+        /// A short description of the event that a real node's corosync has sent to the tool that
+        /// records its events.
         notification: String,
     },
     /// A snapshot of what the node's votequorum reports about the cluster.
     View(View),
 }
 
-/// How long corosync keeps a dead process in its cpg group; see [`LogEvent::DeadMember`].
+/// How long a dead process stays in the member list of its cpg group, when the simulator reproduces
+/// the defect of corosync that leaves it there.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum KeptUntil {
-    /// The other nodes list the dead process as a member of its cpg group until the cluster forms
-    /// its next membership (ring).
+    /// A dead process wrongly stays in its cpg group, as the other nodes see it, until the cluster
+    /// forms its next membership (ring).
     NextRing,
-    /// All nodes list the dead process as a member until corosync ends on the process's node.
+    /// A dead process wrongly stays in its cpg group, as all nodes see it, until corosync ends on
+    /// the node on which the process ran.
     Restart,
 }
 

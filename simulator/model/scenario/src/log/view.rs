@@ -23,7 +23,8 @@ pub struct View {
     pub votes: u32,
     /// The number of votes that the node expects the whole cluster to have.
     pub expected: u32,
-    /// The highest value of expected votes among the members.
+    /// The highest `expected_votes` (total votes of the whole cluster) that any node of the current
+    /// membership has.
     pub highest_expected: u32,
     /// The number of votes that a partition requires to be quorate.
     pub quorum: u32,
@@ -51,8 +52,9 @@ pub struct NodeView {
     pub device: u32,
 }
 
-/// The bits of `votequorum_info.flags` that describe the local node, whichever node is queried. The
-/// others describe the queried node's quorum device.
+/// The mask for the bits of `votequorum_info.flags` that always describe the answering node, such
+/// as `VOTEQUORUM_INFO_QUORATE`. The bits outside the mask describe the quorum device of the node
+/// that `votequorum_getinfo` was asked about.
 pub const OWN_FLAGS: u32 = 63;
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]

@@ -63,9 +63,10 @@ pub(super) fn conditions(
     }
 }
 
-/// Validates one table of a step's key `expect`. Returns what the table expects of the nodes'
-/// state, if anything, and what it expects of events. `outer` is the position of the key's whole
-/// value, at which errors point if the table has no position of its own.
+/// Validates one table of a scenario step's key `expect`, such as `{ node = 1, quorate = true }`.
+/// Returns the expected state of the nodes, if the table has one, and its lists of expected
+/// corosync events. `outer` is the byte range of the whole value of `expect`. Errors point there if
+/// the table has no range of its own.
 pub(super) fn expectation(
     source: &Source<'_>,
     situation: &Situation,

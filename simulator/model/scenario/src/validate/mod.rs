@@ -72,7 +72,9 @@ impl Scenario {
     }
 }
 
-/// Implements [`Scenario::parse`] for a text whose lines end without carriage returns.
+/// Parses and validates a scenario's TOML text, whose lines must end without carriage returns.
+/// `file` is the name that errors use, and `read` loads the files that the scenario names. This
+/// does the work of `Scenario::parse`.
 fn scenario(file: &str, text: &str, read: ReadFile<'_>) -> Result<Scenario, ScenarioError> {
     let source = Source::new(file, text, read);
     if let Some((span, key)) = misplaced_key(text) {

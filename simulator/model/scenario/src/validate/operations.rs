@@ -111,9 +111,10 @@ impl Situation {
         Ok(Some(operation))
     }
 
-    /// Checks an operation's arguments, for example that the link or the fault that it names
-    /// exists. If the operation names a corosync.conf, parses that file and stores it in
-    /// `operation`. The states of the nodes are not checked here. Errors point at `written`.
+    /// Checks the arguments of a scenario's operation, for example that the link of a `link_down`
+    /// exists. If the operation names a corosync.conf, also parses that file and stores it in
+    /// `operation`. Whether the nodes are up or down is not checked here. `written` is the
+    /// operation with its position in the scenario, at which errors point.
     fn validate_arguments(
         &mut self,
         source: &Source<'_>,
@@ -207,8 +208,9 @@ impl Situation {
         state.ok_or(ScenarioErrorKind::UnknownNode(node))
     }
 
-    /// Checks that each node of an operation exists, is named once and is in a permitted state, and
-    /// then gives the node its new state.
+    /// Tracks an operation's effect on its nodes during validation: after `kill = 3`, for example,
+    /// node 3 counts as down. Fails if a node is unknown, is named twice, or is in a state that
+    /// does not permit the operation.
     fn apply_transition(&mut self, transition: &Transition) -> Result<(), ScenarioErrorKind> {
         let mut named = BTreeSet::new();
         for &node in &transition.nodes {
@@ -245,9 +247,9 @@ impl Situation {
         found.then_some(()).ok_or_else(missing)
     }
 
-    /// Parses the corosync.conf that a `reload` operation names, and makes it the configuration in
-    /// `self`, with nodes added and removed accordingly. Also stores the parsed file in `reload`,
-    /// with the node that is to order the reload.
+    /// Validates a scenario's operation `reload`, and switches `self` to the new corosync.conf and
+    /// its node list, so that later steps are checked against them. Also fills in `reload.loaded`
+    /// with the parsed file and the node that will trigger the reload.
     fn apply_reload(
         &mut self,
         source: &Source<'_>,

@@ -49,8 +49,8 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Creates an error about a range of bytes in the text. The error also names the key at that
-    /// position, unless the reason already does.
+    /// Creates an error that points at the bytes `span` of the scenario's text. The message is
+    /// prefixed with the TOML key at that position, unless `reason` already names the key.
     pub(super) fn error(
         &self,
         span: Range<usize>,
@@ -78,8 +78,9 @@ impl<'a> Source<'a> {
         Err(self.error(at.span(), reason))
     }
 
-    /// Returns the value in `read`, or for `None` an error with `reason` that points to the
-    /// scenario's value `at`. `read` is the result of converting or looking up that value.
+    /// Turns an `Option` into a `Result`, like `ok_or`. If `read` is `None`, the error has
+    /// `reason`, and points at the value `at` in the scenario's text. `read` is the result of
+    /// converting or looking up that value.
     pub(super) fn require<T, U>(
         &self,
         read: Option<T>,
@@ -89,8 +90,9 @@ impl<'a> Source<'a> {
         read.ok_or_else(|| self.error(at.span(), reason))
     }
 
-    /// Parses the text as TOML, lets `prepare` rearrange the result, and deserializes it as a `T`.
-    /// The error about an unknown operation suggests `more_keys` in addition to the operations.
+    /// Parses the scenario's TOML text into a `T`. `prepare` may rearrange the parsed tables before
+    /// serde reads them. If a step has an unknown key, the error lists the valid ones: `more_keys`,
+    /// and then the operations such as `kill`.
     pub(super) fn parse<T: DeserializeOwned>(
         &self,
         prepare: fn(&mut DeTable<'_>),
@@ -201,8 +203,9 @@ fn explain_typo(message: &str, place: &SourceSpan) -> Option<ScenarioErrorKind> 
     Some(reason.into())
 }
 
-/// Rephrases an error message of serde in the terms of TOML instead of Rust. `more_keys` are
-/// suggested in addition to the operations if an operation is unknown.
+/// Rewrites an error message of serde for the author of a scenario, in TOML's terms instead of
+/// Rust's: "a sequence" becomes "a list". If a step has an unknown key, the message lists the valid
+/// ones: `more_keys`, and then the operations such as `kill`.
 fn rephrase_serde_error(message: &str, more_keys: &[&str]) -> ScenarioErrorKind {
     let message = message.replace('`', "").replace('\n', "; ");
     // serde calls an unknown key of a table a "field", and an unknown operation a "variant".

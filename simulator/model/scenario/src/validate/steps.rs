@@ -20,12 +20,14 @@ struct StepValidator<'a> {
     source: &'a Source<'a>,
     /// The state of the cluster after the steps that have been validated so far.
     situation: Situation,
-    /// The earliest virtual time at which the next step can run, as far as `at` and `after` tell.
+    /// A lower bound for the virtual time of the scenario's next step: the last `at` so far, plus
+    /// each `after` since then. A step whose `at` is earlier than this is refused.
     earliest: Duration,
 }
 
-/// Validates the tables `[[setup]]` and `[[step]]`, starting from the cluster's initial situation.
-/// Returns the operations of the setup, and the steps.
+/// Validates a scenario's tables `[[setup]]` (changes to the cluster before the programs start) and
+/// `[[step]]` (changes and checks while they run). `situation` has the nodes' initial states and
+/// configuration. Returns the operations of the setup, and the steps.
 pub(super) fn steps(
     source: &Source<'_>,
     setup: &[Spanned<RawStep>],
@@ -50,9 +52,9 @@ pub(super) fn steps(
     Ok((setup, all))
 }
 
-/// Splits a scenario step in two, so that programs can react to its operation before they are
-/// checked. Moves the checks of programs from `step` into a new step that waits until they are
-/// idle. Returns the new step, or `None` if there is nothing to move.
+/// Splits a scenario step that both changes the cluster and checks the programs, so that they have
+/// time to react to the change. The checks of programs move from `step` into a new step, which runs
+/// once the programs are idle. Returns the new step, or `None` if there is nothing to move.
 ///
 /// A step with `pace = "idle"` postpones its conditions and all its expected events. A step with a
 /// time or a trigger postpones only `callbacks`. For example:
