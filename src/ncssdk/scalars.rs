@@ -9,21 +9,22 @@
 
 use libc::c_void;
 
-/// A return code.
+/// The result of a function of Novell's SDK, such as `NCS_SUCCESS`.
 pub type NCS_RETURN = u32;
-/// A registration; never 0.
+/// The number that `NCS_Register` gives a program, and that it passes to later calls.
+/// It is never 0.
 pub type NCS_HANDLE = u32;
-/// A lock's name.
+/// A pointer to the bytes that name a cluster-wide lock.
 pub type NCS_KEY = *const c_void;
-/// A resource's state.
+/// The state of a service that Novell's cluster runs, such as running or offline.
 pub type NCS_STATE = i32;
-/// The decision that a resource waits for.
+/// The administrator's decision for which a service of Novell's cluster waits.
 pub type NCS_ALERT = i32;
-/// 8 bits.
+/// Novell's name for an unsigned integer of 8 bits.
 pub type UINT8 = u8;
-/// 32 bits.
+/// Novell's name for an unsigned integer of 32 bits.
 pub type UINT32 = u32;
-/// 8 bits.
+/// Novell's name for a byte.
 pub type BYTE = u8;
 
 /// A storage pool. Its members are not public.
