@@ -144,8 +144,9 @@ fn record(run_dir: &CStr, obstacle: Obstacle, path: &CStr) {
     if file < 0 {
         return;
     }
-    let parts = [&[obstacle as u8][..], path.to_bytes_with_nul()].map(iovec_of);
-    // SAFETY: both parts describe memory that is live and readable.
+    let reason = [obstacle as u8];
+    let parts = [iovec_of(&reason), iovec_of(path.to_bytes_with_nul())];
+    // SAFETY: the parts point to `reason` and `path`, which both outlive the call.
     unsafe { libc::writev(file, parts.as_ptr(), 2) };
     close(file);
 }

@@ -28,7 +28,8 @@ pub(crate) fn inode(socket: c_int) -> u32 {
     status(socket).st_ino as u32
 }
 
-/// Returns an `iovec` for a call that only reads `bytes`.
+/// Returns an `iovec` for a call that only reads `bytes`. The compiler does not check that `bytes`
+/// outlives the result, so never pass a temporary.
 pub(crate) fn iovec_of(bytes: &[u8]) -> libc::iovec {
     libc::iovec {
         iov_base: bytes.as_ptr().cast_mut().cast(),
