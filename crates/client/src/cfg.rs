@@ -296,6 +296,7 @@ impl<L: Link> Cfg<L> {
         nodeid: u32,
         read: impl FnOnce(u32, &[Address]) -> T,
     ) -> Result<T, Error> {
+        // The header, the address family and the number of addresses take 32 bytes.
         let mut reply = RecvArray::<{ 32 + LINKS_MAX * size_of::<Address>() }>::new();
         let request = GetNodeAddrs::new(nodeid);
         self.session
@@ -344,6 +345,7 @@ impl<L: Link> Cfg<L> {
             id @ reply_id::RELOAD_CONFIG_OF_2 => id,
             _ => reply_id::RELOAD_CONFIG,
         };
+        // The reply is only a header, so the minimum length is the one that was received.
         self.session.check(header.as_bytes(), len, id, len)
     }
 

@@ -136,6 +136,7 @@ impl From<RawEvent<'_>> for Event {
     fn from(event: RawEvent<'_>) -> Self {
         // In the map of statistics, corosync sends both values also for an added or deleted key.
         let value = |value: RawValue<'_>, absent_for: u32| {
+            // Type 0 means that there is no value.
             let exists = value.value_type != 0 && event.change != absent_for;
             exists.then(|| Value::decode(value.value_type, value.bytes))
         };
@@ -252,6 +253,7 @@ impl<L: Link> Cmap<L> {
             return Ok(());
         }
         self.session.require(Feature::MapsAndLogFiles)?;
+        // Any other value records that the connection may no longer use the default map.
         selected.store(!NEVER_SELECTED, Ordering::Relaxed);
         let request = SetCurrentMap::new(map.0);
         self.session
@@ -313,6 +315,7 @@ impl<L: Link> Cmap<L> {
             .link
             .call(request.as_bytes(), &mut RecvBuf::from(&mut reply))?;
         match GetReply::decode(reply.filled(), offered) {
+            // Drop a statistic's bytes, which arrive even if the caller has asked for none.
             Ok(found) if room == 0 => Ok(read(&GetReply {
                 value: &[],
                 ..found
@@ -381,6 +384,7 @@ impl<L: Link> Cmap<L> {
         } else {
             &mut small[..]
         };
+        // A request beyond `limit` has got the small buffer, and so fails to encode.
         let request = Set::encode(validate_key(key)?, kind, value, buffer);
         let request = request.ok_or(IpcError::TooBig { size, limit })?;
         self.session.status(request, reply_id::SET)
@@ -436,6 +440,7 @@ impl<L: Link> Cmap<L> {
                     let name = entry.name.get().unwrap_or_default();
                     keys.push(text(name));
                 }
+                // This is how corosync reports the end of the list.
                 Err(Error::Reply(ReplyError::Rejected(CS_ERR_NO_SECTIONS))) => break Ok(keys),
                 Err(error) => break Err(error),
             }

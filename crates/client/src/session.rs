@@ -152,6 +152,7 @@ pub(crate) fn events<E>(
                 },
                 taken => taken,
             };
+            // Only an event keeps the iterator going. `close` ends it without an error.
             is_over = !matches!(taken, Ok(Some(_)));
             return match taken {
                 Err(Error::Ipc(IpcError::Closed)) => None,
@@ -386,6 +387,7 @@ impl Link for Connection {
     }
 
     fn call_patiently(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
+        // This calls the connection's inherent method of the same name.
         Connection::call_patiently(self, request, reply)
     }
 
@@ -545,12 +547,14 @@ impl<L: Link> Session<L> {
         for skipped in 0..MAX_SKIPPED {
             let len = match take(buffer)? {
                 Some(len) => len,
+                // The queue is empty, either from the start or after the unknown events.
                 None if skipped == 0 => return Ok(Taken::Nothing),
                 None => break,
             };
             let event = filled(buffer);
             let malformed = match is_known(event) {
                 Ok(false) => continue,
+                // The lengths differ if the event was cut off to fit into the buffer.
                 Ok(true) if len == event.len() => return Ok(Taken::Event(())),
                 Ok(true) => ReplyError::Malformed("an event is longer than documented"),
                 Err(error) => error,

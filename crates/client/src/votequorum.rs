@@ -88,6 +88,7 @@ pub struct Info {
 #[doc(hidden)]
 impl From<&InfoReply> for Info {
     fn from(reply: &InfoReply) -> Self {
+        // The name ends at its first NUL.
         let name = reply.qdevice_name.split(|byte| *byte == 0).next();
         Self {
             node: reply.nodeid.into(),

@@ -61,6 +61,7 @@ pub(crate) fn offer(word: &AtomicU64, count: u8) -> OfferNumber {
 pub(crate) fn claim(word: &AtomicU64, offer: OfferNumber) -> Option<usize> {
     let mut seen = word.load(Ordering::Relaxed);
     while has_unclaimed(seen, offer) {
+        // Adding 1 increments the count of claimed events, which is in the lowest bits.
         match word.compare_exchange(seen, seen + 1, Ordering::Relaxed, Ordering::Relaxed) {
             Ok(_) => return Some((seen & CLAIMED) as usize),
             Err(now) => seen = now,
@@ -78,6 +79,7 @@ pub(crate) fn is_open(word: &AtomicU64, offer: OfferNumber) -> bool {
 
 #[inline(always)]
 fn has_unclaimed(word: u64, offer: OfferNumber) -> bool {
+    // The offer is still the current one, and fewer events were claimed than offered.
     word >> NUMBER_SHIFT == offer.0 && word & CLAIMED < (word & OFFERED) >> OFFERED_SHIFT
 }
 

@@ -116,6 +116,7 @@ impl Endpoint {
     /// a sandbox refuses `getsockopt`.
     pub(crate) fn classify(is_system: bool, uid: Option<u32>) -> Result<Daemon, Error> {
         match (is_system, uid) {
+            // User id 0 is root.
             (true, None | Some(0)) => Ok(Daemon::System),
             (false, None) => Ok(Daemon::UnknownUser),
             // This comes first, because the program itself can have the id of all unmapped users.
@@ -135,6 +136,8 @@ impl Endpoint {
                 Ok(socket)
             }
             Self::Filesystem(dirs) => {
+                // Return the first success or the last failure. This value stays only if `dirs` is
+                // empty.
                 let mut last = Err(Error::Disconnected);
                 for dir in *dirs {
                     last = connect_in(Path::new(dir), service);
@@ -168,6 +171,7 @@ fn connect_in(dir: &Path, service: Service) -> Result<OwnedFd, Error> {
         // The path is too long for a socket address, so name the directory by a descriptor.
         Err(_) => {
             let handle = fs::File::open(dir).map_err(|e| Error::system("open", e))?;
+            // The path is formatted on the stack, because an allocation could fail.
             let mut short = io::Cursor::new([0; 64]);
             let (number, name) = (handle.as_raw_fd(), service.name());
             write!(short, "/proc/self/fd/{number}/{name}").map_err(|e| Error::system("open", e))?;
@@ -197,6 +201,7 @@ fn check_run_dir(dir: &Path) -> Result<(), Error> {
     if !is_trusted_owner(meta.uid()) && !may_be_root(meta.uid()) {
         return Err(Error::Untrusted("QUORATE_RUN_DIR belongs to another user"));
     }
+    // These are the write permissions of the group and of others.
     if meta.mode() & 0o022 != 0 {
         return Err(Error::Untrusted("QUORATE_RUN_DIR can be written by others"));
     }

@@ -27,6 +27,7 @@ fn in_memory(data: &[u8]) {
     let memory = Memory::new(4 + usize::from(*size));
     let words = memory.words().len();
     let (mut read, mut written) = (0, 0);
+    // The filler 0xEE reveals which bytes a read has overwritten.
     let mut buffer = [0xEE; 256];
     while let Some((step, rest)) = steps.split_first_chunk::<6>() {
         let [kind, at, bytes @ ..] = *step;
@@ -51,6 +52,7 @@ fn in_memory(data: &[u8]) {
                 assert!(buffer[capacity..].iter().all(|byte| *byte == 0xEE));
                 buffer.fill(0xEE);
             }
+            // Appending may fail in a corrupted ring, but must not panic.
             _ => drop(produce(&memory, &mut written, &vec![7; at])),
         }
         assert!(read < words && written < words);
@@ -120,6 +122,7 @@ fn in_files(data: &[u8]) {
                 buffer.fill(0xEE);
             }
             6 => {
+                // These may fail on a damaged header, but must not panic.
                 let _ = (ring.status(), ring.try_wait(), ring.start_wait());
             }
             _ => drop(produce(&ring, &mut written, &vec![7; at.min(MAX)])),

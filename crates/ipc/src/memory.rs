@@ -35,5 +35,6 @@ impl Words for Memory {
     fn words(&self) -> &[AtomicU32] {
         &self.words
     }
+    /// Does nothing, because no thread sleeps on this ring's semaphore.
     fn wake(&self) {}
 }

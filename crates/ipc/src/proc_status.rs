@@ -24,6 +24,7 @@ pub(crate) struct ProcStatus([u8; 2048]);
 impl ProcStatus {
     /// Reads the status file of `process`, which is a process id or "thread-self".
     pub(crate) fn of(process: impl Display) -> Self {
+        // Format the path on the stack. The unused bytes stay NUL, and are trimmed below.
         let mut path = [0; 32];
         let _ = write!(&mut path[..], "/proc/{process}/status");
         let path = std::str::from_utf8(&path).unwrap_or_default();
@@ -38,6 +39,7 @@ impl ProcStatus {
     /// so precautions that need such a call are skipped under a filter. `rt_sigprocmask` is still
     /// called, as in every program with threads.
     pub(crate) fn may_have_filter(&self) -> bool {
+        // Mode 0 means no filter. A missing line counts as a filter, to be safe.
         self.last_number(b"Seccomp:") != Some(0)
     }
 

@@ -49,6 +49,7 @@ static HAS_HANDLERS: OnceBool = OnceBool::new();
 /// memory is out. `_Fork` and the raw system call run no handlers. Internal to Quorate.
 #[doc(hidden)]
 pub fn watch_forks() -> bool {
+    // Runs in the parent, just before it forks.
     extern "C" fn prepare() {
         FORKS.fetch_add(1, Ordering::Relaxed);
         let at = GENERATION.load(Ordering::Relaxed) as usize % ANCESTORS.len();
@@ -147,6 +148,8 @@ impl Forks {
     /// `process` is known to have ended. If it is an ancestor of the caller, all processes between
     /// the two must have ended too, because they inherit that duty first.
     pub(crate) fn is_heir_of(&self, process: u32) -> bool {
+        // The heirs are the ancestors that come after `process` in the chain. There are none if
+        // `process` is not in the chain.
         let ancestors = self.ancestors().into_iter().flatten();
         let mut heirs = ancestors
             .skip_while(|ancestor| *ancestor != process)
@@ -172,10 +175,12 @@ impl Forks {
 /// asked next. Where `/proc` cannot be read, the two threads decide alone.
 fn has_ended(process: u32) -> bool {
     let is_process = |ancestor: &AtomicU32| ancestor.load(Ordering::Relaxed) == process;
+    // For a process that is not in the table, only the main thread is known.
     let at = ANCESTORS.iter().position(is_process);
     let forking_thread = at.map_or(process, |at| FORKING_THREADS[at].load(Ordering::Relaxed));
     let have_threads_ended =
         || sys::has_thread_ended(process) && sys::has_thread_ended(forking_thread);
+    // The id 0 stands for an unknown process, which is assumed to be alive.
     process != 0 && have_threads_ended() && !ProcStatus::of(process).is_running()
 }
 
@@ -229,6 +234,7 @@ pub fn start_thread(
     signals: Signals,
     code: impl FnOnce() + Send + 'static,
 ) -> io::Result<()> {
+    // Dropping a `Thread` detaches it.
     Thread::start(name, stack, signals, code).map(drop)
 }
 

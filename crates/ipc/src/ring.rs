@@ -192,6 +192,7 @@ pub(crate) fn fits(
     }
     // The distance from `at` forward to `read`, in words. One word of it stays unused.
     let free = match advance(read, words - at, words) {
+        // The indexes are equal, so the ring is either full or empty.
         0 if pending()? => 0,
         0 => words,
         gap => gap - 1,
@@ -263,6 +264,7 @@ impl<T: Words> SharedRing for T {
         let words = self.words();
         let payload_len = parts_len(payload);
         let [len, magic] = header(words, at);
+        // Mark the chunk as being written, fill it, and only then mark it as complete.
         len.store(0, Ordering::Relaxed);
         magic.store(ALLOCATED, Ordering::Release);
         store_payload(words, at, payload);
@@ -285,6 +287,7 @@ impl<T: Words> SharedRing for T {
             // The caller discards the chunk, or will read it again into a larger buffer.
             _ if room.left() == 0 || len > room.longest() => {}
             Some(payload) => copy::load(payload, len, room),
+            // The payload does not lie in one piece before the end of the ring.
             None => load_around(words, at, len, room),
         }
         let next = next(at, len, words.len());

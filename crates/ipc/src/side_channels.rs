@@ -80,6 +80,7 @@ impl CallbackSet {
     /// program has set that callback. There are at most eight.
     #[must_use]
     pub fn new(are_set: &[bool]) -> Self {
+        // Shift in the last flag first, so that the flag with index 0 becomes the lowest bit.
         let bits = are_set.iter().rev();
         Self(Self::MARK | bits.fold(0, |bits, is_set| (bits << 1) | u32::from(*is_set)))
     }
@@ -88,6 +89,7 @@ impl CallbackSet {
     /// service's callbacks. Returns `None` if the client has not reported its callbacks.
     #[must_use]
     pub fn contains(self, position: usize) -> Option<bool> {
+        // The lowest byte is valid only if the upper three bytes contain the mark.
         (self.0 & !0xff == Self::MARK).then_some(self.0 & (1 << position) != 0)
     }
 }

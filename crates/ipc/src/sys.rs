@@ -101,6 +101,7 @@ impl Address {
     /// structure, because libqb binds all 107 bytes and the kernel compares all of them.
     pub(crate) fn abstract_name(name: &[u8]) -> Result<Self, Error> {
         let mut address = Self::empty();
+        // The first byte stays NUL, which marks the address as abstract.
         let buf = &mut address.raw.sun_path[1..];
         if name.len() >= buf.len() || name.contains(&0) {
             return Err(Error::Untrusted(
@@ -125,6 +126,7 @@ impl Address {
         for (slot, byte) in address.raw.sun_path.iter_mut().zip(path) {
             *slot = *byte as libc::c_char;
         }
+        // The length includes the path's terminating NUL.
         let used = std::mem::offset_of!(libc::sockaddr_un, sun_path) + path.len() + 1;
         address.len = used as libc::socklen_t;
         Ok(address)
@@ -215,6 +217,7 @@ pub(crate) enum Transfer {
 /// errno that means a closed connection as [`Error::Disconnected`].
 fn transfer(what: &'static str, mut call: impl FnMut() -> isize) -> Result<Transfer, Error> {
     loop {
+        // The conversion fails for -1, by which the call reports an error.
         if let Ok(n) = usize::try_from(call()) {
             return Ok(Transfer::Done(n));
         }

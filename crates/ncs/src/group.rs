@@ -22,6 +22,7 @@ pub(crate) fn processes(cpg: &Cpg, group: &[u8]) -> Result<Vec<Address>, Error> 
                 node: member.nodeid,
                 pid: member.pid,
             }),
+            // This is how corosync reports the end of the list.
             Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_NO_SECTIONS))) => break,
             Err(error) => return Err(error),
         }

@@ -48,6 +48,7 @@ pub(crate) fn join(
     };
     // The ring can break again at any time, so nothing slow may follow this test.
     await_working_ring(options, end)?;
+    // Whether corosync has refused the previous attempt because its process number is in use.
     let mut is_taken = false;
     let has_room = retry(end, || {
         let processes = group::processes(&cpg, name)?;
@@ -78,6 +79,7 @@ fn await_working_ring(options: &Options, end: Option<Instant>) -> Result<(), Err
     let random = u64::from_ne_bytes(process::random());
     let name = format!("quorate.probe.{random:016x}");
     retry(end, || probe.join_with(name.as_bytes(), NEW_RINGS))?;
+    // The first change of members confirms the join, and the second confirms the leave.
     next_members(&probe, end)?;
     retry(end, || probe.leave(&name))?;
     next_members(&probe, end).map(drop)
@@ -95,6 +97,7 @@ pub(crate) fn next_members(cpg: &Cpg, end: Option<Instant>) -> Result<Vec<Addres
             }
             Some(_) => {}
             None if left == Some(Duration::ZERO) => return Err(IpcError::TimedOut.into()),
+            // No event is queued, so sleep until one arrives or the time is up.
             None => _ = wait::readable(cpg.descriptors(), left)?,
         }
     }

@@ -113,6 +113,7 @@ pub fn observe(options: &Options) -> Result<Observation, Error> {
         }
         match attempt(options, &mut end) {
             Ok(Some(state)) => return Ok(Observation::Table(table(state))),
+            // The attempt has failed for a reason that may pass, so pause and try again.
             Ok(None)
             | Err(
                 Error::Ipc(IpcError::FlowControl | IpcError::TimedOut)
@@ -163,6 +164,7 @@ fn table(state: State) -> Table {
     });
     Table {
         epoch: state.epoch,
+        // The mask has at most one bit set.
         master: nodes_of(state.master).next(),
         locks: locks.collect(),
         members: state.members,
@@ -179,8 +181,12 @@ struct Visit {
     /// The processes in the CPG group that are known to lack the lock table themselves, and so
     /// cannot answer: those that are still joining, and this process.
     newcomers: BTreeSet<Address>,
+    /// The answers that have partly arrived, by their sender and the serial number of the request.
     answers: BTreeMap<(Address, u32), Assembly>,
+    /// The shared state, once an answer is complete.
     state: Option<State>,
+    /// Whether the cluster's membership has changed, according to corosync or to another process's
+    /// message.
     has_met_new_ring: bool,
 }
 
@@ -214,6 +220,8 @@ impl Visit {
             } else if Instant::now() < self.next_request_at {
                 wait_until(cpg, self.next_request_at.min(end))?;
             } else {
+                // Each value of `attempt` asks another process, in case the previous one is
+                // stopped.
                 cpg.multicast(&Message::StateRequest(self.request).encode())?;
                 self.request.serial += 1;
                 self.request.attempt += 1;
@@ -242,6 +250,8 @@ impl Visit {
         }
     }
 
+    /// Returns whether this process must leave the group, because the others may be waiting to hear
+    /// from it, or may need its place.
     fn is_in_the_way(&self) -> bool {
         let has_no_member = self.processes.is_subset(&self.newcomers);
         self.has_met_new_ring || has_no_member || self.processes.len() > PLACES
@@ -255,14 +265,18 @@ impl Visit {
                 serial,
                 fragment,
             } if target == self.own && instance == self.request.instance => {
+                // Do not ask another process while pieces keep arriving.
                 self.next_request_at = Instant::now() + ASK_NEXT_AFTER;
                 let answer = self.answers.entry((from, serial)).or_default();
                 self.state = answer
                     .add(&fragment)
                     .and_then(|whole| snapshot::decode(&whole).ok());
             }
+            // Only a process that lacks the state sends these two, and `Ready` says that it has got
+            // the state.
             Message::JoinAnnounce(_) | Message::StateRequest(_) => _ = self.newcomers.insert(from),
             Message::Ready { .. } => _ = self.newcomers.remove(&from),
+            // These are sent when the sides of a partition meet in a new ring.
             Message::Claim(_) | Message::MemberState { .. } => self.has_met_new_ring = true,
             _ => {}
         }

@@ -53,12 +53,14 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<State, WireError> {
         locks: from.get()?,
         compat: CompatState::default(),
     };
+    // An old library sends nothing after the locks.
     state.compat = if from.is_empty() {
         CompatState::unknown(state.processes())
     } else {
         from.get()?
     };
     from.finish()?;
+    // There is at most one master, and it is one of the cluster's nodes.
     let is_valid = state.master.count_ones() <= 1 && state.master & !state.nodes == 0;
     is_valid.then_some(state).ok_or(WireError::Invalid)
 }

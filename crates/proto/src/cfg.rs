@@ -365,6 +365,7 @@ impl Event {
     ///
     /// [`ReplyError::Malformed`] if the message is too short.
     pub fn decode(bytes: &[u8]) -> Result<Option<Self>, ReplyError> {
+        // `TEST_SHUTDOWN` is a constant, so the pattern matches only an event with that id.
         let (TEST_SHUTDOWN, mut event) = Decoder::event(bytes)? else {
             return Ok(None);
         };

@@ -167,6 +167,7 @@ impl Field for KeyName {
     }
 
     fn read(message: &[u8], at: usize) -> Result<&[u8], Fault> {
+        // The name follows the eight bytes of `length` and `pad`.
         let value = message.get(at + 8..at + size_of::<Self>());
         wire::c_string(value.ok_or(Fault::Short)?)
     }
@@ -390,6 +391,7 @@ impl<'a> Event<'a> {
     ///
     /// [`ReplyError::Malformed`] if the message is truncated or the key's name is not terminated.
     pub fn decode(bytes: &'a [u8]) -> Result<Option<Self>, ReplyError> {
+        // `CHANGE` is a constant, so the pattern matches only an event with that id.
         let (CHANGE, mut event) = Decoder::event(bytes)? else {
             return Ok(None);
         };
@@ -398,6 +400,7 @@ impl<'a> Event<'a> {
         let change = event.field::<Word>()?;
         let (new_type, old_type) = (event.field::<Octet>()?, event.field::<Octet>()?);
         let (new_len, old_len) = (event.field::<u64>()?, event.field::<u64>()?);
+        // Each call takes the next bytes of the message, where the new value precedes the old.
         let mut value = |value_type, len: u64| {
             let bytes = event.list(len)?;
             Ok(Value { value_type, bytes })

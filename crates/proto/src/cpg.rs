@@ -103,6 +103,7 @@ impl Mcast {
     /// that sends the payload from its own buffers. `guarantee` is the requested delivery order.
     pub fn header(guarantee: u32, len: usize) -> [u8; Self::FIXED_LEN] {
         let mut header = [0; Self::FIXED_LEN];
+        // The payload is not at hand, so build an empty request and then correct its length.
         let mut fixed = Self::new(guarantee, &[]);
         fixed.data = Data(Word::new(len as u32));
         wire::write_fixed(&mut header, len, fixed);
@@ -176,11 +177,13 @@ impl Field for GroupName {
     type Value<'a> = &'a [u8];
 
     fn new(name: &[u8]) -> Self {
+        // This calls the inherent `GroupName::new` above.
         Self::new(name)
     }
 
     fn read(message: &[u8], at: usize) -> Result<&[u8], Fault> {
         let length = wire::read::<Word>(message, at)?.get() as usize;
+        // The name follows the eight bytes of `length`.
         let value = message.get(at + 8..at + size_of::<Self>());
         let value = value.ok_or(Fault::Short)?;
         value.get(..length).ok_or(Fault::NameTooLong)
@@ -203,6 +206,7 @@ impl Field for IterGroup {
     }
 
     fn read(message: &[u8], at: usize) -> Result<&[u8], Fault> {
+        // Look ahead at `kind`, which directly follows this field.
         match wire::read(message, at + size_of::<Self>())? {
             iter_kind::ONE_GROUP => GroupName::read(message, at),
             _ => Ok(&[]),

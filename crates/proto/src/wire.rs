@@ -55,6 +55,7 @@ macro_rules! integers {
             }
 
             fn read(message: &[u8], at: usize) -> Result<Self, Fault> {
+                // This calls the module's function `read`.
                 read(message, at)
             }
         }
@@ -99,6 +100,7 @@ macro_rules! slots {
             type Value<'a> = $value;
 
             fn new(value: $value) -> Self {
+                // This calls the inherent `new` above.
                 Self::new(value)
             }
 
@@ -136,6 +138,7 @@ macro_rules! data {
             }
 
             fn read(message: &[u8], at: usize) -> Result<&[u8], Fault> {
+                // The data consists of the message's last `tail` bytes.
                 let start = message.len().checked_sub(Self::tail(message, at) as usize);
                 Ok(&message[start.ok_or(Fault::Short)?..])
             }
@@ -296,6 +299,7 @@ macro_rules! requests {
             pub fn decode(bytes: &$($lt)? [u8]) -> Result<Self, $crate::BadRequest> {
                 Self::parse(bytes).map_err(|fault| $crate::BadRequest {
                     fault,
+                    // With `without reply`, compare the id at offset 0 with that request's id.
                     silent: false $(|| $crate::wire::read(bytes, 0) == Ok(request_id::$SILENT))?,
                 })
             }
@@ -306,6 +310,8 @@ macro_rules! requests {
                     $(request_id::$ID => {
                         // Check the total length first: variable data is located from the end of
                         // the message.
+                        // The array has each field's variable length. Its leading 0 serves a
+                        // request without fields.
                         let tail = [0 $($(, <$layout>::tail(bytes, std::mem::offset_of!($Name, $field)))*)?];
                         check_length(bytes, $size, tail.iter().sum())?;
                         Self::$Name $({

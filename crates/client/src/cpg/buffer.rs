@@ -45,6 +45,7 @@ impl CpgBuffer {
     /// fragments.
     #[doc(hidden)]
     pub fn decode_ahead(bytes: &mut [u8]) -> Option<CpgEvent<'_>> {
+        // The first `?` rejects a malformed event, and the second an event of an unknown type.
         let RawEvent::Deliver { .. } = RawEvent::decode(bytes).ok()?? else {
             return None;
         };
@@ -64,6 +65,7 @@ impl CpgBuffer {
             let room = RecvBuf::from(&mut self.words.as_mut_bytes()[..capacity]);
             match take(room.without_truncation()) {
                 Err(IpcError::TooBig { size, .. }) => self.grow(size)?,
+                // Remember the event's length for `parts`.
                 taken => return taken.inspect(|len| self.len = len.unwrap_or(0).min(capacity)),
             }
         }

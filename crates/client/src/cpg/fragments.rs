@@ -55,6 +55,7 @@ impl CpgFragments {
             // The message began before this process joined, or it was dropped.
             (_, None) => return Ok(None),
         };
+        // Drop a message that would exceed the length that its first fragment has announced.
         if fragment.len() > message.total - message.data.len() {
             return Ok(None);
         }

@@ -130,6 +130,7 @@ impl<L: Link> Cpg<L> {
         // The link takes only a header and one slice, so several parts must be joined first.
         let mut gathered = Vec::new();
         let all = parts.clone();
+        // Without a second part, there is nothing to join.
         let data = match [parts.next(), parts.next()] {
             [first, None] => first.unwrap_or_default(),
             _ => {
@@ -154,6 +155,7 @@ impl<L: Link> Cpg<L> {
         let mut count = 1;
         let mut len = 0;
         for part in parts {
+            // Return `None` if there are more parts than `request` has room for.
             *request.get_mut(count)? = part;
             count += 1;
             len += part.len();
@@ -266,6 +268,7 @@ fn gather<'p>(
         .map_err(|_| IpcError::NoMemory)?;
     request.resize(fixed, 0);
     for part in parts {
+        // Cut off what lies before the offset, and what exceeds the length.
         let skipped = skip.min(part.len());
         let part = &part[skipped..];
         let part = &part[..part.len().min(len)];

@@ -102,6 +102,7 @@ impl<L: Link> Cpg<L> {
         let (event, message) = buffer.parts();
         taken.decode(|| {
             decode(event, fragments, |whole| {
+                // This fragment has completed a message, which the result borrows from `buffer`.
                 *message = whole;
                 Some(message)
             })
@@ -135,6 +136,7 @@ impl<L: Link> Cpg<L> {
         match taken {
             Ok(taken) => taken.decode(|| {
                 decode(event.filled(), fragments, |whole| {
+                    // Only a large buffer can hold a message that was reassembled.
                     let buffer = large()?;
                     buffer.message = whole;
                     Some(&mut buffer.message)

@@ -75,6 +75,7 @@ impl CpgState {
     }
 
     fn with_group<T>(&self, request: impl FnOnce(Option<&[u8]>) -> T) -> T {
+        // Copy the name, so that the mutex is not held while the request waits.
         let group = self.group.lock().and_then(|group| *group);
         request(group.as_ref().and_then(GroupName::get))
     }
@@ -94,6 +95,8 @@ impl<T> ForkSafeMutex<T> {
     /// the fork, because its holder is a thread that the child does not have.
     pub(super) fn lock(&self) -> Option<MutexGuard<'_, T>> {
         let generation = process::generation();
+        // The mutex is unused (0), or was last used by this process, so any holder is one of its
+        // threads.
         if [0, generation].contains(&self.generation.load(Ordering::Relaxed)) {
             self.generation.store(generation, Ordering::Relaxed);
             return Some(self.mutex.lock().unwrap_or_else(PoisonError::into_inner));

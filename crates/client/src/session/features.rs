@@ -72,6 +72,7 @@ impl Features {
 
     /// Returns whether the daemon has a feature. The first call for each feature connects to cmap.
     pub(crate) fn has(&self, feature: Feature) -> Result<bool, Error> {
+        // The feature's position in its enum selects its bit.
         let bit = 1 << feature as u8;
         let is_known = |features: &AtomicU8| features.load(Ordering::Relaxed) & bit != 0;
         if is_known(&self.present) || is_known(&self.absent) {

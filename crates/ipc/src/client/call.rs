@@ -228,6 +228,7 @@ impl<T: Transport> CallStep<'_, T> {
     ) -> Result<usize, Error> {
         let answered = announced.and_then(|()| self.receive(ticket, reply));
         if matches!(answered, Err(Error::TimedOut)) && get(&self.state.sent) == ticket {
+            // No thread has the number 0, so `wait_for_turn` treats the reply as abandoned.
             self.state.caller.store(0, Ordering::Relaxed);
         }
         answered
@@ -243,6 +244,7 @@ impl<T: Transport> CallStep<'_, T> {
             // The datagram exceeds the socket's buffer, and nothing was sent.
             Err(error) if error.errno() == Some(libc::EMSGSIZE) => Err(error),
             Err(error) => Err(self.conn.mark_broken(error)),
+            // `true` means that the request was sent, and `false` that the socket is full.
             Ok(true) => Ok(()),
             Ok(false) => Err(self.conn.pause_for_room(self.transport, self.call)),
         }
@@ -325,6 +327,7 @@ impl<T: Transport> CallStep<'_, T> {
                     self.end_turn(true);
                     Ok(len)
                 }
+                // A pause of zero length makes the caller run the next step at once.
                 Ok(None) => Err(self.call.pause(Until::Elapsed, Duration::ZERO)),
                 Err(error) => Err(self.conn.mark_broken(error)),
             },
@@ -335,6 +338,7 @@ impl<T: Transport> CallStep<'_, T> {
     /// whether the previous wait began more than `MAX_SPIN_GAP` ago. For such infrequent requests,
     /// spinning would cost more CPU time than it saves.
     fn record_wait_start(&self) -> bool {
+        // The microseconds wrap around after 71 minutes, hence the wrapping subtraction.
         let now = self.conn.start.elapsed().as_micros() as u32;
         let last = self.state.last_wait.swap(now, Ordering::Relaxed);
         now.wrapping_sub(last) > MAX_SPIN_GAP.as_micros() as u32
@@ -356,6 +360,7 @@ impl<T: Transport> CallStep<'_, T> {
         let until = self.transport.start_wait();
         match until.map_err(|error| self.conn.mark_broken(error))? {
             None => Ok(None),
+            // There is no reply, and none can come any more.
             Some(_) if has_ended => {
                 self.transport.end_wait();
                 Err(self.conn.mark_broken(Error::Disconnected))
@@ -385,6 +390,7 @@ impl<T: Transport> CallStep<'_, T> {
             let is_abandoned = caller == 0 || caller == process::this_thread();
             let has_reply = self.transport.has_reply();
             if has_reply.map_err(|error| self.conn.mark_broken(error))? {
+                // Replies arrive in order, so this is the number of the request that was answered.
                 let ticket = get(&self.state.received).wrapping_add(1);
                 // Move the earlier reply away if its caller has left, or has had time to take it.
                 if is_abandoned || self.call.unread_ticket.get() == Some(ticket) {
@@ -424,11 +430,13 @@ impl<T: Transport> CallStep<'_, T> {
         let broken = |error| conn.mark_broken(error);
         let (state, buffer) = self.state.with_bytes();
         // Copy the reply before dequeuing it, so that it survives if this process is killed.
+        // Peeking into an empty buffer only finds out the reply's length.
         if let (true, Some(len)) = (for_caller, transport.peek(state, &mut []).map_err(broken)?) {
             let copy = |buf: &mut [u8]| transport.peek(state, buf).map(drop);
             let inserted = state.kept.insert(ticket, len, buffer, copy);
             inserted.map_err(broken)?;
         }
+        // Dequeue the reply without copying it again.
         let taken = transport.receive(state, &mut RecvBuf::none());
         if taken.map_err(broken)?.is_some() {
             self.end_turn(false);

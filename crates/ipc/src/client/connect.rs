@@ -153,6 +153,7 @@ impl Connecting {
             start: Instant::now(),
             forks: Forks::now(),
             reports_refusals: !self.is_system && self.options.max_msg_size != MARKED_MESSAGE_SIZE,
+            // No process has sent a request without a reply yet.
             sender: 0.into(),
             closed: AtomicBool::new(false),
             broken: AtomicBool::new(false),
@@ -167,6 +168,7 @@ impl Connecting {
         while self.received < size_of::<ConnectionResponse>() {
             let rest = &mut self.response.as_mut_bytes()[self.received..];
             let (received, credentials) = sys::recv_with_credentials(socket, rest)?;
+            // Keep the first user id that became known.
             self.uid = self.uid.or(credentials.map(|daemon| daemon.uid));
             match received {
                 Transfer::Done(0) => return Err(Error::Disconnected),

@@ -70,6 +70,7 @@ impl ControlFile {
         match self {
             Self::Mapped(words) => {
                 let word = words.u32_at(counter as usize);
+                // The addition wraps around, so a negative `delta` subtracts.
                 word.fetch_add(i32::from(delta) as u32, Ordering::Relaxed);
                 Ok(())
             }

@@ -105,6 +105,7 @@ impl Transport for Datagrams {
         }
         match sys::send_datagram(self.calls.as_fd(), request)? {
             Transfer::Done(_) => {
+                // Count the request only if it expects a reply.
                 add(&state.sent, has_reply.into());
                 self.control.count(Counter::Requests, 1)?;
                 Ok(true)
@@ -114,6 +115,7 @@ impl Transport for Datagrams {
     }
 
     fn notify(&self, _: &SharedState, _: BorrowedFd<'_>) -> Result<bool, Error> {
+        // The datagram itself wakes the daemon.
         Ok(true)
     }
 
@@ -158,6 +160,7 @@ impl Transport for Datagrams {
     }
 
     fn has_event(&self) -> bool {
+        // The answer would take a system call, which this method must not make.
         false
     }
 

@@ -92,8 +92,10 @@ impl Ring for FileRing {
         Ok((!self.has_chunk()?).then(|| self.header.until_changed(COUNT, 0)))
     }
 
+    /// Does nothing, because the client stays registered as a waiter: see `start_wait`.
     fn end_wait(&self) {}
 
+    /// Does nothing, because the client's one registration as a waiter must stay.
     fn forget_waiters(&self) {}
 
     /// Would tell whether a process that was killed while sending had made its request visible to
@@ -132,6 +134,7 @@ impl SharedRing for FileRing {
     }
 
     fn has_room(&self, at: usize, len: usize) -> Result<bool, Error> {
+        // Try the cached read index first, and fetch the daemon's only if the ring seems full.
         let pending = || Ok(self.header.get_untorn(COUNT)? > 0);
         let fits_before = |read| fits(len, at, read, self.size(), pending);
         if fits_before(self.read.load(Ordering::Relaxed))? {
@@ -148,6 +151,7 @@ impl SharedRing for FileRing {
     /// writer reads that.
     fn append(&self, at: usize, payload: Parts<'_>, _: usize) -> Result<(), Error> {
         let mut start = [0; HEAD_LEN];
+        // The chunk's header consists of the payload's length and the magic number.
         start[..4].copy_from_slice(&(parts_len(payload) as u32).to_ne_bytes());
         start[4..CHUNK_HEADER].copy_from_slice(&COMMITTED.to_ne_bytes());
         let mut len = CHUNK_HEADER;
@@ -168,9 +172,11 @@ impl SharedRing for FileRing {
     fn read(&self, at: usize, max: usize, buf: &mut RecvBuf<'_>) -> Result<Chunk, Error> {
         let mut start = [0; HEAD_LEN];
         self.data.read(at, &mut start)?;
+        // The header's two words are at the byte offsets 0 and 4.
         let [len, magic] = [0, 4]
             .map(|i| u32::from_ne_bytes([start[i], start[i + 1], start[i + 2], start[i + 3]]));
         let len = payload_len(len, magic, max, self.size())?;
+        // The first read has also fetched the start of the payload. Read the rest separately.
         let in_start = len.min(HEAD_LEN - CHUNK_HEADER);
         buf.push(&start[CHUNK_HEADER..][..in_start]);
         if len > in_start {

@@ -73,6 +73,7 @@ impl KeptReplies {
                 return Ok(());
             }
             // No slot is free, or no gap is large enough.
+            // Evict the oldest reply and try again. If none is left, the new one can never fit.
             let age = |slot: &&Slot| ticket.wrapping_sub(get(&slot.ticket));
             match self.used().max_by_key(age) {
                 Some(oldest) => set(&oldest.len, 0),

@@ -67,6 +67,7 @@ impl Ring for MmapRing {
 
     fn start_wait(&self) -> Result<Option<Until>, Error> {
         let waits = semaphore::start_wait(self.semaphore());
+        // The wait ends when the count of unread chunks is no longer 0.
         Ok(waits.then(|| Until::changed(self.header.u32_at(COUNT), 0)))
     }
 

@@ -236,6 +236,7 @@ impl Connection {
         let result = self.advance(call, request, reply);
         let is_overdue = matches!(result, Err(Error::TimedOut)) && call.ticket().is_some();
         let is_corosync = self.daemon == Daemon::System;
+        // Keep waiting if corosync would execute the request even after a disconnect.
         if is_overdue && is_corosync && with_transport!(&self.channel, t => t.is_irrevocable())? {
             call.remove_timeout();
             return self.advance(call, request, reply);
@@ -258,6 +259,8 @@ impl Connection {
             if call.ticket().is_none() {
                 exchange()?.request(request)?;
             }
+            // The call has a ticket by now. `reply` gets an error of `announce` too, because it
+            // must record a timeout.
             let announced = self.announce(transport, call);
             exchange()?.reply(call.ticket().unwrap_or_default(), announced, reply)
         })
@@ -295,6 +298,7 @@ impl Connection {
     pub fn check_flow_control(&self) -> Result<(), Error> {
         self.check_usable()?;
         let level = with_transport!(&self.channel, t => t.flow_control());
+        // Level 0 means that flow control is off.
         if level.map_err(|error| self.mark_broken(error))? == 0 {
             return Ok(());
         }
@@ -362,6 +366,7 @@ impl Connection {
             if call.ticket().is_none() {
                 let state = self.lock(call)?;
                 self.check_usable()?;
+                // Unlike a call, this request is refused at every level of flow control.
                 if transport.flow_control().map_err(|error| self.mark_broken(error))? != 0 {
                     return Err(self.flow_control_error());
                 }
@@ -412,6 +417,7 @@ impl Connection {
     pub fn try_take_event(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
         let died = self.daemon_gone.load(Ordering::Acquire);
         self.check_readable()?;
+        // The new `Call` has no deadline, so a busy lock gives `Pending` and never `TimedOut`.
         let state = self.lock(&Call::new())?;
         let setup = self.setup.as_fd();
         let taken = with_transport!(&self.channel, t => t.take_event(&state, setup, event));
@@ -442,6 +448,7 @@ impl Connection {
         while left > CLOSE_CHECK_INTERVAL && process::generation() != self.forks.generation() {
             let start = Instant::now();
             let result = wait(CLOSE_CHECK_INTERVAL)?;
+            // A slice that ends early without an event was interrupted, for example by a signal.
             if result == Wait::Ready || start.elapsed() < CLOSE_CHECK_INTERVAL {
                 return Ok(result);
             }
@@ -486,6 +493,7 @@ impl Connection {
         } else {
             false
         };
+        // Report a queued event even if the daemon has ended, and that end only afterwards.
         self.check_readable()?;
         if queued {
             return Ok(Wait::Ready);
@@ -506,6 +514,7 @@ impl Connection {
     #[inline(always)]
     fn announce<T: Transport>(&self, transport: &T, call: &Call) -> Result<(), Error> {
         let is_shared = !self.forks.is_unforked();
+        // The guard, if there is one, holds the lock until `notify` has returned.
         let _lock = is_shared.then(|| self.lock(call)).transpose()?;
         self.notify(transport, call)
     }
@@ -556,11 +565,13 @@ impl Connection {
     fn lock(&self, call: &Call) -> Result<Locked<'_, SharedState>, Error> {
         match self.state.lock() {
             LockResult::Taken(state) if !state.is_interrupted() => Ok(state),
+            // The previous holder may have stopped in the middle of changing a ring.
             LockResult::Taken(state) | LockResult::Abandoned(state) => {
                 with_transport!(&self.channel, t => t.recover(&state))
                     .map_err(|error| self.mark_broken(error))?;
                 Ok(state)
             }
+            // Locking has waited already, so the caller may try again at once.
             LockResult::Busy => Err(call.pause(Until::Elapsed, Duration::ZERO)),
         }
     }
@@ -574,6 +585,7 @@ impl Connection {
             return;
         }
         self.withdraw_offer();
+        // `mark_broken` may have shut the socket down, after which a hang-up proves nothing.
         let daemon_gone = if self.broken.load(Ordering::Acquire) {
             self.daemon_gone.load(Ordering::Acquire)
         } else {
@@ -702,6 +714,7 @@ impl Drop for Connection {
         let mut start = None;
         // The sleeps are counted too, because a test's manual clock stands still meanwhile.
         for _ in 0..LINGER.as_millis() {
+            // The clock is first read when there turns out to be an unread message.
             if !self.has_unread_messages().unwrap_or(false)
                 || start.get_or_insert_with(Instant::now).elapsed() > LINGER
             {

@@ -138,6 +138,8 @@ impl SharedState {
     #[inline(always)]
     pub(super) fn begin(&self, operation: RingOp, next: usize) {
         set(&self.next_index, next as u32);
+        // A request changes `posts` and `sent`, the latter only if it expects a reply. Taking a
+        // message changes one counter, and leaves the second element unused.
         let counters = match operation {
             RingOp::None => [0; 2],
             RingOp::Send | RingOp::Call => [
@@ -164,6 +166,7 @@ impl SharedState {
     pub(super) fn commit(&self, operation: RingOp) {
         compiler_fence(Ordering::SeqCst);
         let next = get(&self.next_index);
+        // These are the new values of the counters, in the order in which `begin` stores them.
         let [first, second] = self.counters.each_ref().map(get);
         match operation {
             RingOp::None => {}
@@ -207,6 +210,7 @@ impl SharedState {
     /// another and was killed. Recovery compares the number with the ring's semaphore, to tell
     /// whether the daemon can see that last request.
     pub(super) fn posts_before(&self) -> u32 {
+        // For a request, `begin` has stored `posts + 1` in the first counter.
         get(&self.counters[0]).wrapping_sub(1)
     }
 

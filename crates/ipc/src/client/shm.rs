@@ -176,8 +176,10 @@ impl<R: Ring> Rings<R> {
         let at = get(&state.event_index) as usize;
         let longest = event.longest();
         let chunk = self.event.read(at, self.max_msg_size, event)?;
+        // Fail before the ring changes, so that an event that is too long stays queued.
         check_size(chunk.len, longest)?;
         state.begin(RingOp::Event, chunk.next);
+        // Despite its name, this never waits: it decrements the count of unread events.
         self.event.try_wait()?;
         self.event.release(at, chunk.next)?;
         state.commit(RingOp::Event);
@@ -246,6 +248,7 @@ impl<R: Ring> Rings<R> {
     /// meanwhile, the next call of this function continues the work.
     #[inline(always)]
     pub(super) fn remove_claimed(&self, state: &SharedState) -> Result<(), Error> {
+        // This many of the batch's events have left the ring already.
         let removed = get(&state.removed_events).wrapping_sub(get(&state.removed_before_offer));
         for _ in removed..claims::claimed(&state.claims) {
             self.take(state, &mut RecvBuf::none())?;
@@ -272,10 +275,12 @@ impl<R: Ring> Rings<R> {
                 }
             }
             if count == chunks {
+                // The semaphore still counts the message, unless it has left the ring already.
                 return Ok(chunks == 0);
             }
             std::thread::sleep(Duration::from_millis(1));
         }
+        // The mismatch has lasted, so it comes from the killed process's decrement.
         Ok(true)
     }
 }
@@ -390,6 +395,7 @@ impl<R: Ring> Transport for Rings<R> {
         // wait. After a fork, the thread counts them afterwards, because its process could be
         // killed in between.
         let counts_first = self.forks.is_unforked();
+        // Repeat as long as at least one request lacks its byte.
         while let (announced, due @ 1..) = state.unannounced() {
             let due = due.min(MAX_NOTIFY_BYTES as u32);
             // `announce` reserves the bytes for this thread, and fails if another was faster.
@@ -472,6 +478,7 @@ impl<R: Ring> Transport for Rings<R> {
             return Ok(None);
         }
         let taken = self.take(state, event)?;
+        // After the last announced event, remove the bytes, which keep the socket readable.
         if state.announced_events() == 0 || !self.event.has_chunk()? {
             remove_notifications(state, socket)?;
         }
@@ -479,6 +486,7 @@ impl<R: Ring> Transport for Rings<R> {
     }
 
     fn has_event(&self) -> bool {
+        // Looking into a ring that is not mapped would take a system call.
         R::IS_MAPPED && self.event.has_chunk().unwrap_or(true)
     }
 
@@ -497,9 +505,11 @@ impl<R: Ring> Transport for Rings<R> {
         // Peek before checking the ring, because the daemon writes an event before its byte.
         let announced = peek_notifications(state, socket)?;
         if self.event.has_chunk()? {
+            // The event can be taken if its byte has arrived, or if the daemon has ended (`None`).
             return Ok(announced != Some(false));
         }
         remove_notifications(state, socket)?;
+        // No event is queued, which is an error if the daemon has closed the socket.
         announced.map(|_| false).ok_or(Error::Disconnected)
     }
 

@@ -98,11 +98,13 @@ impl Server {
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
         events: &mut Vec<ServerEvent>,
     ) {
+        // Return if the client is unknown, or if its handshake is still incomplete.
         let request = match self.pending.get_mut(id).map(PendingConnection::read) {
             None | Some(Ok(None)) => return,
             // A malformed handshake gets no response.
             Some(request) => request.ok().flatten(),
         };
+        // The client is removed in any case. Without a valid request, that closes its socket.
         let (Some(pending), Some(request)) = (self.pending.remove(id), request) else {
             return;
         };
@@ -125,6 +127,7 @@ impl Server {
         request: Handshake,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
     ) -> Result<(ClientInfo, RingSet, u32), i32> {
+        // The listening socket may have been closed since it accepted the client.
         let listener = self.listeners.get(&pending.listener).ok_or(libc::ENOSYS)?;
         if self.connections.len() >= self.limits.connections {
             return Err(libc::EMFILE);

@@ -118,6 +118,7 @@ impl Connection {
         for _ in 0..MAX_READS {
             match sys::recv(self.stream.as_fd(), &mut bytes) {
                 Ok(Transfer::Done(0)) | Err(Error::Disconnected) => return Ok(false),
+                // A full buffer means that more bytes may be waiting.
                 Ok(Transfer::Done(n)) if n == bytes.len() => {}
                 Ok(_) => break,
                 Err(error) => return Err(error),
@@ -169,6 +170,7 @@ impl Connection {
     }
 
     pub(super) fn reply(&mut self, bytes: Vec<u8>) -> Result<(), Error> {
+        // The request counts as answered, even while its reply is queued.
         self.skip_reply();
         self.enqueue(bytes, |connection| &mut connection.replies)?;
         self.flush()
@@ -320,6 +322,7 @@ fn flush_queue(
 }
 
 fn is_disconnect(request: &[u8]) -> bool {
+    // A request begins with its id.
     request.first_chunk() == Some(&DISCONNECT.to_ne_bytes())
 }
 
@@ -367,6 +370,7 @@ impl Server {
     /// connection.
     pub fn set_flow_control(&mut self, conn: ConnId, value: u32) {
         self.update_connection(conn.0, |connection| connection.set_flow_control(value));
+        // The ring may contain requests whose notification bytes were read during flow control.
         if self.connections.contains_key(&conn.0) && value == 0 {
             self.readable.insert(conn.0);
         }

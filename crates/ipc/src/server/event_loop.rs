@@ -53,6 +53,7 @@ impl Server {
         // Start after the connection that was served last, and wrap around.
         let mut before = std::mem::take(&mut self.readable);
         let after = before.split_off(&(self.request_cursor + 1));
+        // Divide the limit among the readable connections, but give each at least one request.
         let batch = (MAX_REQUESTS / (after.len() + before.len()).max(1)).clamp(1, MAX_BATCH);
         let mut waiting = after.into_iter().chain(before);
         let (mut requests, mut bytes) = (0, 0);

@@ -33,6 +33,8 @@ impl Listener {
     /// Listens on the service's socket in `dir`. Other users must have no access to the directory.
     /// With `open`, other users may traverse the directory (mode 0711) and connect.
     pub(super) fn bind(dir: &Path, service: Service, open: bool) -> Result<Self, Error> {
+        // The group and others may never read or write the directory, and traverse it only with
+        // `open`.
         let handle = open_private_dir(dir, if open { 0o066 } else { 0o077 })?;
         let path = dir.join(service.name());
         remove_stale(&path)?;
@@ -181,6 +183,7 @@ impl Server {
     pub(super) fn is_paused(&self, id: u64) -> bool {
         let pending = || self.pending.get(id).map(|pending| pending.listener);
         let connection = || self.connections.get(&id).map(|conn| conn.listener);
+        // An id that belongs to no client is taken as that of a listening socket.
         let listener = || pending().or_else(connection).unwrap_or(id);
         !self.paused.is_empty() && self.paused.contains(&listener())
     }

@@ -165,6 +165,7 @@ impl Server {
     /// connection. In lockstep, the mode for reproducible runs, the action is instead queued until
     /// [`Self::release`].
     pub(super) fn output(&mut self, conn: ConnId, output: Output) {
+        // Nothing is deferred outside of lockstep, or for a connection that has ended.
         let (Some(lockstep), Some(connection)) =
             (&mut self.lockstep, self.connections.get(&conn.0))
         else {
@@ -246,6 +247,7 @@ impl Server {
         for ready in &reported {
             if self.listeners.contains_key(&ready.token) {
                 let listener = ready.token;
+                // Accept all waiting clients. One whose process id cannot be read is dropped.
                 let accepted = std::iter::from_fn(|| self.accept(listener));
                 arrived.extend(accepted.filter_map(|stream| {
                     let pid = crate::sys::peer(stream.as_fd()).ok()?.pid as u32;
@@ -265,6 +267,7 @@ impl Server {
             lockstep.arrived.append(&mut arrived);
             lockstep.last_requests.append(&mut requests);
         }
+        // Only the descriptors that were not handled have been put back.
         self.ready.len() < reported.len()
     }
 
@@ -282,6 +285,7 @@ impl Server {
             self.take_requests(id, usize::MAX, &mut events);
         }
         events.append(&mut self.ended);
+        // The sort is stable, so a connection's requests stay in order, before its disconnect.
         events.sort_by_key(|event| match event {
             ServerEvent::Connected { conn, .. }
             | ServerEvent::Request { conn, .. }
@@ -318,12 +322,14 @@ impl Server {
                 return Some(process);
             }
         }
+        // Otherwise choose among the new clients whose listening socket is not paused.
         let arrived = self.lockstep.as_ref()?.arrived.iter().enumerate();
         let open = arrived.filter(|(_, client)| !self.is_listener_paused(client.listener));
         // Process ids wrap around, so count from the server's own id.
         let rank = |pid: u32| pid.wrapping_sub(std::process::id());
         let (first, _) = open.min_by_key(|(_, client)| (client.listener, rank(client.pid)))?;
         let client = self.lockstep.as_mut()?.arrived.remove(first);
+        // If the listening socket was closed meanwhile, dropping the client disconnects it.
         if self.listeners.contains_key(&client.listener) {
             self.add_pending(client.stream, client.listener, authorize, events);
             // `last_id` is the id that `add_pending` has just given to the client.
@@ -332,6 +338,8 @@ impl Server {
         Some(client.pid)
     }
 
+    /// Returns whether the new clients of a listening socket must keep waiting. That ends when the
+    /// socket is closed, even if it was paused.
     fn is_listener_paused(&self, listener: u64) -> bool {
         self.paused.contains(&listener) && self.listeners.contains_key(&listener)
     }

@@ -73,6 +73,7 @@ impl PendingConnection {
         }
         // Two processes that share a socket must not combine their credentials.
         let credentials = credentials.ok_or(Error::Protocol("a handshake without credentials"))?;
+        // The first read stores the credentials, and each later read is compared with them.
         if *self.credentials.get_or_insert(credentials) != credentials {
             return Err(Error::Protocol("a handshake from several processes"));
         }
@@ -110,6 +111,7 @@ impl PendingConnection {
     /// next.
     pub(super) fn send_refused(&self, errno: i32) {
         let mut response = empty_response();
+        // The error must be negative, because 0 would admit the client.
         response.header.error = -errno.saturating_abs().max(1);
         let _ = self.send(&response);
     }
@@ -194,6 +196,7 @@ impl PendingConnections {
     /// oldest pending connection of the process that has the most. If several processes have
     /// equally many, the oldest connection among them is returned.
     pub(super) fn eviction_candidate(&self) -> Option<u64> {
+        // Ids only grow, so the lowest is the oldest. `Reverse` makes it win a tie in `max`.
         let oldest = self.by_process.values().filter_map(|ids| {
             let oldest = ids.first()?;
             Some((ids.len(), Reverse(*oldest)))
@@ -211,6 +214,7 @@ impl PendingConnections {
     pub(super) fn expire(&mut self, timeout: Duration, limit: usize) {
         for _ in 0..limit {
             match self.by_age.first().copied() {
+                // Dropping the connection closes its socket.
                 Some((since, id)) if since.elapsed() >= timeout => drop(self.remove(id)),
                 _ => break,
             }
@@ -234,6 +238,7 @@ impl PendingConnections {
         update: impl Fn(u64, &PendingConnection) -> Result<(), Error>,
     ) -> Result<(), Error> {
         for id in self.ids_of(listener) {
+            // Removing and inserting the connection keeps `by_age` in step with `since`.
             if let Some(mut pending) = self.remove(id) {
                 update(id, &pending)?;
                 pending.since = since;

@@ -72,6 +72,7 @@ impl RingFiles {
             set(offset, path);
         }
         set(WORD_SIZE, &((data_len / 4) as u32).to_ne_bytes());
+        // The server holds one reference, and the client adds the other.
         set(REFERENCES, &1u32.to_ne_bytes());
         set(SEMAPHORE_FLAGS, &PROCESS_SHARED.to_ne_bytes());
         // The file stays sparse, because most connections use a few pages of their 3 MiB.
@@ -145,6 +146,7 @@ impl Consumer {
     pub(super) fn waiting(&self) -> Result<usize, Error> {
         let counted = self.files.header.get(COUNT)?;
         let waiting = counted.checked_sub(self.lag_chunks).ok_or(MISCOUNTED)? as usize;
+        // Even an empty request occupies a header.
         if waiting > self.capacity() / CHUNK_HEADER {
             return Err(MISCOUNTED);
         }
@@ -163,6 +165,7 @@ impl Consumer {
         self.files.data.read(self.at, &mut first)?;
         let word =
             |i: usize| u32::from_ne_bytes([first[i], first[i + 1], first[i + 2], first[i + 3]]);
+        // The chunk's header has the payload's length at byte 0, and the magic number at byte 4.
         let len = payload_len(word(0), word(4), self.files.max, self.files.data.words())?;
         let end = CHUNK_HEADER + len;
         let chunk = if end <= FIRST_READ {
@@ -190,6 +193,7 @@ impl Consumer {
     fn publish(&mut self) -> Result<(), Error> {
         let chunks = std::mem::take(&mut self.lag_chunks);
         self.lag_words = 0;
+        // The count is at most `MAX_LAG`, so it fits into an `i8`.
         self.files.header.add(COUNT, -(chunks as i8))?;
         self.files.header.set(READ_INDEX, self.at as u32)
     }
@@ -241,6 +245,7 @@ impl Producer {
                 limit: self.files.max,
             });
         }
+        // Fetching the client's index takes system calls, so do that only if the ring seems full.
         if self.free() < payload.len() + CHUNK_MARGIN {
             self.update_read_index()?;
             if self.free() < payload.len() + CHUNK_MARGIN {
@@ -278,6 +283,7 @@ impl Producer {
         if self.ends.is_empty() {
             return self.files.data.words() * 4;
         }
+        // The distance from the write index forward to the read index. One word stays unused.
         let gap = (self.read + self.files.data.words() - self.at) % self.files.data.words();
         gap.saturating_sub(1) * 4
     }

@@ -92,6 +92,7 @@ impl RuntimeDir {
                 .mode(STICKY_BIT | 0o700)
                 .create(&path)
                 .map_err(|error| Error::system("mkdir", error))?;
+            // Start again if another server has taken the new directory for abandoned.
             if let Some(lock) = lock_if_abandoned(&path) {
                 return Ok(Self::new(path, lock));
             }
@@ -247,6 +248,7 @@ fn is_server_name(name: &str) -> bool {
 /// `control`. The name does not suffice, because a user's directory can be called
 /// `quorate-20270103-1200` too.
 fn is_made_by_server(path: &Path) -> bool {
+    // The mask keeps the permissions and the sticky bit. A missing directory gets mode 0.
     let mode = fs::symlink_metadata(path).map_or(0, |meta| meta.mode() & 0o1777);
     let control = fs::symlink_metadata(path.join(CONTROL_SOCKET));
     let has_control_socket = control.is_ok_and(|meta| meta.file_type().is_socket());

@@ -78,6 +78,7 @@ impl Poller {
             n => n.map_err(failed("epoll_wait"))?,
         };
         let ready = |event: &Event| {
+            // Copy the fields, because `Event` is packed on x86-64 and they cannot be borrowed.
             let (flags, data) = (event.flags, event.data);
             Readiness {
                 token: data.u64(),

@@ -62,6 +62,7 @@ impl SocketId {
     }
 
     fn fd(self) -> RawFd {
+        // The cast keeps the lower 32 bits.
         self.0 as RawFd
     }
 
@@ -77,6 +78,7 @@ impl SocketTable {
     fn insert(&self, socket: &OwnedFd) -> Result<(), Error> {
         let new = SocketId::of(socket.as_raw_fd()).ok_or_else(|| Error::last_os("fstat"))?;
         for slot in &self.sockets {
+            // Take the element atomically, unless it still names an open socket.
             let replaced = slot.fetch_update(SeqCst, SeqCst, |old| {
                 (!SocketId(old).is_open()).then_some(new.0)
             });

@@ -77,6 +77,7 @@ fn load_words(from: &[AtomicU32], to: &mut [MaybeUninit<u8>]) {
 /// Copies `bytes` to the byte `offset` with one atomic store per word, and preserves the other
 /// bytes of the first and last word.
 fn store_words(to: &[AtomicU32], offset: usize, mut bytes: &[u8]) {
+    // The position of the first byte within its word. Later words are filled from their start.
     let mut start = offset % 4;
     for to in to[offset / 4..]
         .iter()

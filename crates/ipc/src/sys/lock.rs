@@ -178,12 +178,14 @@ impl<T> ForkShared<T> {
 impl<T> Clone for ForkShared<T> {
     fn clone(&self) -> Self {
         self.clones().fetch_add(1, Ordering::Relaxed);
+        // Copy the pointers and the length, so that both values refer to the same memory.
         Self { ..*self }
     }
 }
 
 impl<T> Drop for ForkShared<T> {
     fn drop(&mut self) {
+        // The counter has only the other clones, so the last one finds 0.
         if self.clones().fetch_sub(1, Ordering::AcqRel) > 0 {
             return;
         }

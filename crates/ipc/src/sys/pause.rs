@@ -179,6 +179,7 @@ impl EventWait {
     /// number. A C library stores that number in an atomic, so that a function such as
     /// `cpg_dispatch` can wait for events without a reference to the connection.
     pub fn to_bits(self) -> u64 {
+        // Descriptors are never negative, so the inverted value is never 0.
         !((self.event as u64) << 32 | self.setup as u64)
     }
 
@@ -196,10 +197,12 @@ impl EventWait {
     pub fn wait(self, limit: Duration) -> PollResult {
         let limit = Some(limit);
         let result = if self.event == self.setup {
+            // One descriptor serves both purposes, so its state is used twice.
             wait_descriptors([(self.event, READ)], limit).map(|[event]| [event; 2])
         } else {
             wait_descriptors([(self.event, READ), (self.setup, END)], limit)
         };
+        // After an error nothing counts as ready, and `errno` reports the error.
         let [mut ready, setup] = result.unwrap_or_default();
         ready.hung_up |= setup.hung_up;
         let errno = result.err().unwrap_or(0);
@@ -214,6 +217,7 @@ pub(crate) fn sleep(time: Duration, hint: usize) {
     let end = now().saturating_add(time);
     let mut left = time;
     while !left.is_zero() {
+        // `poll` takes milliseconds. Round up, so that the last fraction is no busy loop.
         let ms = i32::try_from(left.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX);
         // SAFETY: the address of errno is valid in this thread.
         if poll_nothing(hint, ms) < 0 && unsafe { *libc::__errno_location() } != libc::EINTR {

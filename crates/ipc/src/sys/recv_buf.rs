@@ -99,6 +99,7 @@ impl<'a> RecvBuf<'a> {
     /// These bytes must have been written.
     #[inline(always)]
     pub(super) unsafe fn advance(&mut self, by: usize) {
+        // Taking the slice out keeps its full lifetime, which reborrowing through `self` would not.
         self.left = &mut mem::take(&mut self.left)[by..];
         if let Some(filled) = &mut self.filled {
             **filled += by;

@@ -30,6 +30,7 @@ static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
 
 /// Encodes the `FUTEX_WAKE_OP` operation that adds `delta` to a word.
 fn add(delta: i8) -> u32 {
+    // Cut `delta` to 12 bits of two's complement, and shift it into the operand's place.
     ADD | (i32::from(delta) as u32 & ((1 << OPERAND_BITS) - 1)) << OPERAND_BITS
 }
 

@@ -49,6 +49,7 @@ pub(crate) fn this_thread() -> usize {
 pub(crate) fn kernel_id() -> u32 {
     // Linux numbers a thread's CPU clock with the inverted id of the thread, above three flags.
     const FLAG_BITS: u32 = 3;
+    // If the call fails, this value stays and gives the id 0.
     let mut clock = !0;
     // SAFETY: the thread exists, and `clock` is writable.
     unsafe { libc::pthread_getcpuclockid(libc::pthread_self(), &mut clock) };
@@ -147,6 +148,7 @@ impl Thread {
 
     /// Waits until the thread has ended, and detaches it if that takes longer than `limit`.
     pub fn join(self, limit: Duration) {
+        // `pthread_timedjoin_np` takes an absolute time of the wall clock.
         let end = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default() + limit;
         let end = libc::timespec {
             tv_sec: end.as_secs() as libc::time_t,
@@ -154,6 +156,7 @@ impl Thread {
         };
         // SAFETY: the thread has been neither joined nor detached.
         if unsafe { libc::pthread_timedjoin_np(self.0, ptr::null_mut(), &end) } == 0 {
+            // A thread that was joined must not be detached by `drop`.
             std::mem::forget(self);
         }
     }

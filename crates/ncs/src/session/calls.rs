@@ -73,6 +73,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         // joinable when they exit, instead of detaching themselves.
         if *progress == Deregistration::New {
             core.registered(handle)?;
+            // A simulated cluster may inject an error, which leaves the handle registered.
             let fault = core.reporter.called("NCS_Deregister", b"");
             fault.inspect_err(|code| core.reporter.returned(*code))?;
             core.reporter.returned(Code::Success);
@@ -359,6 +360,7 @@ fn holder_for_fault<C>(core: &Core<C>, handle: u32) -> Result<u32, Code> {
     let own = node_bit(membership.node);
     Ok(match membership.machine.view(handle)?.members & !own {
         0 => own,
+        // Keep only the lowest bit that is set.
         others => 1 << others.trailing_zeros(),
     })
 }

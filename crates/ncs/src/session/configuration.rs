@@ -24,6 +24,7 @@ impl ConfiguredNode {
     pub(super) fn resolve(&self) -> Option<IpAddr> {
         let text = self.address.as_deref()?;
         let parsed = text.parse().ok();
+        // The resolver requires a port, whose value does not matter. Take its first address.
         parsed.or_else(|| Some((text, 0).to_socket_addrs().ok()?.next()?.ip()))
     }
 }

@@ -129,6 +129,7 @@ impl Connections {
     /// Blocks until corosync has sent an event, another thread has signalled the eventfd `wakeup`,
     /// or `limit` has passed. Resets the eventfd.
     pub(super) fn wait(&self, limit: Option<Duration>) -> Result<(), Error> {
+        // Each connection has one descriptor for events, and one for the daemon's exit.
         let ([a, b], [c, d], [e, f]) = (
             self.cpg.descriptors(),
             self.quorum.descriptors(),
@@ -207,6 +208,7 @@ pub(super) fn leaving_nodes(event: Event<'_>) -> Vec<u32> {
 /// Subscribes to votequorum's notifications, and returns the ids of the nodes that are shutting
 /// down cleanly now. corosync answers the subscription with the state of all nodes.
 fn track_leaving_nodes(votes: &VoteQuorum) -> Result<Vec<u32>, Error> {
+    // The 0 is the context that corosync repeats in each event, which is not needed here.
     votes.track_start(0, CS_TRACK_CHANGES)?;
     let mut buffer = EventBuffer::new();
     let mut leaving = Vec::new();

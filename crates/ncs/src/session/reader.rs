@@ -98,6 +98,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             options = core.next_options.take().unwrap_or(options);
             let is_requested = |registration| registration == Registration::Requested;
             let mut handles = core.handles.values();
+            // The thread ends unless a registration waits for a new membership.
             if !handles.any(|handle| is_requested(handle.registration)) {
                 let reader = core.threads.reader.take();
                 core.retire(reader);
@@ -166,6 +167,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             call.caller.missed_checks += 1;
         }
         for handle in core.handles.values_mut() {
+            // A registration's result can be missed only once it is known.
             let is_over = handle.registration != Registration::Requested;
             handle.caller.missed_checks += u32::from(is_over);
         }
@@ -253,6 +255,8 @@ impl<C: Copy + Send + 'static> Reader<C> {
         Ok(())
     }
 
+    /// Passes one event of the cpg service to the machine, and returns whether there was one.
+    /// `read_quorum` and `read_votes` do the same for their services.
     fn read_cpg(&mut self) -> Result<bool, Error> {
         let Some(event) = self.connections.cpg.next_event(&mut self.cpg)? else {
             return Ok(false);
@@ -323,6 +327,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
         let Some(pending) = self.flush_or_close(&mut core) else {
             return ControlFlow::Break(());
         };
+        // Restart or stop the timer when the machine's wait for its peers changes.
         if self.peer_wait.map(|(ring, _)| ring) != pending.peers {
             self.peer_wait = pending.peers.map(|ring| (ring, Instant::now()));
         }
@@ -331,6 +336,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
         let must_resend = pending.has_output || pending.survey.is_some();
         self.report_busy(&mut core, must_resend || pending.peers.is_some());
         let until_retry = RETRY_TRANSFER_AFTER.saturating_sub(self.progressed.elapsed());
+        // Sleep for the shortest timeout that applies, or until the next event if none does.
         let timeouts = [
             must_resend.then_some(RESEND_AFTER),
             (has_results || pending.peers.is_some()).then_some(CHECK_INTERVAL),

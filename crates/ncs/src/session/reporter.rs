@@ -126,6 +126,7 @@ fn write(run_dir: &Path, kind: ReportKind) -> Option<()> {
 /// test scenario does not intercept the function.
 fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
     let path = run_dir.join(function);
+    // Usually there is no socket, so fail before trying two ways to connect.
     path.metadata()?;
     let mut socket = UnixStream::connect(path).or_else(|_: io::Error| {
         // The path may be too long for the address of a socket.

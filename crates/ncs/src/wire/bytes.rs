@@ -13,6 +13,7 @@ pub(crate) trait Wire: Sized {
     fn read(from: &mut Reader<'_>) -> Result<Self, WireError>;
 }
 
+/// A cursor over received bytes, which holds the part that has not been decoded yet.
 pub(crate) struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -60,6 +61,7 @@ fn write_len(len: usize, out: &mut Vec<u8>) {
     u32::try_from(len).unwrap_or(u32::MAX).write(out);
 }
 
+/// Implements `Wire` for each listed integer type.
 macro_rules! integers {
     ($($integer:ty)*) => {$(
         impl Wire for $integer {
@@ -111,6 +113,7 @@ impl Wire for bool {
     }
 }
 
+/// An option is encoded as a `bool`, followed by the value if there is one.
 impl<T: Wire> Wire for Option<T> {
     fn write(&self, out: &mut Vec<u8>) {
         self.is_some().write(out);
@@ -136,6 +139,8 @@ impl<A: Wire, B: Wire> Wire for (A, B) {
     }
 }
 
+/// Implements `Wire` for each listed collection, as its length followed by its elements. `: Ord`
+/// after a name adds that bound for the elements.
 macro_rules! lists {
     ($($List:ident $(: $Bound:ident)?)*) => {$(
         impl<T: Wire $(+ $Bound)?> Wire for $List<T> {
@@ -163,10 +168,12 @@ impl<K: Wire + Ord, V: Wire> Wire for BTreeMap<K, V> {
     }
 
     fn read(from: &mut Reader<'_>) -> Result<Self, WireError> {
+        // Each entry is read as a pair of a key and a value.
         (0..from.len()?).map(|_| from.get()).collect()
     }
 }
 
+/// Bytes are copied as a whole. This does not overlap with `lists!`, because `u8` is not `Wire`.
 impl Wire for Vec<u8> {
     fn write(&self, out: &mut Vec<u8>) {
         write_len(self.len(), out);

@@ -178,6 +178,7 @@ pub(crate) struct Fragment {
     pub(crate) bytes: Vec<u8>,
 }
 
+// Each line lists a struct's fields in the order in which they are encoded: see `bytes.rs`.
 structs! {
     Incarnation { ring, initiator, instance }
     JoinAnnounce { instance, ring, addresses }
@@ -227,6 +228,8 @@ macro_rules! messages {
     };
 }
 
+// A row reads `kind number: variant and its fields`. A field after a semicolon is not encoded,
+// because the kind number implies its value.
 messages! {
     1: JoinAnnounce(announce),
     2: MemberState { ring, epoch, head },
@@ -249,12 +252,14 @@ messages! {
 impl Message {
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
         let mut from = Reader::new(bytes);
+        // The header consists of the magic number, the version and the kind.
         let (protocol, kind): ((u32, u16), u16) = from.get()?;
         if protocol != (MAGIC, VERSION) {
             return Err(WireError::Unknown);
         }
         let message = Self::read_fields(kind, &mut from)?;
         from.finish()?;
+        // Reject values that are well encoded, but exceed the limits on nodes or fragments.
         let is_valid = match &message {
             Self::JoinAnnounce(announce) => announce.addresses.len() <= MAX_NODES as usize,
             Self::Votes(votes) => votes.nodes.len() <= MAX_NODES as usize,
