@@ -63,6 +63,7 @@ impl AwaitedFds {
     /// Forgets all awaited descriptors but the first `count`, because their wait has ended, and
     /// closes the duplicates that were made of them.
     pub(crate) fn truncate(&self, count: usize) {
+        // Each entry is overwritten with `FD_MASK`, which means descriptor -1 and no duplicate.
         let removed = self.used().iter().skip(count);
         removed
             .filter_map(|entry| copy_in(entry.swap(FD_MASK, SeqCst)))

@@ -42,6 +42,7 @@ pub(crate) fn after_opening(fd: c_int, flags: c_int) -> c_int {
         } else if file.len == 0 {
             file.disk.tell(DiskAction::FindsEmpty(file.id));
         }
+        // `O_SYNC` includes the bit of `O_DSYNC`.
         if flags & libc::O_DSYNC != 0 {
             file.hide_syncs(HiddenSyncs::OfUnreportedWrites);
         }

@@ -17,7 +17,7 @@ use quorate_preload_protocol::waits::WaitKind;
 use crate::randomness::random;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, kernel_poll, readable};
-use crate::sockets::socket_timeouts::{Direction, option, transfer_parts};
+use crate::sockets::socket_timeouts::{Direction::Receive, option, transfer_parts};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, set_errno};
 use crate::support::fd::status;
@@ -78,7 +78,8 @@ pub(crate) fn await_input(
 
 /// Reads by calling `original`. With a seeded schedule, first waits until there is something to
 /// read.
-fn read_by(fd: c_int, original: impl Fn(c_int) -> ssize_t) -> ssize_t {
+fn read_in_turn(fd: c_int, original: impl Fn(c_int) -> ssize_t) -> ssize_t {
+    // Try the read once without blocking, by setting `O_NONBLOCK` for its duration.
     // SAFETY: `F_GETFL` and `F_SETFL` take no pointers. No other thread runs during this turn, so
     // none can notice the temporary flag.
     let attempt = || unsafe {
@@ -101,11 +102,13 @@ fn read_by(fd: c_int, original: impl Fn(c_int) -> ssize_t) -> ssize_t {
 ///
 /// `buffer` must describe writable memory.
 unsafe fn after_read(fd: c_int, buffer: iovec, result: ssize_t) -> ssize_t {
+    // An error or an empty read needs no adjustment. `readv` may have read beyond its first buffer.
     let Ok(size @ 1..) = usize::try_from(result).map(|size| size.min(buffer.iov_len)) else {
         return result;
     };
     // SAFETY: `size` is at most `buffer.iov_len`, and the caller guarantees that many bytes.
     unsafe {
+        // A timerfd returns one `u64`. The call corrects it, and is false for a cancelled timer.
         if size == size_of::<u64>() && !timerfd::after_read(fd, buffer.iov_base) {
             return fail(libc::ECANCELED) as ssize_t;
         }
@@ -122,12 +125,16 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn read(fd: c_int, buffer: *mut c_void, size: size_t) -> ssize_t {
-        let (original, part) = (read::original()?, iovec { iov_base: buffer, iov_len: size });
+        let original = read::original()?;
+        let part = iovec { iov_base: buffer, iov_len: size };
         // SAFETY: the program passes a writable buffer of `size` bytes, as read(2) requires.
         unsafe {
             // `timed` is the result if `fd` is a socket with a timeout. Otherwise read as usual.
-            let timed = (size > 0).then(|| transfer_parts(Direction::Receive, fd, &part, 1)).flatten();
-            Some(timed.unwrap_or_else(|| after_read(fd, part, read_by(fd, |fd| original(fd, buffer, size)))))
+            let timed = if size > 0 { transfer_parts(Receive, fd, &part, 1) } else { None };
+            timed.or_else(|| {
+                let result = read_in_turn(fd, |fd| original(fd, buffer, size));
+                Some(after_read(fd, part, result))
+            })
         }
     }
 
@@ -143,9 +150,10 @@ interpose! {
         // SAFETY: the program passes `count` valid parts, as readv(2) requires. There is a first
         // part if any bytes were read.
         unsafe {
-            transfer_parts(Direction::Receive, fd, parts, count).or_else(|| match read_by(fd, |fd| original(fd, parts, count)) {
-                result @ 1.. => Some(after_read(fd, *parts, result)),
-                result => Some(result),
+            // `transfer_parts` handles a socket with a timeout. Otherwise read as usual.
+            transfer_parts(Receive, fd, parts, count).or_else(|| {
+                let result = read_in_turn(fd, |fd| original(fd, parts, count));
+                Some(if result > 0 { after_read(fd, *parts, result) } else { result })
             })
         }
     }

@@ -76,6 +76,7 @@ pub(crate) fn flags_of(fd: c_int) -> c_int {
 
 /// Returns whether a descriptor has `O_SYNC` or `O_DSYNC`, so that each write syncs the file.
 pub(crate) fn is_synchronous(fd: c_int) -> bool {
+    // `O_SYNC` includes the bit of `O_DSYNC`.
     flags_of(fd) & libc::O_DSYNC != 0
 }
 

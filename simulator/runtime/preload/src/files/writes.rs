@@ -182,7 +182,9 @@ unsafe fn flush(stream: *mut FILE, original: impl FnOnce() -> c_int) -> Option<c
         let size = __fpending(stream);
         let fd = keeping_errno(|| libc::fileno(stream));
         let write = Write::copying(fd, std::ptr::null(), size);
-        if write.make(|| if original() == 0 { size as ssize_t } else { -1 })? < 0 {
+        // A flush that succeeds has written all pending bytes.
+        let written = write.make(|| if original() == 0 { size as ssize_t } else { -1 })?;
+        if written < 0 {
             __fpurge(stream);
             *stream.cast::<c_int>() |= ERROR_SEEN;
             return Some(libc::EOF);
@@ -247,9 +249,10 @@ interpose! {
         unsafe {
             // There are three cases: a file that the simulator tracks, a socket with a timeout, and
             // any other descriptor, which gets the original call.
-            let original = || unannounced::call(|| original(fd, buffer, size));
-            let written = (size > 0).then(|| Write::new(fd, buffer, size).make(original)).flatten();
-            Some(written.or_else(|| transfer_parts(Direction::Send, fd, &part_of(buffer, size), 1)).unwrap_or_else(original))
+            let plain = || unannounced::call(|| original(fd, buffer, size));
+            let to_file = if size > 0 { Write::new(fd, buffer, size).make(plain) } else { None };
+            let to_socket = || transfer_parts(Direction::Send, fd, &part_of(buffer, size), 1);
+            Some(to_file.or_else(to_socket).unwrap_or_else(plain))
         }
     }
 
@@ -257,9 +260,12 @@ interpose! {
         let original = writev::original()?;
         // SAFETY: the program passes `count` valid parts, as writev(2) requires.
         unsafe {
-            let original = || unannounced::call(|| original(fd, parts, count));
-            let written = Disk::current().and_then(|_| Write::of_parts(fd, parts, count).make(original));
-            Some(written.or_else(|| transfer_parts(Direction::Send, fd, parts, count)).unwrap_or_else(original))
+            // The three cases are those of `write`.
+            let plain = || unannounced::call(|| original(fd, parts, count));
+            let write_file = |_| Write::of_parts(fd, parts, count).make(plain);
+            let to_file = Disk::current().and_then(write_file);
+            let to_socket = || transfer_parts(Direction::Send, fd, parts, count);
+            Some(to_file.or_else(to_socket).unwrap_or_else(plain))
         }
     }
 
@@ -295,9 +301,9 @@ interpose! {
         unsafe {
             let fd = keeping_errno(|| libc::fileno(stream));
             before_closing(fd, fd);
-            let (flushed, reason) = (flush(stream, || write(stream))?, errno());
+            let (flushed, flush_error) = (flush(stream, || write(stream))?, errno());
             let closed = close(stream);
-            Some(if flushed == 0 { closed } else { fail(reason) })
+            Some(if flushed == 0 { closed } else { fail(flush_error) })
         }
     }
 }

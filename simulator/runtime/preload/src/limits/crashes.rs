@@ -25,18 +25,22 @@ pub(crate) const CRASH_SIGNALS: [c_int; 7] = [
 ];
 
 /// Reports that this process is about to die of the signal that `info` describes.
-pub(crate) fn of_self(info: &siginfo_t) {
+pub(crate) fn report_own_crash(info: &siginfo_t) {
     let process = std::process::id() as pid_t;
     let signal = info.si_signo;
-    // SAFETY: a signal with a code of at most `SI_USER` was sent by a process, so `si_pid` is set.
-    let is_sent = info.si_code <= libc::SI_USER && unsafe { info.si_pid() } != process;
-    // A signal from another process is no crash. The first process of a program reports as for any
-    // other failure. A descendant reports a crash, unless it belongs to a scenario's check.
-    if is_sent {
+    // The kernel's own signals have positive codes, and those of `kill` or `abort` do not.
+    let has_sender = info.si_code <= libc::SI_USER;
+    // SAFETY: `si_pid` is read only if a process has sent the signal, and is then set.
+    let is_from_other_process = has_sender && unsafe { info.si_pid() } != process;
+    if is_from_other_process {
+        // This is no crash, although it will look like one to the parent.
         report(Fact::Sent { process, signal });
     } else if !first_process::is_descendant() {
-        exits::of_self(Cause::Crash(signal));
+        // The process with which a program has started reports a crash like any other failure.
+        exits::report_own_failure(Cause::Crash(signal));
     } else if !is_check() {
+        // This is a descendant of a program under test. A check, which is a command with which the
+        // scenario verifies the cluster, is not under test, so its crashes are left out.
         report(Fact::Crash {
             process,
             signal,
@@ -46,13 +50,17 @@ pub(crate) fn of_self(info: &siginfo_t) {
     }
 }
 
-/// Reports a child's crash if its `status` from `wait` shows one.
-pub(crate) fn of_child(process: pid_t, status: c_int) {
-    let is_crash = libc::WIFSIGNALED(status) && CRASH_SIGNALS.contains(&libc::WTERMSIG(status));
+/// Reports the crash of the child `process` if its `status` from `wait` shows one.
+pub(crate) fn report_child_crash(process: pid_t, status: c_int) {
+    let signal = libc::WTERMSIG(status);
+    let is_crash = libc::WIFSIGNALED(status) && CRASH_SIGNALS.contains(&signal);
+    // Only a program that Quorate has started has the variable `FIRST_PROCESS`.
     if is_crash && FIRST_PROCESS.get().is_some() && !is_check() {
+        // The child is gone, so its name is unknown. The empty name and the parent 0 tell the
+        // cluster that this report comes from the parent.
         report(Fact::Crash {
             process,
-            signal: libc::WTERMSIG(status),
+            signal,
             name: "",
             parent: 0,
         });
@@ -62,7 +70,9 @@ pub(crate) fn of_child(process: pid_t, status: c_int) {
 /// Tells the cluster that this process is about to send a signal such as SIGSEGV, so that the
 /// receiver's death is not taken for a crash. `receiver` is the argument of `kill`.
 pub(crate) fn before_sending(receiver: pid_t, signal: c_int) {
+    // A signal to the process itself does count as a crash, so it is not reported here.
     if CRASH_SIGNALS.contains(&signal) && receiver as u32 != std::process::id() {
+        // A receiver of 0 or less means a group of processes, for which the report has 0.
         report(Fact::Sent {
             process: receiver.max(0),
             signal,

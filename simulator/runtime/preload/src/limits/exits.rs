@@ -48,7 +48,7 @@ static START: extern "C" fn() = start;
 /// a handler that reports the exit status.
 extern "C" fn start() {
     extern "C" fn at_exit(status: c_int, _: *mut c_void) {
-        of_exit(status);
+        report_exit_status(status);
     }
     if !is_unsupervised() {
         return;
@@ -88,7 +88,7 @@ pub(crate) fn are_reported() -> bool {
 
 /// Reports a failure of this process to the cluster, unless `quorate run` has started the program,
 /// and so learns of the failure by itself.
-pub(crate) fn of_self(cause: Cause<'_>) {
+pub(crate) fn report_own_failure(cause: Cause<'_>) {
     if !are_reported() {
         return;
     }
@@ -126,10 +126,11 @@ pub(super) fn omit_exit() {
 }
 
 /// Reports that this process exits with `status`, unless that is a success.
-fn of_exit(status: c_int) {
+fn report_exit_status(status: c_int) {
+    // The kernel keeps only the lowest byte of an exit status.
     let status = status & 0xff;
     if status != 0 && !IS_EXIT_OMITTED.load(Relaxed) {
-        of_self(Cause::Exit(status));
+        report_own_failure(Cause::Exit(status));
     }
 }
 
@@ -137,12 +138,12 @@ interpose! {
     missing ();
 
     fn _exit(status: c_int) -> () {
-        of_exit(status);
+        report_exit_status(status);
         None
     }
 
     fn _Exit(status: c_int) -> () {
-        of_exit(status);
+        report_exit_status(status);
         None
     }
 }

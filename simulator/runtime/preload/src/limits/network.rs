@@ -97,6 +97,7 @@ fn report_sending(socket: Socket) {
 /// in corosync.conf.
 fn bind_if_unbound(fd: c_int) {
     let (own, len) = raw_address_of(fd);
+    // An IPv4 address has its port at the same place.
     if own.sin6_port == 0 {
         // SAFETY: `raw_address_of` limits `len` to the size of the local `own`.
         keeping_errno(|| unsafe { bind(fd, (&raw const own).cast(), len) });

@@ -29,6 +29,7 @@ const SYS_FUTEX_WAIT: c_long = 455;
 /// Describes the timeout of a futex wait: returns the index of that argument, the epoch of its
 /// clock, and whether the timeout is relative. Returns `None` for any other system call.
 fn timeout_of(number: c_long, arguments: [usize; 6]) -> Option<(usize, Epoch, bool)> {
+    // In the newer system calls, the clock is the argument after the timeout.
     let with_clock = |at: usize| Some((at, Epoch::of(arguments[at + 1] as clockid_t)?, false));
     let operation = match number {
         libc::SYS_futex => arguments[1] as c_int,
@@ -76,11 +77,13 @@ unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
     // A plain operation wakes up to `count` waiters of one address, and does nothing else.
     let is_plain = match operation {
         libc::FUTEX_WAKE => true,
+        // A set of all bits matches every waiter.
         libc::FUTEX_WAKE_BITSET => bits as u32 == u32::MAX,
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE | libc::FUTEX_WAKE_OP => false,
         _ => return None,
     };
     turns::regain();
+    // The kernel wakes one waiter even if the count is 0 or negative.
     let count = (count as c_int).max(1) as usize;
     // Wake the threads that wait in this library first. The kernel gets the rest of the count.
     let mut parked = 0;
@@ -187,6 +190,8 @@ unsafe fn park(
     let mut is_first = true;
     let attempt = |is_woken: bool| {
         let has_changed = || word.load(Ordering::SeqCst) != value as u32;
+        // The value is true only in the first attempt. Later, a changed word stands for the wake-up
+        // of a shared futex, which this library cannot see.
         match std::mem::take(&mut is_first) {
             _ if is_woken => Some(0),
             true => has_changed().then_some(libc::EAGAIN),

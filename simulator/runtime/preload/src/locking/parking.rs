@@ -34,9 +34,11 @@ pub(crate) fn until<R>(
     mut attempt: impl FnMut(bool) -> Option<R>,
     mut block: impl FnMut(c_int, Option<timespec>) -> c_int,
 ) -> Result<R, c_int> {
+    // A thread without a slot cannot queue, so each of its attempts counts as a wake-up.
     let Some(slot) = ThreadSlot::own() else {
         return wait.until(|| attempt(true), block);
     };
+    // `wake` marks a thread as woken by clearing the address in its slot.
     let is_woken = || slot.address.load(SeqCst) != address;
     let enqueue = || {
         slot.ticket.store(TICKETS.fetch_add(1, SeqCst), SeqCst);
@@ -49,6 +51,7 @@ pub(crate) fn until<R>(
             // A woken thread queues again before its attempt, in case the attempt fails.
             || attempt(is_woken().then(enqueue).is_some()),
             |socket, timeout| {
+                // The result 1 tells `Wait::until` that the next attempt may succeed.
                 if is_woken() {
                     1
                 } else {

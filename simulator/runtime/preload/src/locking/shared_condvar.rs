@@ -28,6 +28,7 @@ pub(super) struct SharedCondition(*mut pthread_cond_t);
 fn flags_field() -> Option<usize> {
     static KNOWN: AtomicUsize = AtomicUsize::new(0);
 
+    // 0 means that the index has not been found yet.
     if let known @ 1.. = KNOWN.load(Ordering::Relaxed) {
         return Some(known);
     }

@@ -118,6 +118,7 @@ pub(crate) unsafe fn check_in_path(file: *const c_char) {
             .as_ref()
             .map_or(c"/bin:/usr/bin", |_| CStr::from_ptr(list));
         for directory in list.to_bytes().split(|byte| *byte == b':') {
+            // An empty entry of `PATH` means the working directory.
             let directory = if directory.is_empty() {
                 b"."
             } else {

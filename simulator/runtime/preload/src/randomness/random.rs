@@ -42,6 +42,7 @@ fn number() -> Option<u64> {
 /// Returns whether a descriptor is `/dev/random` or `/dev/urandom`.
 fn is_device(fd: c_int) -> bool {
     let meta = keeping_errno(|| status(fd));
+    // The device numbers are 1:8 for `/dev/random` and 1:9 for `/dev/urandom`.
     meta.st_mode & libc::S_IFMT == libc::S_IFCHR
         && [libc::makedev(1, 8), libc::makedev(1, 9)].contains(&meta.st_rdev)
 }

@@ -98,6 +98,7 @@ pub(crate) fn with_variable<R>(start: impl FnOnce(Extra<'_>) -> R) -> R {
     if !is_seeded() {
         return start(None);
     }
+    // Two numbers of 20 digits and a colon fill the buffer exactly, so the write cannot fail.
     let (mut value, seed) = ([0; 41], SEED.load(Ordering::Relaxed));
     let _ = write!(&mut value[..], "{seed:020}:{:020}", next_key());
     start(Some((STREAM, &value)))

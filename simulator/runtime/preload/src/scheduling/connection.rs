@@ -273,6 +273,7 @@ impl Connection {
         let (start, size) = (bytes.as_mut_ptr(), bytes.len());
         // SAFETY: `start` and `size` describe the writable local array `bytes`.
         match unsafe { direct!(SYS_recvfrom(self.fd(), start, size, libc::MSG_DONTWAIT)) } {
+            // Only the end of the stream or a reset shows that the simulator has gone.
             1.. => Ok(WaitReply::from_bytes(&bytes)),
             -1 if errno() == libc::EAGAIN => Ok(None),
             -1 if errno() != libc::ECONNRESET => Err(()),

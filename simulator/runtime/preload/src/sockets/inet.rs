@@ -39,6 +39,7 @@ pub(crate) unsafe fn parse(address: *const sockaddr, len: socklen_t) -> Option<S
 /// operation that wakes nobody, because nearly every seccomp filter permits futexes.
 pub(crate) fn is_unmapped(address: *const sockaddr) -> bool {
     const COMPARE: c_int = libc::FUTEX_CMP_REQUEUE | libc::FUTEX_PRIVATE_FLAG;
+    // A futex must be aligned to 4 bytes.
     let word = address.addr() & !3;
     // SAFETY: the kernel only reads the word, and reports an invalid address as an error.
     keeping_errno(|| unsafe { direct!(SYS_futex(word, COMPARE, 0, 0, word, 0)) } < 0 && errno() == libc::EFAULT)

@@ -81,6 +81,7 @@ fn is_trusted(dir: c_int) -> bool {
     // SAFETY: `geteuid` takes no pointers. The direct call returns the kernel's value, like
     // `status`, even under fakeroot.
     let own = unsafe { direct!(SYS_geteuid(0)) } as libc::uid_t;
+    // `status` gives all zeros after an error. 0o022 are the write bits of the group and of others.
     let is_open = meta.st_mode != 0;
     is_open && (meta.st_uid == 0 || meta.st_uid == own) && meta.st_mode & 0o022 == 0
 }

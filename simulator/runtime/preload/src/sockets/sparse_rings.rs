@@ -20,8 +20,12 @@ interpose! {
     fn posix_fallocate(fd: c_int, offset: off_t, len: off_t) -> c_int {
         let original = posix_fallocate::original()?;
         // For a ring buffer, report success without allocating anything.
+        if is_ring(fd) {
+            return Some(0);
+        }
+        // `posix_fallocate` is `fallocate` with mode 0.
         // SAFETY: `posix_fallocate` takes no pointers.
-        is_ring(fd).then_some(0).or_else(|| allocate(fd, 0, offset, len, || unsafe { original(fd, offset, len) }))
+        allocate(fd, 0, offset, len, || unsafe { original(fd, offset, len) })
     }
 
     fn posix_fallocate64(fd: c_int, offset: off_t, len: off_t) -> c_int {
@@ -57,6 +61,7 @@ fn is_ring(fd: c_int) -> bool {
     // SAFETY: `link` is a NUL-terminated string, and the call is limited to the length of `path`.
     let len =
         keeping_errno(|| unsafe { libc::readlink(link, path.as_mut_ptr().cast(), path.len()) });
+    // After an error, `len` is -1, which is out of range and gives an empty path.
     let path = path.get(..len as usize).unwrap_or_default();
     // Compare only the name of the cluster's directory, because its path may contain symbolic
     // links.

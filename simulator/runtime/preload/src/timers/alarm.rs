@@ -46,6 +46,8 @@ fn create_marker_timer() -> Option<()> {
     // SAFETY: the path is a NUL-terminated string, all zeros is a valid `sigevent`, and the timer's
     // id is written to a temporary.
     unsafe {
+        // The caller has got no reply. So there is a simulator out of reach if this process has a
+        // virtual clock, and may be one if the process cannot enter the node's directory.
         let is_cut_off =
             libc::access(run_dir()?.as_ptr(), libc::X_OK) != 0 || Clock::current().is_some();
         // `swap` records this process, so that it creates only one timer. A forked child has
@@ -101,8 +103,9 @@ interpose! {
     }
 
     fn ualarm(value: useconds_t, interval: useconds_t) -> useconds_t {
-        let [value, interval] = [value, interval].map(|time| nanoseconds_of(timeval { tv_sec: 0, tv_usec: time.into() }));
-        Some((set(value?, interval?)?.remaining / 1000) as useconds_t)
+        let value_ns = nanoseconds_of(timeval { tv_sec: 0, tv_usec: value.into() })?;
+        let interval_ns = nanoseconds_of(timeval { tv_sec: 0, tv_usec: interval.into() })?;
+        Some((set(value_ns, interval_ns)?.remaining / 1000) as useconds_t)
     }
 }
 
@@ -111,7 +114,9 @@ interpose! {
 
     fn setitimer(which: c_int, new: *const itimerval, old: *mut itimerval) -> c_int {
         // The other timers count CPU time, and stay with the kernel.
-        (which == libc::ITIMER_REAL as c_int).then_some(())?;
+        if which != libc::ITIMER_REAL as c_int {
+            return None;
+        }
         // SAFETY: the program passes null or a valid `itimerval`. Linux takes null for a stopped
         // timer.
         let before = match unsafe { new.as_ref() } {
@@ -123,7 +128,9 @@ interpose! {
     }
 
     fn getitimer(which: c_int, now: *mut itimerval) -> c_int {
-        (which == libc::ITIMER_REAL as c_int && !now.is_null()).then_some(())?;
+        if which != libc::ITIMER_REAL as c_int || now.is_null() {
+            return None;
+        }
         // SAFETY: the program passes null or a writable `itimerval`.
         Some(unsafe { write_setting(request(TimerId::Alarm, TimerAction::Get)?, now) })
     }

@@ -146,6 +146,7 @@ pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     let clock = (owner != 0 && owner == own_process())
         .then(Clock::current)
         .flatten();
+    // The request concerns all POSIX timers, so `Alarm` is only a placeholder for the id.
     let request = TimerRequest(TimerId::Alarm, TimerAction::Exec);
     let announce = |clock| atomically(|| open(clock, |_| request));
     let connection = clock.and_then(announce);

@@ -58,6 +58,7 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn timerfd_create(clock_id: clockid_t, flags: c_int) -> c_int {
+        // Unknown flags are left to the original, which rejects them.
         let is_known = flags & !(libc::TFD_CLOEXEC | libc::TFD_NONBLOCK) == 0;
         let (clock, epoch) = (Clock::current()?, Epoch::of(clock_id).filter(|_| is_known)?);
         let create = TimerAction::Create { is_date: epoch == Epoch::Unix, notification: Notification::default() };
@@ -97,6 +98,7 @@ interpose! {
         });
         Some(match before {
             None => fail(libc::EIO),
+            // As in Linux, the new setting applies, but the call reports an unread cancellation.
             Some(before) if before.cancelled != 0 && setting.cancels && setting.value != 0 => fail(libc::ECANCELED),
             // SAFETY: the program passes null or a writable `itimerspec`.
             Some(before) => unsafe { write_setting(before, old) },

@@ -119,8 +119,9 @@ unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut
             ));
             libc::raise(first);
         }
+        // If the unwinder faults, this handler must run again, and not one of the program's.
         install(libc::SIGSEGV, handler());
-        crashes::of_self(&*info);
+        crashes::report_own_crash(&*info);
         turns::unscheduled(|| write_from_caller(&*info, context));
         // The signal arrives when this handler returns, so the core dump shows the instruction that
         // has crashed.

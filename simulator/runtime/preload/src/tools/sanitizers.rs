@@ -82,7 +82,7 @@ pub(super) fn find_death_callback_setter() -> *mut c_void {
 extern "C" fn on_death() {
     record(c"a sanitizer has ended the process");
     // The sanitizer exits by a system call of its own, by default with this status.
-    exits::of_self(Cause::Exit(1));
+    exits::report_own_failure(Cause::Exit(1));
 }
 
 #[used]
@@ -112,7 +112,7 @@ fn record(line: &CStr) {
     let Some(path) = variable(SANITIZER_LOG) else {
         let line = line.to_str().unwrap_or_default().trim_end();
         let line = Text::new(format_args!("{line:.LONGEST_LINE$}"));
-        return exits::of_self(Cause::Sanitizer(line.as_str()));
+        return exits::report_own_failure(Cause::Sanitizer(line.as_str()));
     };
     let parts = [line.to_bytes(), b"\n"].map(iovec_of);
     let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND | libc::O_CLOEXEC;

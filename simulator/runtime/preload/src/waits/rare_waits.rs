@@ -1,6 +1,10 @@
 //! Interposes the less common functions with a timeout: the timed joins of threads, and the timed
 //! waits for message queues, System V semaphores, asynchronous I/O and name lookups.
 //!
+//! All of them wait in the same way. A closure `attempt` calls the C library's function with a
+//! real timeout that is short or has already expired. `timed_waits::wait` repeats the attempt until
+//! it has a result, or until the program's own timeout has passed in virtual time.
+//!
 //! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
 //! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
@@ -11,64 +15,79 @@ use quorate_preload_protocol::waits::WaitKind;
 
 use crate::locking::timed_waits::{self, Object, time_until};
 use crate::scheduling::wait::Wait;
-use crate::support::errno::{error_of, fail, result_of};
+use crate::support::errno::{errno, error_of, fail, result_of};
 use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, Epoch, nanoseconds_at};
 
-/// Runs the C function `call`, which takes a relative timeout, so that `timeout` passes in virtual
+/// The error with which `gai_suspend` reports that a signal has interrupted it.
+const EAI_INTR: c_int = -104;
+
+/// What a timed join waits for. Like a lock that processes share, a thread can end without this
+/// library's knowledge. It has no address, so 0 stands in for one.
+const THREAD_END: Object = Object::Shared(0);
+
+/// Repeats `attempt` until it has a result, or until the relative `timeout` has passed in virtual
 /// time. Returns 0 or an error number. Returns `None` if the process runs in real time, or if
 /// `timeout` is null or invalid.
 ///
-/// `attempt` calls the C library's function with a real timeout, and returns 0 or an error.
-/// `timed_out` is the error by which that function reports a timeout.
+/// `attempt` calls a function of the C library with a real timeout, and returns 0 or an error.
+/// `timeout_error` is the error by which that function reports a timeout. `function_name` only
+/// names the wait in the simulator's reports.
 ///
 /// # Safety
 ///
 /// `timeout` must be null or point to a valid `timespec`.
-unsafe fn wait_for(
-    call: &'static str,
+unsafe fn wait_with_relative_timeout(
+    function_name: &'static str,
     timeout: *const timespec,
-    timed_out: c_int,
+    timeout_error: c_int,
     attempt: impl Fn(&timespec) -> c_int,
 ) -> Option<c_int> {
     let clock = Clock::regained()?;
     // SAFETY: the caller passes null or a valid `timespec`.
-    let deadline = clock.after(unsafe { nanoseconds_at(timeout) }?);
+    let timeout_ns = unsafe { nanoseconds_at(timeout) }?;
+    let deadline = clock.after(timeout_ns);
+    let wait = Wait::new(clock, WaitKind::Sliced, function_name, deadline);
     // `timed_waits::wait` knows a timeout only as `ETIMEDOUT`, so translate in both directions.
-    let replace = |error, from, to| if error == from { to } else { error };
-    let wait = Wait::new(clock, WaitKind::Sliced, call, deadline);
-    let error = timed_waits::wait(wait, Object::Other, Epoch::Boot, |until| {
-        let error = attempt(&time_until(Epoch::Boot, until));
-        replace(error, timed_out, libc::ETIMEDOUT)
+    let translate = |error, from, to| if error == from { to } else { error };
+    let error = timed_waits::wait(wait, Object::Other, Epoch::Boot, |real_deadline| {
+        let error = attempt(&time_until(Epoch::Boot, real_deadline));
+        translate(error, timeout_error, libc::ETIMEDOUT)
     });
-    Some(replace(error, libc::ETIMEDOUT, timed_out))
+    Some(translate(error, libc::ETIMEDOUT, timeout_error))
 }
 
+// These functions return 0 or an error number. A signal handler does not end a join.
 interpose! {
     missing libc::ENOSYS;
 
-    fn pthread_timedjoin_np(thread: pthread_t, result: *mut *mut c_void, until: *const timespec) -> c_int {
+    fn pthread_timedjoin_np(
+        thread: pthread_t, result: *mut *mut c_void, until: *const timespec
+    ) -> c_int {
         let original = pthread_timedjoin_np::original()?;
         // SAFETY: the program's arguments are valid for `pthread_timedjoin_np`, and only the
         // timeout is replaced, by a local value.
-        unsafe {
-            let wait = timed_waits::timed("pthread_timedjoin_np", Epoch::Unix, until)?.uninterruptible();
-            // A thread's end is no lock whose release this library sees, so it has no address.
-            Some(timed_waits::wait(wait, Object::Shared(0), Epoch::Unix, |until| original(thread, result, until)))
-        }
+        let attempt = |until: &timespec| unsafe { original(thread, result, until) };
+        // SAFETY: the program passes null or a valid `timespec`.
+        let wait = unsafe { timed_waits::timed("pthread_timedjoin_np", Epoch::Unix, until) }?;
+        Some(timed_waits::wait(wait.uninterruptible(), THREAD_END, Epoch::Unix, attempt))
     }
 
-    fn pthread_clockjoin_np(thread: pthread_t, result: *mut *mut c_void, clock: clockid_t, until: *const timespec) -> c_int {
-        let (original, epoch) = (pthread_clockjoin_np::original()?, Epoch::of(clock)?);
+    fn pthread_clockjoin_np(
+        thread: pthread_t, result: *mut *mut c_void, clock: clockid_t, until: *const timespec
+    ) -> c_int {
+        let original = pthread_clockjoin_np::original()?;
+        let epoch = Epoch::of(clock)?;
         // SAFETY: the program's arguments are valid for `pthread_clockjoin_np`, and only the
         // timeout is replaced, by a local value.
-        unsafe {
-            let wait = timed_waits::timed("pthread_clockjoin_np", epoch, until)?.uninterruptible();
-            Some(timed_waits::wait(wait, Object::Shared(0), epoch, |until| original(thread, result, clock, until)))
-        }
+        let attempt = |until: &timespec| unsafe { original(thread, result, clock, until) };
+        // SAFETY: the program passes null or a valid `timespec`.
+        let wait = unsafe { timed_waits::timed("pthread_clockjoin_np", epoch, until) }?;
+        Some(timed_waits::wait(wait.uninterruptible(), THREAD_END, epoch, attempt))
     }
 }
 
+// This function returns 0 or one of the `EAI_*` errors of name lookups.
 interpose! {
     missing libc::EAI_SYSTEM;
 
@@ -76,12 +95,16 @@ interpose! {
         let original = gai_suspend::original()?;
         // SAFETY: the program's arguments are valid for `gai_suspend`, and only the timeout is
         // replaced, by a local value.
-        let error = unsafe { wait_for("gai_suspend", timeout, libc::EAI_AGAIN, |rest| original(requests, count, rest)) }?;
-        const EAI_INTR: c_int = -104;
+        let error = unsafe {
+            let attempt = |timeout: &timespec| original(requests, count, timeout);
+            wait_with_relative_timeout("gai_suspend", timeout, libc::EAI_AGAIN, attempt)?
+        };
         Some(if error == libc::EINTR { EAI_INTR } else { error })
     }
 }
 
+// These functions fail with -1 and `errno`. `error_of` turns such a result into the error number
+// that an attempt must return, and `result_of` turns it back.
 interpose! {
     missing fail(libc::ENOSYS);
 
@@ -89,7 +112,10 @@ interpose! {
         let original = aio_suspend::original()?;
         // SAFETY: the program's arguments are valid for `aio_suspend`, and only the timeout is
         // replaced, by a local value.
-        unsafe { wait_for("aio_suspend", timeout, libc::EAGAIN, |rest| error_of(original(requests, count, rest))) }.map(result_of)
+        unsafe {
+            let attempt = |timeout: &timespec| error_of(original(requests, count, timeout));
+            wait_with_relative_timeout("aio_suspend", timeout, libc::EAGAIN, attempt).map(result_of)
+        }
     }
 
     fn aio_suspend64(requests: *const c_void, count: c_int, timeout: *const timespec) -> c_int {
@@ -102,12 +128,13 @@ interpose! {
         queue: mqd_t, message: *mut c_char, size: size_t, priority: *mut c_uint, until: *const timespec
     ) -> ssize_t {
         let original = mq_timedreceive::original()?;
+        // An attempt returns only an error number, so the message's length is kept here.
         let received = std::cell::Cell::new(0);
         let attempt = |until: &timespec| {
             // SAFETY: the program's arguments are valid for `mq_timedreceive`, and only the timeout
             // is replaced, by a local value.
             received.set(unsafe { original(queue, message, size, priority, until) });
-            error_of(if received.get() < 0 { -1 } else { 0 })
+            if received.get() < 0 { errno() } else { 0 }
         };
         // SAFETY: the program passes null or a valid `timespec`.
         let wait = unsafe { timed_waits::timed("mq_timedreceive", Epoch::Unix, until) }?;
@@ -123,27 +150,34 @@ interpose! {
         let original = mq_timedsend::original()?;
         // SAFETY: the program's arguments are valid for `mq_timedsend`, and only the timeout is
         // replaced, by a local value.
-        unsafe {
-            let wait = timed_waits::timed("mq_timedsend", Epoch::Unix, until)?;
-            let attempt = |until: &timespec| error_of(original(queue, message, size, priority, until));
-            Some(result_of(timed_waits::wait(wait, Object::Other, Epoch::Unix, attempt)))
-        }
+        let send = |until: &timespec| unsafe { original(queue, message, size, priority, until) };
+        let attempt = |until: &timespec| error_of(send(until));
+        // SAFETY: the program passes null or a valid `timespec`.
+        let wait = unsafe { timed_waits::timed("mq_timedsend", Epoch::Unix, until) }?;
+        Some(result_of(timed_waits::wait(wait, Object::Other, Epoch::Unix, attempt)))
     }
 
-    fn semtimedop(set: c_int, operations: *mut sembuf, count: size_t, timeout: *const timespec) -> c_int {
-        let original = semtimedop::original().filter(|_| Clock::current().is_some())?;
-        // An operation with `IPC_NOWAIT` fails with the same error as a timeout, so leave it to the
-        // original.
-        let no_wait = |at: usize| {
-            // SAFETY: the program passes `count` operations, and `at` is less than `count`.
-            let flags = unsafe { (*operations.add(at)).sem_flg };
+    fn semtimedop(
+        set: c_int, operations: *mut sembuf, count: size_t, timeout: *const timespec
+    ) -> c_int {
+        let original = semtimedop::original()?;
+        // In real time, leave the call to the original.
+        Clock::current()?;
+        let has_nowait_flag = |index: usize| {
+            // SAFETY: the program passes `count` operations, and `index` is less than `count`.
+            let flags = unsafe { (*operations.add(index)).sem_flg };
             c_int::from(flags) & libc::IPC_NOWAIT != 0
         };
-        if (0..count).any(no_wait) {
+        // An operation with `IPC_NOWAIT` fails with the same error as a timeout, so leave it to the
+        // original too.
+        if (0..count).any(has_nowait_flag) {
             return None;
         }
         // SAFETY: the program's arguments are valid for `semtimedop`, and only the timeout is
         // replaced, by a local value.
-        unsafe { wait_for("semtimedop", timeout, libc::EAGAIN, |rest| error_of(original(set, operations, count, rest))) }.map(result_of)
+        unsafe {
+            let attempt = |timeout: &timespec| error_of(original(set, operations, count, timeout));
+            wait_with_relative_timeout("semtimedop", timeout, libc::EAGAIN, attempt).map(result_of)
+        }
     }
 }

@@ -19,7 +19,11 @@ use crate::support::scratch;
 use crate::time::clock::{Clock, timespec_of, timeval_of};
 use crate::waits::poll::poll_wait;
 
+/// The number of descriptors that one word of a set covers.
 const BITS: usize = u64::BITS as usize;
+
+/// The `poll` event that corresponds to each of the three sets of `select`.
+const POLL_EVENTS: [c_short; 3] = [libc::POLLIN, libc::POLLOUT, libc::POLLPRI];
 
 /// The program's three descriptor sets for `select`: for reading, writing and exceptions. Each set
 /// is null or has `words` 64-bit words.
@@ -66,17 +70,18 @@ impl Sets {
     /// Each set must be null or have at least `count` bits.
     unsafe fn list(self, count: usize, each: &mut dyn FnMut(c_int, c_short)) -> bool {
         (0..count).all(|fd| {
-            // SAFETY: the closure is called only for sets that are not null, and `fd` is less than
-            // `count`.
-            let word =
-                |set: *mut fd_set| unsafe { set.cast::<u64>().add(fd / BITS).read_unaligned() };
-            let sets = self
-                .sets
-                .into_iter()
-                .zip([libc::POLLIN, libc::POLLOUT, libc::POLLPRI]);
-            let chosen =
-                sets.filter(|(set, _)| !set.is_null() && word(*set) >> (fd % BITS) & 1 != 0);
-            let events = chosen.fold(0, |events, (_, event)| events | event);
+            let is_in = |set: *mut fd_set| {
+                // SAFETY: the closure is called only for sets that are not null, and `fd` is less
+                // than `count`.
+                let word = unsafe { set.cast::<u64>().add(fd / BITS).read_unaligned() };
+                word & (1 << (fd % BITS)) != 0
+            };
+            let mut events: c_short = 0;
+            for (set, event) in self.sets.into_iter().zip(POLL_EVENTS) {
+                if !set.is_null() && is_in(set) {
+                    events |= event;
+                }
+            }
             if events != 0 {
                 each(fd as c_int, events);
             }
@@ -148,11 +153,12 @@ fn keep_closed(sets: &mut [u64], count: usize) -> c_int {
     let mut closed = 0;
     for set in sets.chunks_mut(count.div_ceil(BITS).max(1)) {
         for (at, word) in set.iter_mut().enumerate() {
-            let bits = (0..BITS).filter(|bit| *word >> bit & 1 != 0 && at * BITS + bit < count);
-            *word = bits
-                .filter(|bit| !is_open(at * BITS + bit))
-                .map(|bit| 1 << bit)
-                .sum();
+            for bit in 0..BITS {
+                let fd = at * BITS + bit;
+                if *word & (1 << bit) != 0 && (fd >= count || is_open(fd)) {
+                    *word &= !(1 << bit);
+                }
+            }
             closed += word.count_ones() as c_int;
         }
     }
@@ -201,9 +207,10 @@ unsafe fn select_for(
             let copies = sets.copy_to(copy, sets.words);
             let mut ready = kernel_select(count, copies, Some(timespec_of(0)), mask);
             // `EBADF` on a later attempt means that a descriptor was closed during the wait.
-            if std::mem::replace(&mut has_waited, true) && ready < 0 && errno() == libc::EBADF {
+            if has_waited && ready < 0 && errno() == libc::EBADF {
                 ready = keep_closed(std::slice::from_raw_parts_mut(copy, 3 * sets.words), count);
             }
+            has_waited = true;
             let is_over = ready > 0 || (ready == 0 && clock.now() >= wait.deadline);
             if is_over {
                 sets.copy_from(copies);
@@ -214,6 +221,7 @@ unsafe fn select_for(
     };
     let block = |socket: c_int, timeout| {
         // Add the simulator's socket, if there is one, to the copy of the set for reading.
+        // Without a socket, which is then -1, the bit is 0 and changes nothing.
         let (at, bit) = usize::try_from(socket).map_or((0, 0), |at| (at, 1_u64 << (at % BITS)));
         let highest = count.max(at + 1);
         let words = highest.div_ceil(BITS);
@@ -222,6 +230,7 @@ unsafe fn select_for(
         let ready = scratch::with_words(3 * words, |copy| unsafe {
             let (copies, word) = (sets.copy_to(copy, words), copy.add(at / BITS));
             *word |= bit;
+            // The socket does not count as one of the program's ready descriptors.
             match kernel_select(highest, copies, timeout, mask) {
                 ready @ 1.. => ready - c_int::from(*word & bit != 0),
                 other => other,

@@ -24,26 +24,42 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn sigtimedwait(set: *const sigset_t, info: *mut siginfo_t, timeout: *const timespec) -> c_int {
-        let (clock, original) = (Clock::regained()?, sigtimedwait::original()?);
-        // `take` calls the original, and adds the count of missed expirations to a timer's signal.
+        let clock = Clock::regained()?;
+        let original = sigtimedwait::original()?;
+        // This calls the original, and adds the count of missed expirations to a timer's signal.
         // SAFETY: `set` and `info` are the program's arguments for `sigtimedwait`, and `timeout` is
         // null or a local value.
-        let take = |timeout: *const timespec| unsafe { overruns::fill_in(original(set, info, timeout), info) };
+        let take_signal = |timeout: *const timespec| unsafe {
+            overruns::fill_in(original(set, info, timeout), info)
+        };
+        // Without a timeout, the thread can block in the kernel.
         if timeout.is_null() {
-            return Some(crate::waits::unannounced::call(|| take(timeout)));
+            return Some(crate::waits::unannounced::call(|| take_signal(timeout)));
         }
-        // SAFETY: the program passes a valid `timespec`, and the mask is null.
-        let wait = unsafe { poll_wait(clock, "sigtimedwait", clock.timeout_at(timeout)?, std::ptr::null()) };
-        let attempt = || Some(take(&timespec_of(0))).filter(|signal| *signal >= 0 || errno() != libc::EAGAIN);
+        // SAFETY: the program passes a valid `timespec`.
+        let timeout_ns = unsafe { clock.timeout_at(timeout) }?;
+        // SAFETY: the mask is null.
+        let wait = unsafe { poll_wait(clock, "sigtimedwait", timeout_ns, std::ptr::null()) };
+        // The wait alternates between `attempt`, which takes a pending signal, and `block`.
+        let attempt = || {
+            let signal = take_signal(&timespec_of(0));
+            (signal >= 0 || errno() != libc::EAGAIN).then_some(signal)
+        };
         // A signalfd is readable while one of the signals is pending, and polling does not take it.
         let block = |socket, timeout| {
+            let open = signalfd::original();
             // SAFETY: `set` is the program's signal set, which the kernel has just accepted in the
             // attempt.
-            let pending = signalfd::original().map_or(-1, |open| unsafe { open(-1, set, libc::SFD_CLOEXEC) });
-            with_cleanup(close, pending as usize as *mut c_void, || wait.poll(readable(pending), socket, timeout))
+            let signal_fd = open.map_or(-1, |open| unsafe { open(-1, set, libc::SFD_CLOEXEC) });
+            let poll = || wait.poll(readable(signal_fd), socket, timeout);
+            with_cleanup(close, signal_fd as usize as *mut c_void, poll)
         };
-        let result = wait.until(attempt, block);
-        Some(result.unwrap_or_else(|error| fail(if error == libc::ETIMEDOUT { libc::EAGAIN } else { error })))
+        match wait.until(attempt, block) {
+            Ok(signal) => Some(signal),
+            // `sigtimedwait` reports a timeout as `EAGAIN`.
+            Err(libc::ETIMEDOUT) => Some(fail(libc::EAGAIN)),
+            Err(error) => Some(fail(error)),
+        }
     }
 }
 

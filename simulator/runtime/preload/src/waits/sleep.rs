@@ -76,6 +76,7 @@ interpose! {
 }
 
 interpose! {
+    // `thrd_sleep` returns -1 after a signal, and another negative value for any other failure.
     missing -2;
 
     fn thrd_sleep(time: *const timespec, rest: *mut timespec) -> c_int {

@@ -91,6 +91,7 @@ interpose! {
 
     fn wait4(process: pid_t, status: *mut c_int, options: c_int, usage: *mut rusage) -> pid_t {
         let original = wait4::original()?;
+        // The status shows a crash, so get it even if the program does not want it.
         let mut own = 0;
         let status = if status.is_null() { &raw mut own } else { status };
         // SAFETY: `status` is the program's pointer or points to `own`, and the other arguments are
@@ -106,7 +107,7 @@ interpose! {
         }
         if child > 0 {
             // SAFETY: `status` is not null, and the kernel has just written to it.
-            crashes::of_child(child, unsafe { *status });
+            crashes::report_child_crash(child, unsafe { *status });
         }
         Some(child)
     }
