@@ -33,6 +33,7 @@ impl Faults {
     pub(crate) fn new(faults: Vec<Fault>, seed: u64) -> Self {
         Faults {
             list: faults.into_iter().map(|fault| (fault, 0)).collect(),
+            // The inverted seed gives other numbers than the event queue's generator.
             rng: Rng::new(!seed),
             used: BTreeSet::new(),
             changes: 1,

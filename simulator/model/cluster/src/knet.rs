@@ -384,6 +384,7 @@ impl Knet {
         merge: SideMerge,
         backoff_from: Option<Duration>,
     ) -> Option<Downtime> {
+        // The numbers of the links whose bits are set in the mask.
         let links = (0..8).filter(|link| running.working_links & (1 << link) != 0);
         let of_links: Option<Vec<_>> = links
             .map(|link| self.link_downtime(node, running.config.pings(link)?, merge, backoff_from))

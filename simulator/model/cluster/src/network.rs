@@ -90,11 +90,11 @@ impl Endpoint {
     ///
     /// This node must be running and not paused, have that link working, and know the other node
     /// under the right address. No partition or cut may separate the two.
-    fn reaches(&self, (id, other): (NodeId, &Endpoint), link: usize) -> bool {
+    fn reaches(&self, id: NodeId, other: &Endpoint, link: usize) -> bool {
         (self.partition, self.island) == (other.partition, other.island)
-            && self.links_up() & 1 << link != 0
+            && has_link(self.links_up(), link)
             && self.known.contains(&id)
-            && self.config.moved_links(&other.config, id) & 1 << link == 0
+            && !has_link(self.config.moved_links(&other.config, id), link)
             && self.state.is_reachable()
     }
 }
@@ -113,6 +113,17 @@ struct Class {
 }
 
 impl Class {
+    /// Returns whether a node has the same network settings as the nodes of this class. A node
+    /// without a working link reaches nobody, so it fits no class and gets one of its own.
+    fn fits(&self, node: &Endpoint) -> bool {
+        let has_same_list = Arc::ptr_eq(&self.known, &node.known) || self.known == node.known;
+        has_same_list
+            && Arc::ptr_eq(&self.config, &node.config)
+            && self.island == node.island
+            && self.links == node.links_up()
+            && self.links != 0
+    }
+
     /// Returns whether packets pass between all nodes of this class, a set of nodes with equal
     /// network settings, and all nodes of `other`. That requires a common working link, no cut
     /// between them, and node lists that name each other.
@@ -230,8 +241,11 @@ impl Network {
     pub(crate) fn cut(&mut self, from: &[Node], to: &[Node]) -> Result<(), Node> {
         self.cuts
             .push([from, to].map(|end| end.iter().copied().collect()));
-        self.divide_into_islands(&self.running())
-            .inspect_err(|_| drop(self.cuts.pop()))
+        let result = self.divide_into_islands(&self.running());
+        if result.is_err() {
+            self.cuts.pop();
+        }
+        result
     }
 
     /// Returns the nodes whose corosync is not down, including the paused nodes.
@@ -280,9 +294,9 @@ impl Network {
             }
         }
         for (number, island) in islands.into_iter().enumerate() {
-            island
-                .into_iter()
-                .for_each(|node| self.endpoints[node].island = number);
+            for node in island {
+                self.endpoints[node].island = number;
+            }
         }
         Ok(())
     }
@@ -301,9 +315,9 @@ impl Network {
         self.partition(&BTreeMap::new(), 0);
         self.qnetd_partition = None;
         self.cuts.clear();
-        self.nodes
-            .values()
-            .for_each(|node| self.endpoints[*node].island = 0);
+        for &node in self.nodes.values() {
+            self.endpoints[node].island = 0;
+        }
     }
 
     /// Returns the ids of `nodes`, divided into the sets that partitions and cuts separate. Failed
@@ -332,32 +346,36 @@ impl Network {
     /// Takes one link of a node down or brings it up, and tells knet of the change.
     pub(crate) fn set_link(&mut self, node: Node, link: u8, up: bool, now: Duration) {
         let own = &self.endpoints[node];
-        let pings = own.config.pings(link.into());
-        if let (Some(pings), false) = (pings, own.state == DaemonState::Down) {
-            // In passive mode only the common link with the highest priority carries traffic. If
-            // that link fails and another remains, no data passes until knet has switched over.
-            let is_in_use = |other: &Endpoint| {
-                // The links are listed backwards, so that the lowest number wins among equal
-                // priorities.
-                let common = (0..8)
-                    .rev()
-                    .filter(|it| own.links_up() & other.links_up() & 1 << it != 0);
-                let priority = |link: &u8| own.config.pings((*link).into()).map(|it| it.priority);
-                common.clone().count() > 1 && common.max_by_key(priority) == Some(link)
-            };
-            let others = self
-                .nodes()
-                .filter(|other| *other != node && self.reaches(own.group, *other));
-            // The braces move the iterator, which `any` must borrow mutably.
-            let carries_traffic = { others }.any(|other| is_in_use(&self.endpoints[other]));
-            if !up && own.config.is_passive() && carries_traffic {
+        let is_running = own.state != DaemonState::Down;
+        if let Some(pings) = own.config.pings(link.into()).filter(|_| is_running) {
+            // If the link in use fails, no data passes until knet has switched to another.
+            if !up && own.config.is_passive() && self.needs_failover(node, link) {
                 self.knet.fail_over(node, pings, now);
             }
             self.knet.link_changed(pings, now);
         }
-        let cut = &mut self.endpoints[node].cut_links;
-        // Set the link's bit if it goes down, and otherwise clear it.
-        *cut = *cut & !(1 << link) | u8::from(!up) << link;
+        if up {
+            self.endpoints[node].cut_links &= !(1 << link);
+        } else {
+            self.endpoints[node].cut_links |= 1 << link;
+        }
+    }
+
+    /// Returns whether `link` carries the traffic between `node` and some peer, while another
+    /// common link could take over. In knet's passive mode, only the common link with the highest
+    /// priority carries traffic.
+    fn needs_failover(&self, node: Node, link: u8) -> bool {
+        let own = &self.endpoints[node];
+        let priority = |link: &u8| own.config.pings((*link).into()).map(|it| it.priority);
+        let is_peer = |other: &Node| *other != node && self.reaches(own.group, *other);
+        self.nodes().filter(is_peer).any(|peer| {
+            let common = own.links_up() & self.endpoints[peer].links_up();
+            let is_common = |link: &u8| has_link(common, usize::from(*link));
+            // The links are listed backwards, so that the lowest number wins among equal
+            // priorities.
+            let in_use = (0..8).rev().filter(is_common).max_by_key(priority);
+            common.count_ones() > 1 && in_use == Some(link)
+        })
     }
 
     /// Finds a node among `all` that has working links to two nodes which share no working link
@@ -404,27 +422,12 @@ impl Network {
         link: usize,
         now: Duration,
     ) -> (bool, u32, u32) {
-        let histories = nodes.map(|node| &self.history[node]);
-        // `start` is when the first node's corosync last started, and `changes` are the times since
-        // then at which either node's state has changed.
-        let running = histories[0]
-            .rsplit(|(_, end)| end.state == DaemonState::Down)
-            .next();
-        let start = running.and_then(<[_]>::first).map_or(now, |(at, _)| *at);
-        let changes = histories
-            .iter()
-            .copied()
-            .flatten()
-            .map(|(at, _)| start.max(*at));
-        // Whether packets passed at `time`, judged by the states that both nodes had then.
-        let is_up = |time: Duration| {
-            let [one, other] = histories
-                .map(|history| history[..history.partition_point(|(at, _)| *at <= time)].last());
-            one.zip(other).is_some_and(|((_, one), (_, other))| {
-                is_link_up([(nodes[0].id(), one), (nodes[1].id(), other)], link)
-            })
-        };
-        let pings = self.endpoints[nodes[0]].config.pings(link);
+        let [own, peer] = nodes;
+        let start = self.started_at(own).unwrap_or(now);
+        // The times since that start at which either node's state has changed.
+        let states = self.history[own].iter().chain(&self.history[peer]);
+        let changes: BTreeSet<Duration> = states.map(|(at, _)| start.max(*at)).collect();
+        let pings = self.endpoints[own].config.pings(link);
         // The link follows the network at once if it has no pings, or comes up for the first time.
         let downtime = |ups: u32, lost_at, answered_from| match pings {
             Some(pings) if ups > 0 => {
@@ -433,7 +436,7 @@ impl Network {
                     answered_from,
                     backoff_from: None,
                 };
-                self.knet.downtime(nodes[0], pings, outage)
+                self.knet.downtime(own, pings, outage)
             }
             _ => Some(Downtime {
                 down: lost_at,
@@ -442,25 +445,51 @@ impl Network {
         };
         // Replay both nodes' histories. `lost_at` is the beginning of the current outage, and an
         // outage counts only if knet has noticed it.
-        let (mut ups, mut is_down, mut lost_at) = (0, false, Some(start));
-        for time in BTreeSet::from_iter(changes) {
-            if !is_up(time) {
+        let mut ups = 0;
+        let mut is_down = false;
+        let mut lost_at = Some(start);
+        for time in changes {
+            if !self.passed_packets(nodes, link, time) {
                 lost_at.get_or_insert(time);
-            } else if let Some(Downtime { down, up }) =
-                lost_at.take().and_then(|at| downtime(ups, at, time))
-            {
+                continue;
+            }
+            let noticed = lost_at.and_then(|at| downtime(ups, at, time));
+            lost_at = None;
+            if let Some(Downtime { down, up }) = noticed {
                 is_down = (down..up).contains(&now);
                 ups += u32::from(up <= now);
             }
         }
         // An outage that still lasts shows once the pings have timed out, or at once if the peer's
         // corosync has stopped.
-        let has_stopped = self.state(nodes[1]) == DaemonState::Down;
+        let has_stopped = self.state(peer) == DaemonState::Down;
         let goes_down = |at| downtime(ups, at, now).is_some_and(|it| it.down <= now);
         is_down |= lost_at.is_some_and(|at| has_stopped || goes_down(at));
         // The link has gone down once before each time that it came up, and once more if it is
         // down.
         (!is_down, ups + u32::from(is_down), ups)
+    }
+
+    /// Returns when a node's running corosync has started, or `None` if the node is down.
+    fn started_at(&self, node: Node) -> Option<Duration> {
+        let mut runs = self.history[node].rsplit(|(_, it)| it.state == DaemonState::Down);
+        // The first piece from the end is the latest run.
+        runs.next()?.first().map(|(at, _)| *at)
+    }
+
+    /// Returns the state that a node had at `time`, or `None` if its history begins later.
+    fn endpoint_at(&self, node: Node, time: Duration) -> Option<&Endpoint> {
+        let history = &self.history[node];
+        let count = history.partition_point(|(at, _)| *at <= time);
+        history[..count].last().map(|(_, endpoint)| endpoint)
+    }
+
+    /// Returns whether a link between two nodes passed packets in both directions at `time`.
+    fn passed_packets(&self, [one, other]: [Node; 2], link: usize, time: Duration) -> bool {
+        let [first, second] = [one, other].map(|node| self.endpoint_at(node, time));
+        first.zip(second).is_some_and(|(first, second)| {
+            first.reaches(other.id(), second, link) && second.reaches(one.id(), first, link)
+        })
     }
 
     /// Recomputes between which nodes packets pass (the sides), and which nodes also have their
@@ -489,29 +518,19 @@ impl Network {
                 continue;
             }
             let classes = partitions.entry(endpoint.partition).or_default();
-            let (list, links) = (&endpoint.known, endpoint.links_up());
-            // A node without a working link reaches nobody, so it gets a class of its own.
-            let is_same = |class: &&mut Class| {
-                let same_list = Arc::ptr_eq(&class.known, list) || class.known == *list;
-                same_list
-                    && Arc::ptr_eq(&class.config, &endpoint.config)
-                    && class.island == endpoint.island
-                    && class.links == links
-                    && links != 0
-            };
-            match classes.iter_mut().find(is_same) {
+            match classes.iter_mut().find(|class| class.fits(endpoint)) {
                 Some(class) => class.members.push(node),
                 None => classes.push(Class {
                     island: endpoint.island,
-                    known: Arc::clone(list),
+                    known: Arc::clone(&endpoint.known),
                     config: Arc::clone(&endpoint.config),
-                    links,
+                    links: endpoint.links_up(),
                     members: vec![node],
                 }),
             }
         }
         let first_unused = self.assign_sides(partitions);
-        self.hold_apart(now, first_unused)
+        self.assign_groups(now, first_unused)
     }
 
     /// Works out which running nodes can exchange packets, and gives each such set a number, which
@@ -551,7 +570,7 @@ impl Network {
     /// Nodes need more than passing packets for that: knet must also have marked their links up.
     /// Nodes that still wait for their links get new numbers, starting at `first`. Any other node
     /// gets its `side`, the number of the set of nodes that its packets reach.
-    fn hold_apart(&mut self, now: Duration, first: usize) -> bool {
+    fn assign_groups(&mut self, now: Duration, first: usize) -> bool {
         let mut facts = BTreeMap::new();
         for node in self.running() {
             let endpoint = &self.endpoints[node];
@@ -564,7 +583,9 @@ impl Network {
             facts.insert(node, running);
         }
         self.knet.update(now, &facts);
-        let (mut numbers, mut has_changed) = (BTreeMap::new(), false);
+        // The nodes of one side that wait for the same links share a new number.
+        let mut numbers = BTreeMap::new();
+        let mut has_changed = false;
         for node in Vec::from_iter(facts.into_keys()) {
             let endpoint = &mut self.endpoints[node];
             let holds = self.knet.holds_of(node, now);
@@ -574,13 +595,14 @@ impl Network {
             } else {
                 *numbers.entry((endpoint.side, holds)).or_insert(next)
             };
-            has_changed |= std::mem::replace(&mut endpoint.group, group) != group;
+            has_changed |= endpoint.group != group;
+            endpoint.group = group;
         }
         has_changed
     }
 }
 
-/// Returns whether a link between two nodes works in both directions.
-fn is_link_up([one, other]: [(NodeId, &Endpoint); 2], link: usize) -> bool {
-    one.1.reaches(other, link) && other.1.reaches(one, link)
+/// Returns whether the set `links`, in which bit N stands for link N, contains `link`.
+fn has_link(links: u8, link: usize) -> bool {
+    links & (1 << link) != 0
 }

@@ -16,6 +16,8 @@ use quorate_scenario::{DaemonState, Nodes, Operation, ProgramAction, Situation, 
 
 use crate::cluster::{Cluster, OperationError, ViolationKind};
 
+// A call such as `self.now()` in `now` is no recursion. It calls `Cluster`'s own method of that
+// name, which takes precedence over the trait's.
 impl Nodes for Cluster {
     fn now(&self) -> Duration {
         self.now()
@@ -44,6 +46,7 @@ impl Nodes for Cluster {
 
     fn rings(&self) -> u64 {
         let engines = self.nodes().filter_map(|node| self.engine(node));
+        // Every new ring raises a sequence number, and so changes this sum.
         engines.fold(0, |sum, engine| sum.wrapping_add(engine.ring().seq))
     }
 

@@ -167,13 +167,15 @@ impl Checker {
         // Compare the node with the first node that made the same transition. Both must have
         // received the same messages in the old ring.
         let old = from.and_then(|from| self.rings.get(&from));
+        // A node that has just started counts as coming from a ring of its own.
         let alone = [node];
         let nodes = if from.is_none() && stayed.is_empty() {
             &alone
         } else {
             stayed
         };
-        let transition = new.transition(node, from, nodes, old.map_or(&alone, |old| &old.members));
+        let old_members: &[u32] = old.map_or(&alone[..], |old| &old.members[..]);
+        let transition = new.transition(node, from, nodes, old_members);
         let other = transition.ok_or(Error::Transition { node, ring })?;
         if old.is_some_and(|old| old.received(node) != old.received(other)) {
             return Err(Error::Atomicity { node, other, ring });
@@ -190,7 +192,8 @@ impl Checker {
     /// If the delivery violates a rule of extended virtual synchrony.
     pub fn message(&mut self, node: u32, sender: u32, number: u64) -> Result<(), Error> {
         let receiver = self.nodes.entry(node).or_default();
-        if let Some((last, has_stayed)) = receiver.last.insert(sender, (number, true)) {
+        let previous = receiver.last.insert(sender, (number, true));
+        if let Some((last, has_stayed)) = previous {
             if number <= last || (has_stayed && number - last > 1) {
                 return Err(Error::SenderOrder {
                     node,
@@ -217,19 +220,19 @@ impl Checker {
             .rings
             .iter()
             .any(|(other, ring)| *other != key && has_it(ring));
-        let ring = self
+        let history = self
             .rings
             .get_mut(&key)
             .filter(|ring| !is_elsewhere && contains(&ring.members, sender));
-        ring.ok_or(wrong_ring)?
-            .receive(node, (sender, number))
-            .map_err(|other| {
-                let ring = RingId {
-                    node: NodeId(key.0),
-                    seq: key.1,
-                };
-                Error::TotalOrder { node, other, ring }
-            })
+        let history = history.ok_or(wrong_ring)?;
+        history.receive(node, (sender, number)).map_err(|other| {
+            let (representative, seq) = key;
+            let ring = RingId {
+                node: NodeId(representative),
+                seq,
+            };
+            Error::TotalOrder { node, other, ring }
+        })
     }
 
     /// Records that a node's corosync has ended, so that its next ring counts as the first after a
@@ -242,7 +245,8 @@ impl Checker {
     /// Counts one more member as having left the ring `key`, if there is one. Once all members have
     /// left, discards what the checker has stored about that ring.
     fn leave(&mut self, key: Option<SortableRingId>) {
-        let Some((key, ring)) = key.and_then(|key| Some((key, self.rings.get_mut(&key)?))) else {
+        let Some(key) = key else { return };
+        let Some(ring) = self.rings.get_mut(&key) else {
             return;
         };
         ring.left += 1;
@@ -276,14 +280,20 @@ impl RingHistory {
             from,
             nodes: nodes.to_vec(),
         });
-        // Each of `nodes` must be in both rings, and in no other transition. The test also assigns
-        // the node to this transition.
-        let is_possible = |&other: &u32| {
-            contains(old_members, other)
-                && contains(&self.members, other)
-                && self.transition_of.insert(other, index).is_none()
-        };
-        (contains(nodes, node) && nodes.iter().all(is_possible)).then_some(node)
+        if !contains(nodes, node) {
+            return None;
+        }
+        // Each of `nodes` must be in both rings, and in no other transition.
+        for &other in nodes {
+            if !contains(old_members, other) || !contains(&self.members, other) {
+                return None;
+            }
+            let earlier_transition = self.transition_of.insert(other, index);
+            if earlier_transition.is_some() {
+                return None;
+            }
+        }
+        Some(node)
     }
 
     /// Returns the messages that `node` has received in this ring, in order. Old messages that all
@@ -299,8 +309,9 @@ impl RingHistory {
     /// a conflicting order, returns that member as the error.
     fn receive(&mut self, node: u32, message: MessageId) -> Result<(), u32> {
         let (sender, number) = message;
-        let range = self.numbers.entry(sender).or_insert((number, number));
-        *range = (range.0.min(number), range.1.max(number));
+        let (lowest, highest) = self.numbers.entry(sender).or_insert((number, number));
+        *lowest = number.min(*lowest);
+        *highest = number.max(*highest);
         let count = self.counts.entry(node).or_default();
         // The node has diverged already, or diverges with this message, or follows the common order
         // and extends it if it is the first to get this far.

@@ -62,6 +62,7 @@ impl Engine {
     /// Handles the timer that expires `last_man_standing_window` after a loss of nodes. If the
     /// partition is still quorate, lowers its expected votes to the number of members.
     pub(crate) fn last_man_standing_expired(&mut self) {
+        // `take` disarms the timer, even if the partition is no longer quorate.
         if std::mem::take(&mut self.last_man_standing.timer_armed) && self.quorate {
             self.recalculate(QuorumChange::ExpectMembersOnly);
         }

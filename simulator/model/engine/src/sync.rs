@@ -69,6 +69,7 @@ impl Engine {
         let mut present = present.into_iter().peekable();
         let mut nodes_left = false;
         for id in before {
+            // Skip the new members that are lower than `id`.
             while present.next_if(|&other| other < id).is_some() {}
             if present.peek() != Some(&id) {
                 nodes_left = true;

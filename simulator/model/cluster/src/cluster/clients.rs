@@ -290,6 +290,7 @@ impl Cluster {
     /// Unlike [`wake_at`](Self::wake_at), this does not keep the cluster from being idle, so it
     /// suits periodic work such as updating statistics.
     pub fn tick_at(&mut self, at: Duration) {
+        // Mark a tick as pending, and schedule it only if none was before.
         if !std::mem::replace(&mut self.pending.has_tick, true) {
             self.events.schedule_at(at, Event::Tick);
         }

@@ -399,6 +399,7 @@ impl Cluster {
     pub fn set_link(&mut self, node: NodeId, link: u8, up: bool) -> Result<(), OperationError> {
         let known = self.known(node)?;
         let links = self.services.config(known).links();
+        // Test the link's bit in the mask. A number beyond the mask counts as a missing link.
         if links.checked_shr(link.into()).unwrap_or(0) & 1 == 0 {
             return Err(OperationError::NoLink { node, link });
         }

@@ -102,6 +102,7 @@ impl Delivery {
             queues: PerNode::default(),
             counters: PerNode::default(),
             rings: BTreeMap::new(),
+            // The inverted seed gives other numbers than the event queue's generator.
             rng: Rng::new(!seed),
             sent_before: BTreeMap::new(),
         }
@@ -221,8 +222,8 @@ impl Delivery {
             let Some(ring) = cx.membership.ring(*key) else {
                 return false;
             };
-            // Store the ring's state, and act only if it has just stalled or recovered.
-            if std::mem::replace(&mut traffic.is_stalled, ring.is_stalled()) != ring.is_stalled() {
+            if traffic.is_stalled != ring.is_stalled() {
+                traffic.is_stalled = ring.is_stalled();
                 let has_last_token = ring.is_stalled() && cx.events.has_ring_races;
                 traffic.last_token =
                     has_last_token.then(|| LastToken::new(ring, &mut self.rng, cx));
@@ -230,9 +231,9 @@ impl Delivery {
             }
             true
         });
-        changed
-            .into_iter()
-            .for_each(|ring| self.wake(ring, cx.events));
+        for ring in changed {
+            self.wake(ring, cx.events);
+        }
     }
 
     /// Moves the messages that the nodes' services want to multicast into those nodes' send queues.
@@ -315,7 +316,8 @@ impl Delivery {
         }
         // The messages arrive at a later event, and the ring may break before that.
         traffic.transit.extend(entries);
-        (traffic.is_rotating, traffic.is_arriving) = (true, true);
+        traffic.is_rotating = true;
+        traffic.is_arriving = true;
         let limit = if self.rng.one_in(SLOW_ROUND_ODDS) {
             slow_round(ring, cx)
         } else {
@@ -336,7 +338,10 @@ impl Delivery {
             return;
         };
         let count = count.min(transit.len());
-        let missing: Vec<_> = to.iter().map(|&m| (m, transit.receive(m, count))).collect();
+        let mut missing = Vec::new();
+        for &member in to {
+            missing.push((member, transit.receive(member, count)));
+        }
         transit.forget_if_complete(&ring.members);
         for (member, entries) in missing {
             self.deliver(&entries, &[member], cx);

@@ -59,10 +59,11 @@ pub(super) struct TotalOrder {
     /// synchronized, grouped by when they will. The first list begins during the token's next trip
     /// around the ring, the second list a trip later, and so on.
     late: VecDeque<Vec<Node>>,
-    /// The real cluster's ring that this ring copies, if any, and how many of its `senders` have
-    /// had their turn so far. The members then multicast their votes in the same order as the real
-    /// nodes.
-    recorded: Option<(RecordedRing, usize)>,
+    /// The real cluster's ring that this ring copies, if any. The members then multicast their
+    /// votes in the same order as the real nodes.
+    recorded: Option<RecordedRing>,
+    /// How many of the `senders` of that real ring have had their turn so far.
+    turns_taken: usize,
 }
 
 impl TotalOrder {
@@ -72,7 +73,8 @@ impl TotalOrder {
             phase: Some(Phase::ServiceLists),
             awaited: ring.members.len(),
             late: VecDeque::new(),
-            recorded: recorded.map(|recorded| (recorded, 0)),
+            recorded,
+            turns_taken: 0,
         }
     }
 
@@ -84,8 +86,7 @@ impl TotalOrder {
     /// before the next ring may form. That applies only while the simulation repeats a real
     /// cluster's rings, and only if the real ring finished that exchange.
     pub(super) fn will_synchronize(&self) -> bool {
-        let mut recorded = self.recorded.iter();
-        self.phase.is_some() && recorded.any(|(ring, _)| ring.synchronized)
+        self.phase.is_some() && self.recorded.as_ref().is_some_and(|ring| ring.synchronized)
     }
 
     /// Returns whether a new ring's initial exchange of state needs another trip of the token, even
@@ -118,15 +119,18 @@ impl TotalOrder {
         let late = self.late.pop_front().unwrap_or_default();
         // While a recorded order is repeated, a round consists of only the next recorded sender.
         let recorded = self.recorded_sender();
+        let senders = recorded.map_or_else(|| self.token.round(), |sender| vec![sender]);
         let mut entries = Vec::new();
-        for from in recorded.map_or_else(|| self.token.round(), |sender| vec![sender]) {
+        for from in senders {
             entries.extend(self.send(from, take(from), now, rng));
             // A late member starts the phase only now, after the token has passed it.
-            entries.extend(self.starts(late.contains(&from).then_some(from)));
+            if late.contains(&from) {
+                entries.extend(self.starts([from]));
+            }
         }
         // Count the recorded sender, and start the members that really started after its messages.
-        if let (Some(_), Some((_, sent))) = (recorded, &mut self.recorded) {
-            *sent += 1;
+        if recorded.is_some() {
+            self.turns_taken += 1;
             entries.extend(self.starts(self.recorded_starters()));
         }
         entries
@@ -183,7 +187,7 @@ impl TotalOrder {
         // Decide in which round each member starts the new phase. A recording says so, unless it
         // has no senders for a phase that was completed.
         self.late = match self.recorded_phase() {
-            Some((ring, _)) if !(ring.senders.is_empty() && ring.synchronized) => {
+            Some(ring) if !(ring.senders.is_empty() && ring.synchronized) => {
                 VecDeque::from([self.recorded_starters()])
             }
             _ => self.token.rounds_by_delay(rng),
@@ -200,12 +204,11 @@ impl TotalOrder {
         nodes.filter_map(|node| Some(OrderEntry::Start(self.phase?, node)))
     }
 
-    /// Returns the record of a real ring whose order of senders the members must follow now, and
-    /// how many of its `senders` have had their turn.
+    /// Returns the record of a real ring whose order of senders the members must follow now.
     ///
     /// Only the exchange of votes in a new ring is recorded. So the result is `None` at any other
     /// time, and always if this ring does not repeat a real one.
-    fn recorded_phase(&self) -> Option<&(RecordedRing, usize)> {
+    fn recorded_phase(&self) -> Option<&RecordedRing> {
         match self.phase {
             Some(Phase::VoteQuorum) => self.recorded.as_ref(),
             _ => None,
@@ -216,10 +219,10 @@ impl TotalOrder {
     /// order as on the real cluster's ring that this ring copies. Returns `None` if no such order
     /// applies now.
     fn recorded_sender(&self) -> Option<Node> {
-        let (ring, sent) = self.recorded_phase()?;
+        let ring = self.recorded_phase()?;
         let member = |id| self.token.members().iter().find(|member| member.id() == id);
         let mut senders = ring.senders.iter().filter_map(|&id| member(id));
-        senders.nth(*sent).copied()
+        senders.nth(self.turns_taken).copied()
     }
 
     /// Returns the members that must begin to exchange their votes now, so that a new ring repeats
@@ -228,13 +231,14 @@ impl TotalOrder {
     /// `RecordedRing::received` says how many senders each real node had heard from when it began.
     /// A member is returned when exactly that many have sent in the simulation.
     fn recorded_starters(&self) -> Vec<Node> {
-        let Some((ring, sent)) = self.recorded_phase() else {
+        let Some(ring) = self.recorded_phase() else {
             return Vec::new();
         };
         let starts = |member: &Node| {
             let received = ring.received.get(&member.id()).copied().unwrap_or(0);
             // If the phase was interrupted, only the senders are known to have started it.
-            received == *sent && (ring.synchronized || ring.senders.contains(&member.id()))
+            let has_started = ring.synchronized || ring.senders.contains(&member.id());
+            has_started && received == self.turns_taken
         };
         let members = self.token.members().iter().copied();
         members.filter(starts).collect()

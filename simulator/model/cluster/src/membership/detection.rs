@@ -59,16 +59,19 @@ impl RingMerge {
         // With ring races, three courses are equally likely: a random subset merges first, the part
         // that is ready soonest first continues alone, or all parts merge at once.
         let first = match events.has_ring_races.then(|| events.rng.below(3)) {
+            // Each ring is among the first to merge with a chance of one half.
             Some(0) => {
                 let some = parts.iter().filter(|_| events.rng.one_in(2));
                 some.map(|(ring, _)| ring.key).collect()
             }
+            // Plan a ring for each part alone, and take the earliest.
             Some(1) => {
                 let alone = parts.iter().filter_map(|part| plan_for(&[*part], Some(at)));
                 alone
                     .min_by_key(|plan| plan.at)
                     .map_or_else(Vec::new, |plan| plan.from)
             }
+            // The third course, which is the only one without ring races.
             _ => Vec::new(),
         };
         RingMerge { at, first }

@@ -141,6 +141,7 @@ pub(super) enum Outlook {
 impl Ring {
     pub(super) fn new(key: RingKey, id: RingId, members: &[Node]) -> Self {
         let contact = Contact {
+            // All members begin on one side, whose number does not matter.
             side: Some(0),
             presence: Presence::InRing,
             lost_at: Duration::ZERO,
@@ -240,49 +241,62 @@ impl Ring {
             .with_contacts()
             .all(|(member, contact)| contact.is_in_ring() && network.reaches(group, member));
         let was_stalled = self.is_stalled();
-        match (is_whole, self.broken) {
-            // A ring that becomes whole again continues, unless its token timeout has expired.
-            (true, None) => return,
-            (true, Some(_)) => (self.token_lost, self.broken) = (self.has_lost_token(now), None),
-            (false, None) => {
-                let timings = self.remaining().map(|(member, _)| timing(member));
-                let first = timings.min_by_key(|timing| timing.token);
-                let rest = first.map(|timing| timing.token - lead(timing, events));
-                self.broken = Some(Breakage {
-                    since: now,
-                    token_timeout: now + rest.unwrap_or_default(),
-                });
+        if is_whole {
+            if self.broken.is_none() {
+                return;
             }
-            (false, Some(_)) => {}
+            // A ring that becomes whole again continues, unless its token timeout has expired.
+            self.token_lost = self.has_lost_token(now);
+            self.broken = None;
+        } else if self.broken.is_none() {
+            let timings = self.remaining().map(|(member, _)| timing(member));
+            let time_left = match timings.min_by_key(|timing| timing.token) {
+                Some(shortest) => shortest.token - draw_lead(shortest, events),
+                None => Duration::ZERO,
+            };
+            self.broken = Some(Breakage {
+                since: now,
+                token_timeout: now + time_left,
+            });
         }
+        self.update_contacts(was_stalled, network, timing, events);
+    }
+
+    /// Stores which side each member is on now, and notes the time and a random delay for those
+    /// that have just lost contact with others. The delay is a lead if this loss has broken the
+    /// ring, and a lag if the ring `was_stalled` already.
+    fn update_contacts(
+        &mut self,
+        was_stalled: bool,
+        network: &Network,
+        timing: Timings<'_>,
+        events: &mut EventQueue,
+    ) {
         let side_of = |member| {
             let is_reachable = network.state(member).is_reachable();
             is_reachable.then(|| network.group(member))
         };
         // Map each former side to the sides that its members are on now. A former side with several
         // successors has split.
-        let mut parts: BTreeMap<Option<usize>, BTreeSet<Option<usize>>> = BTreeMap::new();
+        let mut successors: BTreeMap<Option<usize>, BTreeSet<Option<usize>>> = BTreeMap::new();
         for (member, contact) in self.with_contacts() {
-            let successors = parts.entry(contact.side).or_default();
-            successors.insert(side_of(member));
+            let sides = successors.entry(contact.side).or_default();
+            sides.insert(side_of(member));
         }
         // The members of a side notice a loss together, so they share one random delay.
-        let mut drawn = BTreeMap::new();
+        let mut delays = BTreeMap::new();
         for (&member, contact) in self.members.iter().zip(&mut self.contacts) {
-            let before = std::mem::replace(&mut contact.side, side_of(member));
-            // This member has been resumed, or its side has split.
-            if contact.side.is_some() && (before.is_none() || parts[&before].len() > 1) {
-                contact.lost_at = now;
-                // The loss that breaks the ring draws the member's lead, and a further loss its
-                // lag. `own` is the field to set, and `draw` the function for it.
-                let (own, draw): (_, fn(Timing, &mut EventQueue) -> Duration) = if was_stalled {
-                    (&mut contact.lag, lag)
+            let has_resumed = contact.side.is_none();
+            let has_split = successors[&contact.side].len() > 1;
+            contact.side = side_of(member);
+            if contact.side.is_some() && (has_resumed || has_split) {
+                contact.lost_at = events.now();
+                let delay = delays.entry(contact.side);
+                if was_stalled {
+                    contact.lag = *delay.or_insert_with(|| draw_lag(timing(member), events));
                 } else {
-                    (&mut contact.lead, lead)
-                };
-                *own = *drawn
-                    .entry(contact.side)
-                    .or_insert_with(|| draw(timing(member), events));
+                    contact.lead = *delay.or_insert_with(|| draw_lead(timing(member), events));
+                }
             }
         }
     }
@@ -343,7 +357,7 @@ impl Ring {
 /// Returns a random time by which a node's token timeout expires early after a failure. The timeout
 /// runs from the last token that the node saw, and an idle ring may have held the token back for a
 /// while before the failure. Returns zero unless random timing is on (`Cluster::set_ring_races`).
-fn lead(timing: Timing, events: &mut EventQueue) -> Duration {
+fn draw_lead(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
         return Duration::ZERO;
     }
@@ -354,7 +368,7 @@ fn lead(timing: Timing, events: &mut EventQueue) -> Duration {
 /// further members. It is up to one consensus timeout, because a join message from the lost nodes
 /// may have restarted that timer. Returns zero unless random timing is on
 /// (`Cluster::set_ring_races`).
-fn lag(timing: Timing, events: &mut EventQueue) -> Duration {
+fn draw_lag(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
         return Duration::ZERO;
     }

@@ -144,6 +144,7 @@ impl Devices {
             awaits_configuration: false,
             sessions: BTreeMap::new(),
             without_power: BTreeSet::new(),
+            // An arbitrary constant makes these numbers differ from the other generators'.
             rng: Rng::new(seed ^ u64::from_be_bytes(*b"qdevices")),
             cut_off: BTreeSet::new(),
             failing: BTreeSet::new(),

@@ -117,8 +117,12 @@ impl Devices {
     /// an old ring can restore the old value.
     pub(crate) fn awaiting_poll(&self, services: &Services) -> impl Iterator<Item = Node> {
         self.devices.iter().filter_map(move |(&node, device)| {
-            (device.is_client() && !device.is_hung && device.vote? != counted_vote(node, services)?)
-                .then_some(node)
+            if !device.is_client() || device.is_hung {
+                return None;
+            }
+            let cast = device.vote?;
+            let counted = counted_vote(node, services)?;
+            (cast != counted).then_some(node)
         })
     }
 
@@ -146,21 +150,21 @@ impl Devices {
             is_cut,
             blocked_from,
         };
-        let before = self.sessions.get(&node).and_then(Session::deadline);
+        let old_deadline = self.sessions.get(&node).and_then(Session::deadline);
         // Each `update` closes at most one end, and the other end may follow at once.
-        while let Some(loss) = self
-            .sessions
-            .get_mut(&node)
-            .and_then(|it| it.update(now, obstacles))
-        {
-            self.lose(node, loss, cx);
+        while let Some(session) = self.sessions.get_mut(&node) {
+            match session.update(now, obstacles) {
+                Some(Loss::OfDevice) => self.on_device_lost(node, cx),
+                Some(Loss::OfServer) => self.on_server_lost(node, cx),
+                None => break,
+            }
         }
         match self.sessions.get(&node).copied() {
             // A session that works again catches up, a silent session waits for its next timeout,
             // and without a session the device tries to connect.
             Some(session) if session.works() && session.is_behind => self.report_all(node, cx),
             Some(session) if session.has_server || session.has_device => {
-                if let Some(at) = session.deadline().filter(|at| Some(*at) != before) {
+                if let Some(at) = session.deadline().filter(|at| Some(*at) != old_deadline) {
                     cx.events.schedule_at(at, Event::Heartbeat(node));
                 }
             }
@@ -175,21 +179,25 @@ impl Devices {
         }
     }
 
-    /// Reacts when `corosync-qnetd` has lost a node's quorum device, or that device has lost the
-    /// server, as `loss` says. In the first case the server decides on the remaining devices'
-    /// votes. In the second the device gives up its vote, and tries to connect again after a random
-    /// time.
-    fn lose(&mut self, node: Node, loss: Loss, cx: &mut DeviceContext<'_>) {
-        if loss == Loss::OfDevice {
-            // Log only a timeout, and not a connection that an ending device has closed.
-            if self.sessions.get(&node).is_some_and(|it| {
-                it.has_device || it.deadline().is_some_and(|at| at <= cx.events.now())
-            }) {
-                cx.record(node, "is given up by corosync-qnetd");
-            }
-            let votes = self.qnetd.as_mut().map(|qnetd| qnetd.disconnect(node.id()));
-            return self.apply_votes(votes.unwrap_or_default(), cx);
+    /// Lets `corosync-qnetd` decide on the votes of the remaining devices, after it has lost the
+    /// quorum device of `node`.
+    fn on_device_lost(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
+        // Log only a timeout, and not a connection that an ending device has closed.
+        let now = cx.events.now();
+        let has_timed_out =
+            |it: &Session| it.has_device || it.deadline().is_some_and(|at| at <= now);
+        if self.sessions.get(&node).is_some_and(has_timed_out) {
+            cx.record(node, "is given up by corosync-qnetd");
         }
+        if let Some(qnetd) = &mut self.qnetd {
+            let votes = qnetd.disconnect(node.id());
+            self.apply_votes(votes, cx);
+        }
+    }
+
+    /// Makes a quorum device that has lost `corosync-qnetd` give up its vote, and try to connect
+    /// again after a random time.
+    fn on_server_lost(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         cx.record(node, "loses corosync-qnetd");
         let running = cx.services.config(node);
         // With lms and `wait_for_all`, the device of a quorate node continues to vote until the
@@ -340,13 +348,11 @@ impl Devices {
             let Some(&(_, vote)) = votes.iter().rfind(|(id, _)| *id == node.id()) else {
                 continue;
             };
+            let present_vote = self.devices.get(node).and_then(|device| device.vote);
             if session.works() {
                 votes_sent.push((*node, vote));
-            } else if self
-                .devices
-                .get(node)
-                .is_none_or(|it| it.vote != Some(vote))
-            {
+            } else if present_vote != Some(vote) {
+                // The device misses a change of its vote, and so cannot confirm a lost vote.
                 session.is_behind = true;
                 is_confirmed &= vote || is_lms;
             }
@@ -354,7 +360,8 @@ impl Devices {
         for (node, vote) in votes_sent {
             // A vote is given later than one is taken away, so that the losers poll first.
             if is_confirmed || !vote {
-                self.change_vote(node, vote, DECISION_TIME * if vote { 2 } else { 1 }, cx);
+                let factor = if vote { 2 } else { 1 };
+                self.change_vote(node, vote, DECISION_TIME * factor, cx);
             }
         }
     }

@@ -114,34 +114,26 @@ impl Session {
         } else {
             blocked_from
         };
-        let of_server =
-            |from| self.last_echo(from).max(self.reported_at) + self.heartbeat.server_timeout();
-        let of_server = if self.has_server {
-            silent_from.map(of_server)
-        } else {
-            None
-        };
+        let server_gives_up = silent_from.filter(|_| self.has_server).map(|from| {
+            let last_heard = self.last_echo(from).max(self.reported_at);
+            last_heard + self.heartbeat.server_timeout()
+        });
         // A device that hangs or waits for its corosync notices nothing until it continues.
         let notices = self.has_device && blocked_from.is_none();
-        let of_device =
+        let device_gives_up =
             (notices && is_cut).then(|| self.last_echo(now) + self.heartbeat.device_timeout());
-        // A silence that continues keeps its earlier deadline, and one that has ended has none.
-        let earlier = |new: Option<Duration>, old: Option<Duration>| {
-            Some(new?.min(old.unwrap_or(Duration::MAX)))
-        };
-        self.server_deadline = earlier(of_server, self.server_deadline);
-        self.device_deadline = earlier(of_device, self.device_deadline);
+        self.server_deadline = next_deadline(self.server_deadline, server_gives_up);
+        self.device_deadline = next_deadline(self.device_deadline, device_gives_up);
 
         // An end also learns that the other end has closed the connection, unless packets are cut.
+        let is_due = |deadline: Option<Duration>| deadline.is_some_and(|at| at <= now);
         let is_closed_by_device = !self.has_device && !is_cut;
-        if self.has_server
-            && (is_closed_by_device || self.server_deadline.is_some_and(|at| at <= now))
-        {
+        if self.has_server && (is_closed_by_device || is_due(self.server_deadline)) {
             self.has_server = false;
             return Some(Loss::OfDevice);
         }
         let is_closed_by_server = !self.has_server && !is_cut;
-        if notices && (is_closed_by_server || self.device_deadline.is_some_and(|at| at <= now)) {
+        if notices && (is_closed_by_server || is_due(self.device_deadline)) {
             self.has_device = false;
             return Some(Loss::OfServer);
         }
@@ -155,6 +147,13 @@ impl Session {
             time.saturating_sub(self.opened_at).as_micros() % self.heartbeat.interval.as_micros();
         time.saturating_sub(Duration::from_micros(since as u64))
     }
+}
+
+/// Combines the `old` deadline of one end with the `new` one that the present obstacles give. A
+/// silence that continues keeps its earlier deadline, and one that has ended has none.
+fn next_deadline(old: Option<Duration>, new: Option<Duration>) -> Option<Duration> {
+    let new = new?;
+    Some(old.map_or(new, |old| old.min(new)))
 }
 
 #[cfg(test)]

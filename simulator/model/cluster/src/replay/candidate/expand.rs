@@ -190,6 +190,7 @@ impl Candidate {
         let devices = causes::devices(&view, observation);
         let is_other = |node: &u32| is_up(*node) && *node != self.node.0 && before.contains(node);
         let restarted = BTreeSet::from_iter(observation.restarted.iter().copied().filter(is_other));
+        // A list with one `Restart`, or an empty list if no node has restarted.
         let restart =
             Vec::from_iter((!restarted.is_empty()).then(|| Operation::Restart(ids(&restarted))));
         // If the members are unchanged, the causes can only be restarts, a forced ring, votes and
@@ -202,6 +203,7 @@ impl Candidate {
                 rings.push(vec![Operation::SetKey(gather)]);
             }
             let votes = causes::votes(self.node, &view, observation);
+            // Combine one cause of the ring with each guess at the votes, and add `devices`.
             let with_votes = |ring: &Vec<Operation>| {
                 Vec::from_iter(
                     votes

@@ -181,6 +181,7 @@ impl Candidate {
         }
         let state = |node: NodeId| {
             let engine = self.cluster.engine(node);
+            // The ring's id is blanked, so that it does not tell equal states apart.
             let ring = String::new();
             NodeSummary {
                 daemon: self.cluster.daemon_state(node),

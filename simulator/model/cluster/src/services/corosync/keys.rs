@@ -36,8 +36,10 @@ impl Corosync<'_> {
         };
         let keys = Arc::make_mut(&mut self.state.config.keys);
         match reset.clone().or(value.clone()) {
-            Some(value) => drop(keys.set(key, value)?),
-            None => drop(keys.remove(key)),
+            Some(value) => keys.set(key, value)?,
+            None => {
+                keys.remove(key);
+            }
         }
         self.record(LogEvent::Key {
             key: key.to_owned(),
@@ -71,7 +73,8 @@ impl Corosync<'_> {
             Some(Value::U64(version)) => *version,
             _ => 0,
         };
-        if std::mem::replace(&mut self.state.process.sent_config_version, version) != version {
+        if self.state.process.sent_config_version != version {
+            self.state.process.sent_config_version = version;
             self.multicast(TotemMessage::ConfigVersion(version));
         }
     }
@@ -92,12 +95,10 @@ impl Corosync<'_> {
     /// the node's second ring. That is normally the first ring that it shares with other nodes.
     pub(super) fn compare_config_versions(&mut self) {
         let process = &mut self.state.process;
-        // Skip the first ring. `replace` marks the comparison as done, so it happens only once.
-        if !process.has_had_ring
-            || std::mem::replace(&mut process.has_compared_config_versions, true)
-        {
+        if !process.has_had_ring || process.has_compared_config_versions {
             return;
         }
+        process.has_compared_config_versions = true;
         let (own, highest) = (process.sent_config_version, process.highest_config_version);
         if own != 0 && highest > own {
             let text = format!(

@@ -43,6 +43,7 @@ impl Iterators {
     pub(super) fn next(&mut self, handle: u64) -> Result<Option<IterationEntry>, ()> {
         let (entries, next) = self.by_handle.get_mut(&handle).ok_or(())?;
         let entry = entries.get(*next).cloned();
+        // Advance by one entry, or go back to the first after the end.
         *next = entry.as_ref().map_or(0, |_| *next + 1);
         Ok(entry)
     }

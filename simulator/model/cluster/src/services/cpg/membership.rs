@@ -200,6 +200,7 @@ impl CpgService {
     pub(super) fn members_of(&self, group: &[u8], left: &[Address]) -> Vec<Address> {
         let processes = self.processes.iter();
         let group = processes.filter(|process| *process.group == *group);
+        // The reason is 0, because these processes are neither joining nor leaving.
         let members = group.map(|process| Address::new(process.node, process.pid, 0));
         let has_left = |member: &Address| {
             let same = |one: &Address| (one.nodeid, one.pid) == (member.nodeid, member.pid);
