@@ -112,6 +112,7 @@ impl ClusterConfig {
                     found.advise(&node_key(node.position, "name"), reason, change);
                 }
             }
+            // Loopback addresses are left to `check_links`.
             let links = node.links().filter(|(_, address)| !is_host_only(*address));
             for (link, address) in
                 links.filter_map(|(link, _)| Some((link, self.address(node, link)?)))
@@ -210,6 +211,7 @@ impl Addresses {
         for link in 0..nodes.first().map_or(0, |node| node.addresses.len()) {
             let lacking = nodes.iter().filter(|node| node.addresses[link].is_none());
             let names = Vec::from_iter(lacking.clone().map(|node| &node.name[..]));
+            // A link that all nodes have, or none, is no mistake.
             if (1..nodes.len()).contains(&names.len()) {
                 // Without an interface section, the link has no port on a node that lacks it.
                 let section = format!("totem.interface.{link}.");

@@ -101,6 +101,7 @@ pub fn stream(path: &Path) -> io::Result<Box<dyn BufRead>> {
     let (head, mut file) = open(path)?;
     let marks = [BYTE_ORDER_MARK, b"\xff\xfe", b"\xfe\xff"];
     if let Some(mark) = marks.iter().find(|mark| head.starts_with(mark)) {
+        // Skip the mark.
         file.read_exact(&mut vec![0; mark.len()])?;
     }
     Ok(match utf16_unit(&head) {

@@ -316,6 +316,7 @@ pub(super) fn strtoll(text: &[u8]) -> Option<i64> {
 fn strtoull(text: &[u8]) -> Option<u64> {
     let text = std::str::from_utf8(skip_space(text)).ok()?;
     match text.strip_prefix('-') {
+        // Rust would accept the second sign of `-+1`, but C does not.
         Some(digits) if !digits.starts_with('+') => digits.parse().ok().map(u64::wrapping_neg),
         _ => text.parse().ok(),
     }

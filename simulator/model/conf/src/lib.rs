@@ -144,6 +144,7 @@ impl ClusterConfig {
     /// Parses a corosync.conf into cmap keys, without validating the configuration as a whole.
     /// Returns `None` if a line or a single value is invalid.
     pub fn parse_keys(&self, text: &[u8]) -> Option<Keys> {
+        // The file's name can be empty, because no error is shown.
         let parsed = parser::parse(&self.machine, "", text).ok()?;
         parsed.errors.is_empty().then_some(parsed.keys)
     }

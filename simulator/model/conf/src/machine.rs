@@ -135,6 +135,7 @@ impl Machine {
         static ANSWERS: Mutex<BTreeMap<String, Vec<IpAddr>>> = Mutex::new(BTreeMap::new());
 
         let ask = || {
+            // The resolver requires a port, which is irrelevant here.
             let found = (name, 0).to_socket_addrs().into_iter().flatten();
             found.map(|address| address.ip()).collect()
         };
@@ -249,6 +250,7 @@ fn made_up_address(name: &str, version: IpVersion) -> IpAddr {
     });
     match version {
         IpVersion::V6 => Ipv6Addr::from((0x2001_0db8 << 96) | u128::from(hash)).into(),
+        // 0xc612_0000 is 198.18.0.0. The hash is folded into the 17 bits of the host part.
         _ => Ipv4Addr::from(0xc612_0000 | (hash ^ hash >> 17) & 0x1_ffff).into(),
     }
 }

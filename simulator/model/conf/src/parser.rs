@@ -87,6 +87,12 @@ pub(super) struct Setting {
 }
 
 impl Parsed {
+    /// Fails with all recorded errors, if there are any.
+    fn require_no_errors(mut self) -> Result<Self, ConfigError> {
+        let errors = std::mem::take(&mut self.errors);
+        ConfigError::join(errors).map_or(Ok(self), Err)
+    }
+
     /// Returns the number of the line that has this key or section, counted from 1. `key` is either
     /// a name in cmap, or a path without numbers such as `nodelist.node.name`.
     pub(super) fn line_of(&self, key: &str) -> Option<usize> {
@@ -139,6 +145,8 @@ struct Parser<'a> {
     items: Vec<(String, Value)>,
     /// The values of `memberaddr` in the current interface section, with the latest value first.
     members: Vec<Value>,
+    /// Whether any line so far has had a syntax error, as opposed to an invalid key or value.
+    has_syntax_error: bool,
 }
 
 /// Parses the text of a corosync.conf into cmap keys. Errors refer to the text by the name `file`.
@@ -153,42 +161,28 @@ pub(super) fn parse(machine: &Machine, file: &str, text: &[u8]) -> Result<Parsed
         node_position: 0,
         items: Vec::new(),
         members: Vec::new(),
-    };
-    // `is_readable` turns false at the first syntax error. From then on, `report` drops the errors
-    // that may be only a consequence of it.
-    let mut is_readable = true;
-    let mut report = |parser: &mut Parser<'_>, rejection: Rejection, place: &Place| {
-        let is_consequence = !is_readable && rejection.problem.may_follow_syntax_error();
-        is_readable &= !rejection.problem.is_syntax_error();
-        if !is_consequence {
-            let error = rejection.into_error(Some(span(file, text, place)));
-            parser.parsed.errors.push(error);
-        }
+        has_syntax_error: false,
     };
     let mut failed_lines = 0;
     let lines = text.split_inclusive(|byte| *byte == b'\n');
     for (index, line) in lines.enumerate() {
         if let Err((rejection, place)) = parser.parse_line(index, line) {
-            report(&mut parser, rejection, &place);
+            parser.report(rejection, span(file, text, &place));
             failed_lines += 1;
         }
         if failed_lines == crate::MAX_ERRORS {
             // Give up. Later checks must not run, because the keys of the unread lines are missing.
-            return ConfigError::join(std::mem::take(&mut parser.parsed.errors))
-                .map_or(Ok(parser.parsed), Err);
+            return parser.parsed.require_no_errors();
         }
     }
     if let Some(open) = parser.open.pop() {
         let rejection = Rejection::new(Problem::MissingClosing, []);
-        report(&mut parser, rejection, &open.place);
+        parser.report(rejection, span(file, text, &open.place));
     }
-    let mut parsed = parser.parsed;
-    if !is_readable {
-        if let Some(error) = ConfigError::join(std::mem::take(&mut parsed.errors)) {
-            return Err(error);
-        }
+    if parser.has_syntax_error {
+        return parser.parsed.require_no_errors();
     }
-    Ok(parsed)
+    Ok(parser.parsed)
 }
 
 fn is_blank(byte: u8) -> bool {
@@ -222,7 +216,8 @@ fn line_content(mut line: &[u8]) -> Result<&[u8], Range<usize>> {
     // that the line did not fit into the buffer.
     let text = line.split(|byte| *byte == 0).next().unwrap_or_default();
     let too_long = line.len() >= LINE_BUFFER || line.len() == LINE_BUFFER - 1 && !complete;
-    if too_long || !text.is_empty() && complete && text.len() < line.len() {
+    let nul_hides_break = complete && !text.is_empty() && text.len() < line.len();
+    if too_long || nul_hides_break {
         return Err(text.len().min(LINE_BUFFER - 2)..text.len());
     }
     let text = text.strip_suffix(b"\n").unwrap_or(text);
@@ -231,7 +226,25 @@ fn line_content(mut line: &[u8]) -> Result<&[u8], Range<usize>> {
     Ok(&text[..end.map_or(0, |last| last + 1)])
 }
 
+/// Splits a line at the `{` or `:` with the offset `separator`, and returns the trimmed ranges of
+/// the name and of the rest. If blanks follow the separator, corosync leaves the separator in the
+/// name, from which `trim` then removes it.
+fn split_line(text: &[u8], separator: usize) -> (Range<usize>, Range<usize>) {
+    let rest = trim(text, separator + 1..text.len(), false);
+    let name = trim(text, 0..rest.start - 1, true);
+    (name, rest)
+}
+
 impl Parser<'_> {
+    /// Records an error, unless it may be a mere consequence of an earlier syntax error.
+    fn report(&mut self, rejection: Rejection, span: SourceSpan) {
+        let is_consequence = self.has_syntax_error && rejection.problem.may_follow_syntax_error();
+        self.has_syntax_error |= rejection.problem.is_syntax_error();
+        if !is_consequence {
+            self.parsed.errors.push(rejection.into_error(Some(span)));
+        }
+    }
+
     /// Parses one line, including its line break. As in corosync, a `{` anywhere in the line opens
     /// a section, and a `}` closes a section only if the line has neither `{` nor `:`.
     fn parse_line(&mut self, line_index: usize, line: &[u8]) -> Result<(), (Rejection, Place)> {
@@ -243,44 +256,37 @@ impl Parser<'_> {
             return Ok(());
         }
         let find = |wanted| text.iter().position(|byte| *byte == wanted);
-        // Splits the line at a separator into a name and the rest. If blanks follow the separator,
-        // corosync leaves the separator in the name, from which `trim` then removes it.
-        let split = |at: usize| {
-            let rest = trim(text, at + 1..text.len(), false);
-            let name = trim(text, 0..rest.start - 1, true);
-            (name, rest)
-        };
         let string = |range: Range<usize>| String::from_utf8_lossy(&text[range]).into_owned();
-        let (result, range) = if let Some(at) = find(b'{') {
-            let (name, rest) = split(at);
+        if let Some(brace) = find(b'{') {
+            let (name, rest) = split_line(text, brace);
             // Open the section even if the line is invalid, so that its closing brace still has a
             // match.
-            let section = self.open_section(&string(name.clone()), place(name.clone()));
+            let opened = self.open_section(&string(name.clone()), place(name.clone()));
             if name.is_empty() {
                 return Err(error(Problem::SectionWithoutName, all));
             }
             if !rest.is_empty() {
                 return Err(error(Problem::TextAfterOpening, rest));
             }
-            (section, name)
-        } else if let Some(at) = find(b':') {
-            let (name, value) = split(at);
-            let range = if value.is_empty() { all } else { value.clone() };
-            let result = self.add_key(&string(name.clone()), &text[value], place(range.clone()));
+            opened.map_err(|rejection| (rejection, place(name)))
+        } else if let Some(colon) = find(b':') {
+            let (name, value) = split_line(text, colon);
+            let marked = if value.is_empty() { all } else { value.clone() };
+            let added = self.add_key(&string(name.clone()), &text[value], place(marked.clone()));
             // An error points at the value, unless the name is what is wrong.
-            let problem = result.as_ref().err().map(|rejection| rejection.problem);
-            let is_name = matches!(problem, Some(Problem::KeyName | Problem::KeyPathTooLong));
-            (result, if is_name { name } else { range })
+            added.map_err(|rejection| match rejection.problem {
+                Problem::KeyName | Problem::KeyPathTooLong => (rejection, place(name)),
+                _ => (rejection, place(marked)),
+            })
         } else if find(b'}').is_some() {
             let closed = self.close_section();
             if text[all.clone()] != *b"}" {
                 return Err(error(Problem::TextAroundClosing, all));
             }
-            (closed, all)
+            closed.map_err(|rejection| (rejection, place(all)))
         } else {
-            return Err(error(Problem::UnknownLine, all));
-        };
-        result.map_err(|rejection| (rejection, place(range)))
+            Err(error(Problem::UnknownLine, all))
+        }
     }
 
     /// Returns `name` prefixed with the names of the sections around the current line, such as
@@ -363,36 +369,39 @@ impl Parser<'_> {
         Ok(())
     }
 
+    /// Records a `name: value` line as it is written, for the checks of unused and deprecated keys.
+    fn record_setting(&mut self, path: &str, text: &[u8], line_index: usize) {
+        let instance = self.open.last().map_or(0, |open| match open.section {
+            Section::Node => self.node_position,
+            Section::Interface | Section::Logger | Section::LoggingDaemon => open.place.line_index,
+            Section::Member | Section::Uidgid => line_index,
+            _ => 0,
+        });
+        self.parsed.settings.push(Setting {
+            path: path.to_owned(),
+            instance,
+            line: line_index + 1,
+            value: String::from_utf8_lossy(text).into_owned(),
+        });
+    }
+
     /// Handles a `name: value` line. The enclosing section decides the key's type and name in cmap,
     /// and whether storing the key must wait until the section closes, because a later line such as
     /// `linknumber` is a part of that name.
     fn add_key(&mut self, name: &str, text: &[u8], place: Place) -> Result<(), Rejection> {
         let path = self.full_path(name, Problem::KeyPathTooLong)?;
+        self.record_setting(&path, text, place.line_index);
         let (section, outer) = match self.open.last() {
             Some(open) => (open.section, &open.path[..]),
             None => (Section::Plain, ""),
         };
-        // Record the line as it is written, for the checks of unused and deprecated keys.
-        let instance = match (section, self.open.last()) {
-            (Section::Node, _) => self.node_position,
-            (Section::Interface | Section::Logger | Section::LoggingDaemon, Some(open)) => {
-                open.place.line_index
-            }
-            (Section::Member | Section::Uidgid, _) => place.line_index,
-            _ => 0,
-        };
-        self.parsed.settings.push(Setting {
-            path: path.clone(),
-            instance,
-            line: place.line_index + 1,
-            value: String::from_utf8_lossy(text).into_owned(),
-        });
         // Store the key under its name in cmap, or hold it back until that name is known.
         let value = || Value::text(text);
         match section {
             Section::Node => {
                 let mut key = format!("nodelist.node.{}.{name}", self.node_position);
-                // A character that corosync cuts in two stays whole, and still makes the key invalid.
+                // corosync cuts the name off at the end of its buffer. A character that it cuts in
+                // two stays whole here, and still makes the key invalid.
                 let end = (KEY_BUFFER - 1..key.len()).find(|at| key.is_char_boundary(*at));
                 key.truncate(end.unwrap_or(key.len()));
                 self.set_typed(&key, type_in(section, name), text, &place)
@@ -408,8 +417,8 @@ impl Parser<'_> {
                 if outer != "totem.interface" || key_type == KeyType::Str && !is_per_link {
                     return self.set(&path, value(), Some(&place));
                 }
-                self.items
-                    .push((name.to_owned(), key_type.read(&path, text)?));
+                let typed = key_type.read(&path, text)?;
+                self.items.push((name.to_owned(), typed));
                 self.parsed.places.insert(path, place);
                 Ok(())
             }

@@ -199,14 +199,11 @@ impl ClusterConfig {
         }
         // The last possibility is a literal address of one IP version while the other is forced.
         let key = "quorum.device.net.force_ip_version";
-        let other = if host.parse::<IpAddr>().ok()?.is_ipv4() {
-            6
-        } else {
-            4
-        };
+        let address: IpAddr = host.parse().ok()?;
+        let other = if address.is_ipv4() { 6 } else { 4 };
+        let forced = strtoll(self.text(key)?.as_bytes())?;
         let reason = format!("{host} is not an IPv{other} address: no device finds the server");
-        (strtoll(self.text(key)?.as_bytes()) == Some(other))
-            .then(|| Advice::removal(key, reason, "remove it"))
+        (forced == other).then(|| Advice::removal(key, reason, "remove it"))
     }
 
     /// Returns where the quorum device's server runs, and whether the device has heuristics.
@@ -227,16 +224,7 @@ impl ClusterConfig {
             let (link, _) = links.find(|(_, address)| addresses.contains(&Some(*address)))?;
             Some(link as u8)
         };
-        // A host name with a domain and the same name without a domain mean the same machine.
-        let is_named = |node: &NodeConfig| {
-            let name = node.name.to_lowercase();
-            let extends = |long: &str, short: &str| {
-                !short.contains('.') && long.split('.').next() == Some(short)
-            };
-            name == host
-                || host.parse::<IpAddr>().is_err()
-                    && (extends(&name, &host) || extends(&host, &name))
-        };
+        let is_named = |node: &NodeConfig| is_same_host(&node.name.to_lowercase(), &host);
         let mut nodes = self.nodes.iter();
         let server = nodes.find(|node| link_of(node).is_some() || is_named(node));
         Some(Device {
@@ -276,20 +264,7 @@ impl ClusterConfig {
             let change = "run corosync-qnetd on a machine outside of the cluster";
             advice.push(Advice::new(HOST, reason, change));
         }
-        let timing = self.timing();
-        let detected = (timing.token + timing.consensus).as_millis();
-        // corosync-qnetd declares a silent node dead after 1.5 heartbeat intervals, each of which
-        // is 80 % of the timeout. The other nodes must wait at least that long for the device's
-        // vote.
-        let given_up = u128::from(device.timeout) * 6 / 5;
-        if detected + u128::from(device.sync_timeout) < given_up {
-            let (key, least) = ("quorum.device.sync_timeout", given_up - detected);
-            let reason = "too short: when a node loses power, the others stop waiting for the device \
-                          before corosync-qnetd notices, lose quorum, and may be fenced as well";
-            advice.push(
-                Advice::new(key, reason, format!("set it to at least {least}")).sets(key, least),
-            );
-        }
+        advice.extend(self.advise_on_sync_timeout(&device));
         if self.keys.u8("quorum.wait_for_all").unwrap_or(0) != 0 {
             advice.push(Advice::removal(
                 "quorum.wait_for_all",
@@ -298,20 +273,39 @@ impl ClusterConfig {
                 "remove it",
             ));
         }
-        // The tie-breaker may be the id of a node, which then has to exist.
-        let key = "quorum.device.net.tie_breaker";
-        let id = self
-            .text(key)
-            .and_then(|text| text.parse().ok())
-            .filter(|id| *id != 0);
-        if let Some(id) = id.filter(|id| self.node(NodeId(*id)).is_none()) {
-            let reason = format!(
-                "no node has the id {id}, so a tie is decided by chance or for neither side"
-            );
-            advice.push(Advice::removal(key, reason, "correct or remove it"));
-        }
+        advice.extend(self.advise_on_tie_breaker());
         advice.extend(self.advise_on_algorithm(&device));
         advice.extend(self.advise_on_heuristics());
+    }
+
+    /// Warns if, after a node's failure, the other nodes stop waiting for the device's vote before
+    /// corosync-qnetd has noticed the failure.
+    fn advise_on_sync_timeout(&self, device: &DeviceConfig) -> Option<Advice> {
+        let timing = self.timing();
+        let detected = (timing.token + timing.consensus).as_millis();
+        // corosync-qnetd declares a silent node dead after 1.5 heartbeat intervals, each of which
+        // is 80 % of the timeout.
+        let given_up = u128::from(device.timeout) * 6 / 5;
+        if detected + u128::from(device.sync_timeout) >= given_up {
+            return None;
+        }
+        let (key, least) = ("quorum.device.sync_timeout", given_up - detected);
+        let reason = "too short: when a node loses power, the others stop waiting for the device \
+                      before corosync-qnetd notices, lose quorum, and may be fenced as well";
+        Some(Advice::new(key, reason, format!("set it to at least {least}")).sets(key, least))
+    }
+
+    /// Warns if the tie-breaker is a node id that no node has.
+    fn advise_on_tie_breaker(&self) -> Option<Advice> {
+        let key = "quorum.device.net.tie_breaker";
+        let id: u32 = self.text(key)?.parse().ok()?;
+        // `validate_device_values` reports the id 0.
+        if id == 0 || self.node(NodeId(id)).is_some() {
+            return None;
+        }
+        let reason =
+            format!("no node has the id {id}, so a tie is decided by chance or for neither side");
+        Some(Advice::removal(key, reason, "correct or remove it"))
     }
 
     /// Warns if the algorithm by which corosync-qnetd chooses a partition does not suit the number
@@ -375,6 +369,16 @@ impl ClusterConfig {
     }
 }
 
+/// Returns whether a node's name and the server's host, both in lower case, mean the same machine.
+/// A host name with a domain equals the same name without a domain.
+fn is_same_host(name: &str, host: &str) -> bool {
+    let adds_domain =
+        |long: &str, short: &str| !short.contains('.') && long.split('.').next() == Some(short);
+    let is_address = host.parse::<IpAddr>().is_ok();
+    name == host || (!is_address && (adds_domain(name, host) || adds_domain(host, name)))
+}
+
+/// Returns advice to change to the algorithm ffsplit, with the one vote that it requires.
 fn use_ffsplit(reason: impl Into<String>) -> Advice {
     let change = "set it to ffsplit, with quorum.device.votes: 1";
     Advice::new(ALGORITHM, reason, change)

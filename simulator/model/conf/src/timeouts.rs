@@ -130,6 +130,7 @@ impl Parameters {
                     truncate(get("token") / (times + 0.2))
                 }
                 (_, Fallback::Hold) => truncate(get("token_retransmit") * 0.8 - 10.0),
+                // corosync rounds the product to a C `float` before it truncates it.
                 (_, Fallback::Consensus) => truncate(f64::from((1.2 * get("token")) as f32)),
             };
             parameters.values[index] = value;

@@ -56,6 +56,7 @@ fn unused(setting: &Setting, mut advice: Advice, is_serious: bool) -> UnusedKey 
 /// (`affects_cluster`), and otherwise a less urgent note.
 fn repeated(first: &Setting, second: &Setting, affects_cluster: bool) -> UnusedKey {
     // In the sections inside logging, the first value counts. Elsewhere the last value does.
+    // The prefix matches both `logger_subsys` and `logging_daemon`.
     let (lost, kept) = if first.path.starts_with("logging.logg") && first.instance > 0 {
         (second, first)
     } else {

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::net::IpAddr;
 
 use crate::error::ConfigError;
 use crate::error_messages::Problem;
@@ -19,6 +20,9 @@ use crate::parser::{Parsed, Setting};
 const COROSYNC_2_TOKEN: u32 = 1000;
 /// The highest number of nodes that corosync supports.
 const NODES_MAX: u32 = 384;
+
+/// The keys of one node of the node list, by names such as `nodeid` and `ring0_addr`.
+type NodeKeys = BTreeMap<String, Value>;
 
 /// The errors that corosync 3 can find in a corosync.conf that is valid for corosync 2. Each group
 /// has an instruction for upgrading the file, which is shown in place of the usual explanation.
@@ -99,6 +103,7 @@ pub(super) fn reword(error: &mut ConfigError) {
 pub(super) fn upgraded(parsed: &Parsed, machine: &Machine) -> String {
     let keys = &parsed.keys;
     let mut text = String::from("totem {\n");
+    // corosync 3 has another default for `token`, so the translation always sets that key.
     let mut totem = BTreeMap::from([("token", Value::U32(COROSYNC_2_TOKEN))]);
     for (name, value) in keys.below("totem.") {
         let is_timing = affects_quorum_or_timing(&format!("totem.{name}")) == Some(true);
@@ -131,12 +136,11 @@ fn write_keys<'a>(text: &mut String, keys: impl Iterator<Item = (&'a str, &'a Va
     }
 }
 
-/// Returns the node list for the translation of a corosync 2 file to corosync 3: for each node, its
-/// keys such as `nodeid` and `ring0_addr`.
+/// Returns the node list for the translation of a corosync 2 file to corosync 3.
 ///
 /// corosync 2 needs no node list. Without a list, the nodes are the `memberaddr` of the first ring.
 /// Without these either, as many nodes are invented as `quorum.expected_votes` implies.
-fn nodes(parsed: &Parsed, machine: &Machine) -> Vec<BTreeMap<String, Value>> {
+fn nodes(parsed: &Parsed, machine: &Machine) -> Vec<NodeKeys> {
     let keys = &parsed.keys;
     let listed = |position| {
         let prefix = format!("nodelist.node.{position}.");
@@ -145,51 +149,71 @@ fn nodes(parsed: &Parsed, machine: &Machine) -> Vec<BTreeMap<String, Value>> {
     };
     let mut nodes = Vec::from_iter(keys.node_positions().into_iter().map(listed));
     let votes = keys.u32("quorum.votes").unwrap_or(1).max(1);
-    let node_at = |address| {
-        BTreeMap::from([
-            ("ring0_addr".to_owned(), address),
-            ("quorum_votes".to_owned(), Value::U32(votes)),
-        ])
-    };
     if nodes.is_empty() {
         let members = keys.below("totem.interface.0.member.");
-        nodes.extend(members.map(|(_, address)| node_at(address.clone())));
+        nodes.extend(members.map(|(_, address)| new_node(address.clone(), votes)));
     }
     if nodes.is_empty() {
-        // Invent the nodes, with addresses in the test networks 198.18.0.0/16 for the first ring
-        // and 198.19.0.0/16 for the second.
-        let count = keys.u32("quorum.expected_votes").unwrap_or(0) / votes;
-        let count = if count <= NODES_MAX { count } else { 0 };
-        let is_ring = |setting: &&Setting| setting.path.ends_with(".bindnetaddr");
-        let has_two_rings = parsed.settings.iter().filter(is_ring).count() > 1;
-        for id in 1..=count {
-            let address = |ring| Value::Str(format!("198.{ring}.{}.{}", id / 250, id % 250 + 1));
-            let mut node = node_at(address(18));
-            node.insert("name".to_owned(), Value::Str(format!("node{id}")));
-            node.extend(has_two_rings.then(|| ("ring1_addr".to_owned(), address(19))));
-            nodes.push(node);
-        }
+        nodes = invent_nodes(parsed, votes);
     }
-    // corosync 2 derives missing ids from addresses, but knet's ids have only 16 bits. If an id is
-    // too high, all nodes are renumbered in the order of their ids, because that order decides
-    // ties.
-    let id = |node: &BTreeMap<String, Value>| match (node.get("nodeid"), node.get("ring0_addr")) {
-        (Some(Value::U32(id)), _) => *id,
-        (_, Some(name)) => match machine.resolve(&name.to_string(), IpVersion::V4) {
-            Some(std::net::IpAddr::V4(address)) => address.into(),
-            _ => u32::MAX,
-        },
-        _ => u32::MAX,
-    };
-    let renumbers = nodes.iter().any(|node| id(node) > u32::from(u16::MAX));
-    if renumbers {
-        nodes.sort_by_cached_key(id);
-    }
-    for (id, node) in (1..).zip(&mut nodes) {
-        node.extend(renumbers.then(|| ("nodeid".to_owned(), Value::U32(id))));
+    renumber_for_knet(&mut nodes, machine);
+    // A node without a name is named after its first address.
+    for node in &mut nodes {
         if let Some(address) = node.get("ring0_addr").cloned() {
             node.entry("name".to_owned()).or_insert(address);
         }
     }
     nodes
+}
+
+fn new_node(address: Value, votes: u32) -> NodeKeys {
+    BTreeMap::from([
+        ("ring0_addr".to_owned(), address),
+        ("quorum_votes".to_owned(), Value::U32(votes)),
+    ])
+}
+
+/// Invents as many nodes with `votes` each as `quorum.expected_votes` implies, or none if that is
+/// more than corosync supports. Their addresses are in the test networks 198.18.0.0/16 for the
+/// first ring and 198.19.0.0/16 for the second.
+fn invent_nodes(parsed: &Parsed, votes: u32) -> Vec<NodeKeys> {
+    let count = parsed.keys.u32("quorum.expected_votes").unwrap_or(0) / votes;
+    let count = if count <= NODES_MAX { count } else { 0 };
+    let is_ring = |setting: &&Setting| setting.path.ends_with(".bindnetaddr");
+    let has_two_rings = parsed.settings.iter().filter(is_ring).count() > 1;
+    let mut nodes = Vec::new();
+    for id in 1..=count {
+        let address = |ring| Value::Str(format!("198.{ring}.{}.{}", id / 250, id % 250 + 1));
+        let mut node = new_node(address(18), votes);
+        node.insert("name".to_owned(), Value::Str(format!("node{id}")));
+        if has_two_rings {
+            node.insert("ring1_addr".to_owned(), address(19));
+        }
+        nodes.push(node);
+    }
+    nodes
+}
+
+/// Numbers all nodes from 1 if any id is unknown or too high for knet, whose ids have 16 bits. The
+/// order of the ids is kept, because it decides ties.
+fn renumber_for_knet(nodes: &mut [NodeKeys], machine: &Machine) {
+    let old_id = |node: &NodeKeys| corosync_2_id(node, machine).unwrap_or(u32::MAX);
+    if nodes.iter().any(|node| old_id(node) > u32::from(u16::MAX)) {
+        nodes.sort_by_cached_key(old_id);
+        for (id, node) in (1..).zip(nodes) {
+            node.insert("nodeid".to_owned(), Value::U32(id));
+        }
+    }
+}
+
+/// Returns the id that a node has with corosync 2: its `nodeid`, or else its first IPv4 address.
+fn corosync_2_id(node: &NodeKeys, machine: &Machine) -> Option<u32> {
+    if let Some(Value::U32(id)) = node.get("nodeid") {
+        return Some(*id);
+    }
+    let host = node.get("ring0_addr")?.to_string();
+    match machine.resolve(&host, IpVersion::V4)? {
+        IpAddr::V4(address) => Some(address.into()),
+        IpAddr::V6(_) => None,
+    }
 }

@@ -52,45 +52,57 @@ impl NodeNames {
     /// a [list](Self::list) of nodes in which the word `qnetd` stands for the server of the quorum
     /// device, and becomes [`NodeId::QDEVICE`].
     pub fn group(&self, word: &str) -> Result<Vec<NodeId>, NodeNameError> {
-        let item = |item| match self.list(item) {
-            _ if item == crate::toml_values::QNETD => Ok(vec![NodeId::QDEVICE.0]),
-            Ok(ids) if ids.contains(&0) => Err(NodeNameError::Zero),
-            Ok(ids) => Ok(ids),
-            // Parsing the whole word fails too, and gives an error that quotes all of it.
-            Err(_) => self.list(word),
-        };
-        let ids: Vec<Vec<u32>> = word.split(',').map(item).collect::<Result<_, _>>()?;
-        Ok(ids.into_iter().flatten().map(NodeId).collect())
+        let mut nodes = Vec::new();
+        for item in word.split(',') {
+            if item == crate::toml_values::QNETD {
+                nodes.push(NodeId::QDEVICE);
+                continue;
+            }
+            let ids = self.parse_item(item, word)?;
+            // The id 0 would be mistaken for the server.
+            if ids.contains(&0) {
+                return Err(NodeNameError::Zero);
+            }
+            nodes.extend(ids.into_iter().map(NodeId));
+        }
+        Ok(nodes)
     }
 
     /// Parses a comma-separated list of ids, ranges and names, such as `1,3-5,alpha`.
     pub fn list(&self, word: &str) -> Result<Vec<u32>, NodeNameError> {
-        let item = |item: &str| {
-            let ends = item.split_once('-');
-            match ends.map(|(first, last)| (first.parse::<u32>(), last.parse::<u32>())) {
-                Some((Ok(first), Ok(last))) if first <= last && last - first < MAX_NODES => {
-                    Some((first..=last).collect())
-                }
-                _ => self.node(item).ok().map(|id| vec![id]),
-            }
-        };
-        let items: Option<Vec<Vec<u32>>> = word.split(',').map(item).collect();
-        items
-            .map(|items| items.concat())
-            .ok_or_else(|| NodeNameError::List(word.to_owned()))
+        let mut ids = Vec::new();
+        for item in word.split(',') {
+            ids.extend(self.parse_item(item, word)?);
+        }
+        Ok(ids)
+    }
+
+    /// Parses one id, range or name in a comma-separated list. The error quotes the whole `list`.
+    fn parse_item(&self, item: &str, list: &str) -> Result<Vec<u32>, NodeNameError> {
+        let ids = parse_range(item).or_else(|| self.node(item).ok().map(|id| vec![id]));
+        ids.ok_or_else(|| NodeNameError::List(list.to_owned()))
     }
 
     /// Parses a [list](Self::list) of nodes and removes duplicates. Returns the nodes in `all` if
     /// the word is "all" and no node has that name.
     pub fn list_or_all(&self, word: &str, all: &[NodeId]) -> Result<Vec<NodeId>, NodeNameError> {
+        let mut ids = match self.list(word) {
+            Err(_) if word == "all" => return Ok(all.to_vec()),
+            list => list?,
+        };
+        // `insert` returns false for an id that has occurred before.
         let mut seen = BTreeSet::new();
-        match self.list(word) {
-            Err(_) if word == "all" => Ok(all.to_vec()),
-            list => Ok(list?
-                .into_iter()
-                .filter(|id| seen.insert(*id))
-                .map(NodeId)
-                .collect()),
-        }
+        ids.retain(|id| seen.insert(*id));
+        Ok(ids.into_iter().map(NodeId).collect())
     }
+}
+
+/// Expands a range such as `3-5` to its ids. Returns `None` for any other text, and for a range
+/// that is descending or has more ids than a cluster can.
+fn parse_range(text: &str) -> Option<Vec<u32>> {
+    let (first, last) = text.split_once('-')?;
+    let first: u32 = first.parse().ok()?;
+    let last: u32 = last.parse().ok()?;
+    let is_valid = first <= last && last - first < MAX_NODES;
+    is_valid.then(|| (first..=last).collect())
 }

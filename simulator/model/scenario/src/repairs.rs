@@ -49,12 +49,16 @@ impl OutstandingFaults {
             }
             Operation::FaultOff(name) => self.faults.retain(|other| other != name),
             // A disk error ends by itself after some time, which is not tracked here.
-            Operation::DiskError(error) => _ = self.failing_disks.insert(error.node),
+            Operation::DiskError(error) => {
+                self.failing_disks.insert(error.node);
+            }
             Operation::QnetdDown => self.is_qnetd_down = true,
             Operation::QnetdUp => self.is_qnetd_down = false,
             // A frozen device needs no repair once it is resumed or has been stopped.
             Operation::Qdevice(Device { node, action }) => match action {
-                DeviceAction::Hang(true) => _ = self.hung_devices.insert(*node),
+                DeviceAction::Hang(true) => {
+                    self.hung_devices.insert(*node);
+                }
                 DeviceAction::Hang(false)
                 | DeviceAction::Stop
                 | DeviceAction::Unregister

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 /// `PATH`. An empty entry means the working directory, as in a shell.
 pub fn files_in_path(name: &OsStr, path: &OsStr) -> impl Iterator<Item = PathBuf> {
     env::split_paths(path)
+        // The "." turns an empty entry into `./name`. Joining an absolute entry replaces it.
         .map(move |directory| Path::new(".").join(directory).join(name))
         .filter(|file| file.is_file())
 }

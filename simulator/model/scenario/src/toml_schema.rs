@@ -230,6 +230,7 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
             DeValue::Table(DeTable::from_iter([(key, value)])),
         )
     });
+    // The list and its key do not stand in the file, so their spans are empty.
     let operations = Spanned::new(0..0, DeValue::Array(operations.collect()));
     step.extend(own);
     step.insert(Spanned::new(0..0, "".into()), operations);

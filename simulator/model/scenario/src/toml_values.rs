@@ -53,14 +53,14 @@ impl<'de> Deserialize<'de> for Word {
 
 impl<'de> Deserialize<'de> for Id {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        read_value(deserializer, id, ScenarioErrorKind::Id).map(Id)
+        read_value(deserializer, read_id, ScenarioErrorKind::Id).map(Id)
     }
 }
 
 impl<'de> Deserialize<'de> for Ids {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let reason = "expected a list of node ids such as [1, 2]";
-        read_value(deserializer, list, reason).map(Ids)
+        read_value(deserializer, read_id_list, reason).map(Ids)
     }
 }
 
@@ -102,22 +102,15 @@ macro_rules! serde_module {
 }
 
 // The arguments are `module: type, reader, error variant, writer`. A node is written as its id.
-serde_module!(node: NodeId, id, Id, |node| node.0.into());
+serde_module!(node: NodeId, read_id, Id, |node| node.0.into());
 // A field that uses this module must be skipped if it is `None`, or it is written as the id 0.
-serde_module!(optional_node: Option<NodeId>, |value| id(value).map(Some), Id, |node| node.unwrap_or_default().0.into());
-// One node is written as `3`, and several as `[2, 3]`.
-serde_module!(nodes: Vec<NodeId>, ids, Ids, |nodes| match nodes[..] {
-    [node] => node.0.into(),
-    _ => array(nodes),
+serde_module!(optional_node: Option<NodeId>, |value| read_id(value).map(Some), Id, |node| {
+    node.unwrap_or_default().0.into()
 });
-// The groups of a partition are written as `[[1, "qnetd"], [2, 3]]`.
-serde_module!(groups: Vec<Vec<NodeId>>, |value| value.as_array()?.iter().map(group).collect(), Groups, |groups| {
-    let member = |node: &NodeId| if *node == NodeId::QDEVICE { QNETD.into() } else { node.0.into() };
-    Value::Array(groups.iter().map(|group| Value::Array(group.iter().map(member).collect())).collect())
-});
+serde_module!(nodes: Vec<NodeId>, ids, Ids, |nodes| write_nodes(nodes));
+serde_module!(groups: Vec<Vec<NodeId>>, read_groups, Groups, |groups| write_groups(groups));
 
-/// Serializes and deserializes an operation that has no argument, and is written like `heal =
-/// true`.
+/// Serializes and deserializes an operation without an argument, such as `heal = true`.
 pub(super) mod only_true {
     use super::*;
 
@@ -131,12 +124,25 @@ pub(super) mod only_true {
     }
 }
 
-fn array(nodes: &[NodeId]) -> Value {
-    Value::Array(nodes.iter().map(|node| node.0.into()).collect())
+/// Writes one node as `3`, and several as `[2, 3]`.
+fn write_nodes(nodes: &[NodeId]) -> Value {
+    match nodes {
+        [node] => node.0.into(),
+        _ => Value::Array(nodes.iter().map(|node| node.0.into()).collect()),
+    }
 }
 
-/// Writes an enum's variant as one TOML key with its value, like `link_up = { node = 2, link = 1
-/// }`.
+/// Writes the groups of a partition, like `[[1, "qnetd"], [2, 3]]`.
+fn write_groups(groups: &[Vec<NodeId>]) -> Value {
+    let write_member = |node: &NodeId| match *node {
+        NodeId::QDEVICE => Value::from(QNETD),
+        NodeId(id) => Value::from(id),
+    };
+    let write_group = |group: &Vec<NodeId>| Value::Array(group.iter().map(write_member).collect());
+    Value::Array(groups.iter().map(write_group).collect())
+}
+
+/// Writes an enum's variant as one TOML key with its value, like `kill = [2, 3]`.
 pub(super) fn write_key(variant: &impl Serialize, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     let mut table = String::new();
     let written = variant.serialize(toml::ser::ValueSerializer::new(&mut table));
@@ -164,28 +170,34 @@ pub(super) fn number(value: &Value) -> Option<u32> {
     u32::try_from(value.as_integer()?).ok()
 }
 
-fn id(value: &Value) -> Option<NodeId> {
+fn read_id(value: &Value) -> Option<NodeId> {
     number(value).map(NodeId)
 }
 
-fn list(value: &Value) -> Option<Vec<NodeId>> {
-    value.as_array()?.iter().map(id).collect()
+fn read_id_list(value: &Value) -> Option<Vec<NodeId>> {
+    value.as_array()?.iter().map(read_id).collect()
 }
 
 /// The word that stands for the server `corosync-qnetd` in a group of a partition.
 pub(crate) const QNETD: &str = "qnetd";
 
+/// Reads the groups of a partition, such as `[[1, "qnetd"], [2, 3]]`.
+fn read_groups(value: &Value) -> Option<Vec<Vec<NodeId>>> {
+    value.as_array()?.iter().map(read_group).collect()
+}
+
 /// Reads the nodes on one side of a network partition, such as `[1, "qnetd"]`. The server of the
 /// quorum device must be written as "qnetd", and not as the id 0 that represents it.
-fn group(value: &Value) -> Option<Vec<NodeId>> {
+fn read_group(value: &Value) -> Option<Vec<NodeId>> {
     let member = |value: &Value| match value.as_str() {
         Some(QNETD) => Some(NodeId::QDEVICE),
-        _ => id(value).filter(|node| *node != NodeId::QDEVICE),
+        _ => read_id(value).filter(|node| *node != NodeId::QDEVICE),
     };
     value.as_array()?.iter().map(member).collect()
 }
 
 /// Reads a value that is either one node id or a list of node ids.
 pub(super) fn ids(value: &Value) -> Option<Vec<NodeId>> {
-    id(value).map(|id| vec![id]).or_else(|| list(value))
+    let single = read_id(value).map(|id| vec![id]);
+    single.or_else(|| read_id_list(value))
 }

@@ -112,6 +112,7 @@ impl ClusterEvent {
 
 impl fmt::Display for ClusterEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // A `Formatter` is a serde serializer that writes the variant's name, as in `sync_phase`.
         self.serialize(f)
     }
 }

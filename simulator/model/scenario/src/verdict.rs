@@ -160,6 +160,7 @@ impl Verdict {
         let mut failures = Vec::from_iter(self.failures());
         // After a timeout the run ends the programs itself, so their exits are not the cause.
         if !self.has_timed_out() {
+            // Among failures at the same time, a program's exit comes first.
             failures.sort_by_key(|check| (check.at, !check.is_of_exit));
         }
         failures

@@ -52,14 +52,17 @@ impl Totem {
             return Ok(());
         }
         let file = keys.text("totem.keyfile");
-        if let (None, Some(key)) = (&file, keys.get("totem.key")) {
+        let inline_key = keys.get("totem.key").filter(|_| file.is_none());
+        if let Some(key) = inline_key {
             // corosync counts the string's NUL as a byte of the key.
-            let length = key.encode().1.len();
-            return match length as u64 {
-                0..MIN_KEY_BYTES => Err(rejection(Problem::KeyShort, "totem.key", [&(length - 1)])),
-                _ => Ok(()),
-            };
+            let (_, bytes) = key.encode();
+            if bytes.len() as u64 >= MIN_KEY_BYTES {
+                return Ok(());
+            }
+            let length = bytes.len() - 1;
+            return Err(rejection(Problem::KeyShort, "totem.key", [&length]));
         }
+        // A key file on another machine can't be checked here.
         if machine.is_other() {
             return Ok(());
         }
@@ -81,8 +84,8 @@ fn check_key_file(file: &str, setting: &str) -> Result<(), Rejection> {
             let bits = metadata.len() * 8;
             (Problem::KeyFileShort, bits.to_string())
         }
-        // corosync runs as root, and can read a file that this process can't.
         Ok(_) => return Ok(()),
+        // corosync runs as root, and can read a file that this process can't.
         Err(error) if error.kind() == ErrorKind::PermissionDenied => return Ok(()),
         Err(error) => {
             let errno = error.raw_os_error().unwrap_or(0);

@@ -49,22 +49,28 @@ impl Totem {
         if self.broadcast {
             self.links[0].multicast = Some(Ipv4Addr::BROADCAST.into());
         }
-        // corosync publishes the multicast address and port that it has chosen by default.
         if self.transport == Transport::Udp {
-            for (number, link) in self.configured() {
-                let key = |name: &str| format!("totem.interface.{number}.{name}");
-                match link.multicast {
-                    Some(address) if !keys.has_text(&key("mcastaddr")) => {
-                        let _ = keys.set(&key("mcastaddr"), Value::Str(address.to_string()));
-                    }
-                    _ => {}
-                }
-                if !matches!(keys.get(&key("mcastport")), Some(Value::U16(_))) {
-                    let _ = keys.set(&key("mcastport"), Value::U16(link.port));
-                }
-            }
+            self.publish_multicast_defaults(keys);
         }
         Ok(())
+    }
+
+    /// Adds the keys `mcastaddr` and `mcastport` of each link that lacks them, with the defaults
+    /// that corosync has chosen.
+    fn publish_multicast_defaults(&self, keys: &mut Keys) {
+        for (number, link) in self.configured() {
+            // These names are valid, so `set` can't fail.
+            let key = |name: &str| format!("totem.interface.{number}.{name}");
+            match link.multicast {
+                Some(address) if !keys.has_text(&key("mcastaddr")) => {
+                    let _ = keys.set(&key("mcastaddr"), Value::Str(address.to_string()));
+                }
+                _ => {}
+            }
+            if !matches!(keys.get(&key("mcastport")), Some(Value::U16(_))) {
+                let _ = keys.set(&key("mcastport"), Value::U16(link.port));
+            }
+        }
     }
 
     /// Reads the sections `totem.interface` at a reload. corosync then ignores errors in these
@@ -133,10 +139,8 @@ impl Totem {
         }
         let bind = resolve("bindnetaddr", Problem::BindAddress, &place);
         let multicast = resolve("mcastaddr", Problem::MulticastAddress, &key("mcastaddr"));
-        // An address that does not resolve is recorded as an error, and then counts as unset.
-        let mut record = |result: Result<_, _>| result.map_err(|it| self.rejections.push(it)).ok();
-        let multicast = multicast.and_then(&mut record);
-        let bind = bind.and_then(record);
+        let multicast = multicast.and_then(|resolved| self.record_if_unresolved(resolved));
+        let bind = bind.and_then(|resolved| self.record_if_unresolved(resolved));
         self.links[number].bind = bind.or(self.links[number].bind);
         let is_ipv6 = matches!(self.links[0].bind, Some(IpAddr::V6(_)));
         let generated = || {
@@ -148,6 +152,13 @@ impl Totem {
             _ => multicast,
         };
         self.broadcast |= keys.text(&key("broadcast")).as_deref() == Some("yes");
+    }
+
+    /// Returns a resolved address. Otherwise records the error, and the address counts as unset.
+    fn record_if_unresolved(&mut self, resolved: Result<IpAddr, Rejection>) -> Option<IpAddr> {
+        let address = resolved.as_ref().ok().copied();
+        self.rejections.extend(resolved.err());
+        address
     }
 
     /// Reads the port, the TTL and the knet options of the link with this number, and marks the
@@ -162,20 +173,21 @@ impl Totem {
             self.rejections
                 .push(rejection(Problem::LinkTransport, &key, [&transport]));
         }
-        let u8 = |name: &str| keys.u8(&key(name)).unwrap_or(1);
-        let u32 = |name: &str| keys.u32(&key(name));
+        // With broadcast, corosync leaves a gap between the default ports of the links.
         let port_step = if self.broadcast { 2 } else { 1 };
         let link = &mut self.links[number];
         link.port = match keys.get(&key("mcastport")) {
             Some(Value::U16(port)) => *port,
             _ => DEFAULT_PORT + port_step * number as u16,
         };
-        link.ttl = u8("ttl");
-        link.priority = u8("knet_link_priority");
+        link.ttl = keys.u8(&key("ttl")).unwrap_or(1);
+        link.priority = keys.u8(&key("knet_link_priority")).unwrap_or(1);
         link.transport = transport;
-        link.ping_interval = u32("knet_ping_interval").unwrap_or(0);
-        link.ping_timeout = u32("knet_ping_timeout").unwrap_or(0);
-        link.pong_count = u32("knet_pong_count").unwrap_or(DEFAULT_PONG_COUNT);
+        // A ping timer of 0 is derived from the token timeout later.
+        link.ping_interval = keys.u32(&key("knet_ping_interval")).unwrap_or(0);
+        link.ping_timeout = keys.u32(&key("knet_ping_timeout")).unwrap_or(0);
+        let pong_count = keys.u32(&key("knet_pong_count"));
+        link.pong_count = pong_count.unwrap_or(DEFAULT_PONG_COUNT);
         link.configured = true;
     }
 
@@ -194,6 +206,7 @@ impl Totem {
                 let key = format!("{prefix}{rest}");
                 unresolved(Problem::NodeAddress, &key, &text, self.ip_version)
             })?;
+            // This section has no node ids.
             self.links[number].members.push(Member { id: 0, address });
         }
         Ok(())
@@ -281,17 +294,17 @@ impl Totem {
         // explicit id of 16 bits. The other transports can derive one from an IPv4 address.
         let id_key = node_key(position, "nodeid");
         let mut id = keys.u32(&id_key).unwrap_or(0);
-        let first = keys.text(&node_key(position, "ring0_addr"));
-        match (self.transport, &first) {
+        let ring0 = keys.text(&node_key(position, "ring0_addr"));
+        match (self.transport, &ring0) {
             (Transport::Knet, _) if id == 0 => {
                 return Err(rejection(Problem::IdMissing, &id_key, [text]));
             }
             (Transport::Knet, _) if id >= KNET_ID_LIMIT => {
                 return Err(rejection(Problem::IdTooHigh, &id_key, [text, &id]));
             }
-            (Transport::Udp | Transport::Udpu, Some(first)) if id == 0 => {
-                let generated = generated_id(keys, machine, first);
-                id = generated.ok_or_else(|| rejection(Problem::IdIpv6, &id_key, [text, first]))?;
+            (Transport::Udp | Transport::Udpu, Some(ring0)) if id == 0 => {
+                let generated = generated_id(keys, machine, ring0);
+                id = generated.ok_or_else(|| rejection(Problem::IdIpv6, &id_key, [text, ring0]))?;
                 // The name is valid.
                 let _ = keys.set(&id_key, Value::U32(id));
             }
@@ -379,14 +392,15 @@ fn generated_id(keys: &Keys, machine: &Machine, address: &str) -> Option<u32> {
     let Some(IpAddr::V4(address)) = machine.resolve(address, IpVersion::V4) else {
         return None;
     };
-    let clear = keys.text("totem.clear_node_high_bit").as_deref() == Some("yes");
-    let id = u32::from(address);
-    (id != u32::MAX).then_some(if clear { id & (u32::MAX >> 1) } else { id })
+    let clears_high_bit = keys.text("totem.clear_node_high_bit").as_deref() == Some("yes");
+    let unused_bits: u32 = if clears_high_bit { 1 << 31 } else { 0 };
+    (!address.is_broadcast()).then_some(u32::from(address) & !unused_bits)
 }
 
 /// Returns a link's default multicast address, which corosync derives from a hash of the cluster's
 /// name plus the link number.
 fn multicast_address(name: &str, link: usize, is_ipv6: bool) -> IpAddr {
+    // The cast to `i8` copies C, whose `char` is signed on x86.
     let hash = name.bytes().fold(0_i32, |hash, byte| {
         hash.wrapping_shl(1).wrapping_add(i32::from(byte as i8))
     });
@@ -394,6 +408,7 @@ fn multicast_address(name: &str, link: usize, is_ipv6: bool) -> IpAddr {
     if is_ipv6 {
         Ipv6Addr::new(0xff15, 0, 0, 0, 0, 0, 0, id).into()
     } else {
+        // corosync takes the last byte modulo 255, and not 256.
         Ipv4Addr::new(239, 192, (id >> 8) as u8, (id % 255) as u8).into()
     }
 }

@@ -137,6 +137,7 @@ pub fn add_compat(compat: &mut Compat, word: &str) -> Option<()> {
         "wrapping-votes" => compat.wrapping_votes = true,
         "no-extra-info" => compat.no_extra_info = true,
         "dead-members" => compat.dead_members = true,
+        // This preset leaves `dead-members` as it is, so that the order of the words is free.
         "corosync-3.1" => {
             *compat = Compat {
                 dead_members: compat.dead_members,

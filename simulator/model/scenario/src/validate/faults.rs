@@ -33,16 +33,15 @@ impl FaultValidator<'_> {
         let fault = raw.get_ref();
         let function = fault.function.as_ref();
         let function = function.map(|name| self.function(name)).transpose()?;
-        let service = fault.service.as_ref();
-        let service = service
-            .map(|name| self.service(name, function))
-            .transpose()?
-            .flatten();
-        let on = fault.on.as_ref().is_none_or(|on| *on.get_ref());
+        let service = match &fault.service {
+            Some(name) => self.service(name, function)?,
+            None => None,
+        };
+        let off = fault.on.as_ref().filter(|on| !*on.get_ref());
         // A fault that starts switched off and has no name could never take effect.
-        if let (false, None, Some(place)) = (on, &fault.name, &fault.on) {
+        if let Some(off) = off.filter(|_| fault.name.is_none()) {
             let reason = "a fault that is off requires a name, for a step to switch it on";
-            return self.source.fail(place, reason);
+            return self.source.fail(off, reason);
         }
         let action = self.action(raw)?;
         self.require_one_library(raw, function, action)?;
@@ -53,7 +52,7 @@ impl FaultValidator<'_> {
             service,
             function,
             calls: self.call_filter(raw)?,
-            on,
+            on: off.is_none(),
             action,
         })
     }
@@ -90,26 +89,27 @@ impl FaultValidator<'_> {
     /// permitted.
     fn call_filter(&self, raw: &Spanned<RawFault>) -> Result<CallFilter, ScenarioError> {
         let fault = raw.get_ref();
+        let source = self.source;
         match (&fault.nth, &fault.every, &fault.probability) {
+            // Without any of these keys, the fault affects every call.
             (None, None, None) => Ok(CallFilter::Range(1, u64::MAX)),
             (Some(nth), None, None) => {
                 let reason =
                     "expected a call's number such as 3, or a range such as \"2-5\" or \"3-\"";
-                self.source.require(call_range(nth.get_ref()), nth, reason)
+                source.require(call_range(nth.get_ref()), nth, reason)
             }
-            (None, Some(every), None) if *every.get_ref() > 0 => {
-                Ok(CallFilter::Every(*every.get_ref()))
+            (None, Some(every), None) => match *every.get_ref() {
+                0 => source.fail(every, ScenarioErrorKind::Zero),
+                period => Ok(CallFilter::Every(period)),
+            },
+            (None, None, Some(chance)) => {
+                if !(0.0..=1.0).contains(chance.get_ref()) {
+                    return source.fail(chance, "expected a probability from 0.0 to 1.0");
+                }
+                let millionths = (*chance.get_ref() * 1e6).round() as u32;
+                Ok(CallFilter::Probability(millionths))
             }
-            (None, Some(every), None) => self.source.fail(every, ScenarioErrorKind::Zero),
-            (None, None, Some(chance)) if (0.0..=1.0).contains(chance.get_ref()) => Ok(
-                CallFilter::Probability((*chance.get_ref() * 1e6).round() as u32),
-            ),
-            (None, None, Some(chance)) => self
-                .source
-                .fail(chance, "expected a probability from 0.0 to 1.0"),
-            _ => self
-                .source
-                .fail(raw, "only one of nth, every and probability is permitted"),
+            _ => source.fail(raw, "only one of nth, every and probability is permitted"),
         }
     }
 
@@ -121,10 +121,9 @@ impl FaultValidator<'_> {
         if let Some(name) = &fault.error {
             // The name is an error of corosync or of libncssdk. `CS_OK` is no error, and is
             // refused.
-            let error = CsError::from_name(name.get_ref()).filter(|error| *error != CsError::CS_OK);
-            let of_sdk = ncs_report::ERRORS
-                .into_iter()
-                .find(|error| *error == &**name.get_ref());
+            let word: &str = name.get_ref();
+            let error = CsError::from_name(word).filter(|error| *error != CsError::CS_OK);
+            let of_sdk = ncs_report::ERRORS.into_iter().find(|error| *error == word);
             let action = error.map(Action::Error).or(of_sdk.map(Action::SdkError));
             let reason =
                 "unknown error; expected a name such as \"CS_ERR_TRY_AGAIN\" or \"NCS_NOT_MEMBER\"";
@@ -184,10 +183,9 @@ impl FaultValidator<'_> {
         };
         // `name` is the function's name, or the service's name if the fault names no function.
         let is_of_sdk = function.map_or(&**name.get_ref() == NCSSDK, Function::is_of_sdk);
+        let can_return = |error: &str| function.map_or(is_of_sdk, |named| named.can_return(error));
         let reason = match action {
-            Action::SdkError(error) if function.map_or(is_of_sdk, |it| it.can_return(error)) => {
-                return Ok(());
-            }
+            Action::SdkError(error) if can_return(error) => return Ok(()),
             Action::SdkError(error) => format!("never returns {error}; choose another error"),
             _ if is_of_sdk => {
                 "the SDK takes only its own errors, as in error = \"NCS_NOT_MEMBER\"; to \

@@ -169,7 +169,9 @@ impl Situation {
                 result.or_else(|error| source.fail(written, error.to_string()))?;
             }
             // The conversion is made only to check that the value fits the key's type.
-            Operation::SetKey(key) => drop(key.typed().map_err(placed)?),
+            Operation::SetKey(key) => {
+                key.typed().map_err(placed)?;
+            }
             Operation::FaultOn(name) | Operation::FaultOff(name) => {
                 if name.is_empty() || !self.faults.iter().any(|fault| fault.name == *name) {
                     let reason = "unknown fault; expected the name of a [[fault]]";
@@ -215,7 +217,8 @@ impl Situation {
         let mut named = BTreeSet::new();
         for &node in &transition.nodes {
             let state = self.state(node)?;
-            if !named.insert(node) {
+            let is_new = named.insert(node);
+            if !is_new {
                 return Err(ScenarioErrorKind::Twice(node));
             }
             if !transition.from.contains(&state) {
@@ -235,16 +238,17 @@ impl Situation {
     fn require_qnetd(&self) -> Result<(), ScenarioErrorKind> {
         let is_net = self.config.keys().str("quorum.device.model") == Some("net");
         let reason = "the cluster has no corosync-qnetd; it requires a quorum device of model net";
-        is_net.then_some(()).ok_or_else(|| reason.into())
+        if is_net { Ok(()) } else { Err(reason.into()) }
     }
 
     /// Fails unless the configuration gives the node a link with this number.
     fn require_link(&self, Link { node, link }: Link) -> Result<(), ScenarioErrorKind> {
         let node_config = self.config.node(node);
         let mut links = node_config.into_iter().flat_map(NodeConfig::links);
-        let found = links.any(|(number, _)| number == usize::from(link));
-        let missing = || format!("node {node} has no link {link}").into();
-        found.then_some(()).ok_or_else(missing)
+        if links.any(|(number, _)| number == usize::from(link)) {
+            return Ok(());
+        }
+        Err(format!("node {node} has no link {link}").into())
     }
 
     /// Validates a scenario's operation `reload`, and switches `self` to the new corosync.conf and

@@ -53,10 +53,10 @@ pub(super) fn add(
     scenario.timeout = positive_time(source, &raw.timeout)?;
     scenario.default_node = known_node(source, &raw.default_node, &nodes)?;
     if let Some(raw) = &raw.main {
-        scenario.main = Some(Main {
-            words: command(source, &raw.command, Vec::new())?.words,
-            node: known_node(source, &raw.node, &nodes)?,
-        });
+        // Only the command line of the program is needed, so it gets no nodes.
+        let words = command(source, &raw.command, Vec::new())?.words;
+        let node = known_node(source, &raw.node, &nodes)?;
+        scenario.main = Some(Main { words, node });
     }
     add_programs(source, &raw.program, scenario)
 }
@@ -103,7 +103,8 @@ fn add_programs(
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
     let nodes = scenario.nodes();
-    let mut named = BTreeSet::new();
+    // Each entry is a node and the name of a program on it.
+    let mut named: BTreeSet<(NodeId, String)> = BTreeSet::new();
     for raw in tables {
         let mut program = program(source, raw.get_ref(), &nodes)?;
         // A command like `cd dir && ./daemon` is named "cd" by default. If that name is taken, the
@@ -116,13 +117,15 @@ fn add_programs(
             let rest = line.split_once("&&").or(line.split_once(';'));
             program.name = rest.map_or(program.name, |(_, rest)| name_of_shell_command(rest));
         }
-        // Claim the name on each of the program's nodes. `insert` fails where the name is taken.
-        let mut nodes = program.nodes.iter();
-        if let Some(&node) = nodes.find(|&&node| !named.insert((node, program.name.clone()))) {
-            let name = program.name;
-            let reason =
-                format!("node {node} has another program '{name}'; give each a name of its own");
-            return source.fail(raw, reason);
+        for &node in &program.nodes {
+            let name = &program.name;
+            let is_new = named.insert((node, name.clone()));
+            if !is_new {
+                let reason = format!(
+                    "node {node} has another program '{name}'; give each a name of its own"
+                );
+                return source.fail(raw, reason);
+            }
         }
         scenario.add_program(program);
     }
@@ -198,11 +201,12 @@ fn known_node(
     raw: &Option<Spanned<Id>>,
     all: &[NodeId],
 ) -> Result<Option<NodeId>, ScenarioError> {
-    let node = raw.as_ref().map(|raw| match raw.get_ref().0 {
-        node if all.contains(&node) => Ok(node),
-        node => source.fail(raw, ScenarioErrorKind::UnknownNode(node)),
-    });
-    node.transpose()
+    let Some(raw) = raw else { return Ok(None) };
+    let Id(node) = *raw.get_ref();
+    if !all.contains(&node) {
+        return source.fail(raw, ScenarioErrorKind::UnknownNode(node));
+    }
+    Ok(Some(node))
 }
 
 /// Validates a key `command`, and returns a program with default settings that runs it. A string is
@@ -232,7 +236,8 @@ fn command(
 fn name_of_shell_command(line: &str) -> String {
     let mut words = line.split_whitespace();
     let first = words.find(|word| *word != "exec" && !word.contains('='));
-    Program::new(first.into_iter().map(OsString::from).collect(), Vec::new()).name
+    let name = first.and_then(|word| Path::new(word).file_name());
+    name.unwrap_or_default().to_string_lossy().into_owned()
 }
 
 /// Validates an optional duration that must be at least one millisecond.
@@ -251,30 +256,31 @@ fn positive_time(
 /// Validates a program's keys `private` (the directories of which its node gets its own copy) and
 /// `users` (the accounts that exist there). Returns `None` if the program needs no namespaces.
 fn private(source: &Source<'_>, raw: &RawProgram) -> Result<Option<Private>, ScenarioError> {
-    let list = |raw: &Spanned<Value>, is_valid: fn(&str) -> bool, reason: &str| {
-        let texts = texts(raw.get_ref()).filter(|all| all.iter().all(|text| is_valid(text)));
-        let texts = source.require(texts, raw, reason)?;
-        Ok::<Vec<String>, ScenarioError>(texts.into_iter().map(Into::into).collect())
+    let Some(raw_paths) = &raw.private else {
+        let reason = "users exist only in a node's namespaces; add private = []";
+        return match &raw.users {
+            Some(raw_users) => source.fail(raw_users, reason),
+            None => Ok(None),
+        };
     };
-    let users = match (&raw.users, &raw.private) {
-        (None, _) => Vec::new(),
-        (Some(users), Some(_)) => list(
-            users,
-            is_account,
-            "expected a list of names like [\"hacluster\"] or [\"user:group\"]",
-        )?,
-        (Some(users), None) => {
-            let reason = "users exist only in a node's namespaces; add private = []";
-            return source.fail(users, reason);
-        }
-    };
-    let Some(paths) = &raw.private else {
-        return Ok(None);
-    };
-    let reason = "expected a list of absolute paths like [\"/run\"], without \"/\", \"/proc\", \"/dev\" or \"..\"";
-    let paths = list(paths, can_be_private, reason)?;
+    let mut users = Vec::new();
+    if let Some(raw_users) = &raw.users {
+        let reason = "expected a list of names like [\"hacluster\"] or [\"user:group\"]";
+        let accounts = valid_texts(raw_users.get_ref(), is_account);
+        users = source.require(accounts, raw_users, reason)?;
+    }
+    let reason = "expected a list of absolute paths like [\"/run\"], without \"/\", \"/proc\", \
+                  \"/dev\" or \"..\"";
+    let paths = valid_texts(raw_paths.get_ref(), can_be_private);
+    let paths = source.require(paths, raw_paths, reason)?;
     let paths = paths.into_iter().map(Into::into).collect();
     Ok(Some(Private { paths, users }))
+}
+
+/// Reads a string or a list of strings. Returns `None` unless each of them satisfies `is_valid`.
+fn valid_texts(value: &Value, is_valid: fn(&str) -> bool) -> Option<Vec<String>> {
+    let checked = |text: &str| is_valid(text).then(|| text.to_owned());
+    texts(value)?.into_iter().map(checked).collect()
 }
 
 /// Returns whether a node can have its own copy of this directory. The path must be absolute and
