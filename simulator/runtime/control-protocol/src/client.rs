@@ -250,6 +250,7 @@ impl Client {
             Some(request) if is_too_new => {
                 self.version = Version::Zero;
                 self.unsent = protocol::request_line(&request, self.version)?;
+                // This recurses only once, because the version is no longer the current one.
                 return self.advance();
             }
             _ => self.is_answered = true,

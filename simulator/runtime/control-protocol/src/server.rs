@@ -93,6 +93,7 @@ impl ControlSocket {
             listener,
             poller,
             connections: BTreeMap::new(),
+            // The id 0 stays unused, because the event loop needs a key that no connection has.
             next: 1,
             retry_at: None,
         })

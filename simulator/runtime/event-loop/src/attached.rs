@@ -75,6 +75,7 @@ impl Attached {
         client: u32,
     ) -> io::Result<()> {
         let exit = exit_descriptor(process as i32)?;
+        // The list begins with the process itself, so its parent comes second.
         if ancestors(process).get(1) != Some(&client) {
             return Err(io::Error::other("not a child of the requesting process"));
         }
@@ -117,11 +118,14 @@ impl Attached {
         let before = self.running.len();
         self.running.retain(|&id, (_, exit)| {
             let mut fds = [PollFd::new(exit, PollFlags::IN)];
-            let has_exited = poll(&mut fds, Some(&Timespec::default())) == Ok(1);
-            if let (true, Some(spawned)) = (has_exited, self.spawned.get_mut(&id)) {
-                spawned.status = zombie_status(id);
+            let is_running = poll(&mut fds, Some(&Timespec::default())) != Ok(1);
+            if !is_running {
+                // Save the exit status, which `/proc` shows only until the test reaps its child.
+                if let Some(spawned) = self.spawned.get_mut(&id) {
+                    spawned.status = zombie_status(id);
+                }
             }
-            !has_exited
+            is_running
         });
         let has_exited = self.running.len() < before;
         if has_exited {
@@ -136,14 +140,12 @@ impl Attached {
     fn follow_daemons(&mut self) {
         // An orphan becomes a child of init, of a subreaper among the tests and their ancestors, or
         // of a private node's own init. Only in the last case does the parent identify the node.
-        let mut adopters =
-            BTreeMap::from_iter(self.clients.iter().chain([&INIT]).map(|&id| (id, None)));
+        let mut adopters = BTreeMap::from([(INIT, None)]);
+        adopters.extend(self.clients.iter().map(|&id| (id, None)));
         for (&node, run_dir) in &self.run_dirs {
-            adopters.extend(
-                NodeProcesses::of(run_dir)
-                    .init
-                    .map(|init| (init, Some(node))),
-            );
+            if let Some(init) = NodeProcesses::of(run_dir).init {
+                adopters.insert(init, Some(node));
+            }
         }
         loop {
             let before = std::mem::take(&mut self.examined);
@@ -183,11 +185,9 @@ impl Attached {
     /// Returns the node whose sockets are in `run_dir`, if a test has started a program on that
     /// node.
     fn node_of(&self, run_dir: Option<PathBuf>) -> Option<NodeId> {
-        let own = run_dir?;
-        self.run_dirs
-            .iter()
-            .find(|(_, dir)| **dir == own)
-            .map(|(node, _)| *node)
+        let run_dir = run_dir?;
+        let (node, _) = self.run_dirs.iter().find(|(_, dir)| **dir == run_dir)?;
+        Some(*node)
     }
 
     /// Sends SIGTERM to the programs that tests have started, and from now on to each process that
@@ -235,16 +235,15 @@ impl Attached {
             return Vec::new();
         }
         // Leave out the programs that this server has started, because its supervisor ends them.
-        let own = with_descendants([std::process::id()]);
+        let supervised = with_descendants([std::process::id()]);
         let forked = process::all()
-            .filter(|process| !own.contains(process) && !self.clients.contains(process))
+            .filter(|process| !supervised.contains(process) && !self.clients.contains(process))
             .filter(|&process| {
                 self.node_of(run_dir_of(process))
                     .is_some_and(|node| nodes.contains(&node))
             });
-        let attached = self.running.iter();
-        let attached = attached.filter(|(_, (node, _))| nodes.contains(node));
-        attached.map(|(&id, _)| id).chain(forked).collect()
+        let attached = self.survivors().filter(|(node, _)| nodes.contains(node));
+        attached.map(|(_, id)| id).chain(forked).collect()
     }
 }
 
@@ -257,6 +256,7 @@ fn terminate(process: u32) {
 impl Drop for Attached {
     fn drop(&mut self) {
         let nodes: Vec<_> = self.run_dirs.keys().copied().collect();
+        // Dropping the frozen processes kills them.
         drop(self.freeze(&nodes));
     }
 }

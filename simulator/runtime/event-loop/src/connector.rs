@@ -59,30 +59,38 @@ pub fn start_connector(cluster: &Path) -> io::Result<()> {
     bind(&listener, &SocketAddrUnix::new(path)?)?;
     listen(&listener, 128)?;
     let cluster = PathBuf::from(cluster);
-    let accept = move || {
-        loop {
-            let Ok(client) = accept_with(&listener, SocketFlags::CLOEXEC) else {
-                std::thread::sleep(quorate_control_protocol::CONNECT_INTERVAL);
-                continue;
-            };
-            if peer_credentials(client.as_fd()).is_ok_and(|peer| peer.uid == geteuid().as_raw()) {
-                // Use a thread for each request, because connecting blocks while the listener's
-                // backlog is full.
-                let cluster = cluster.clone();
-                let _ = std::thread::Builder::new().spawn(move || {
-                    let errno = serve(&client, &cluster).map_or_else(Errno::raw_os_error, |()| 0);
-                    send(&client, &errno.to_ne_bytes(), SendFlags::NOSIGNAL)
-                });
-            }
+    std::thread::Builder::new().spawn(move || accept_clients(&listener, &cluster))?;
+    Ok(())
+}
+
+/// Accepts requests from the programs of this process's user, for ever. Each is answered with the
+/// `errno` of its attempt to connect, or with 0 for success.
+fn accept_clients(listener: &OwnedFd, cluster: &Path) {
+    loop {
+        let Ok(client) = accept_with(listener, SocketFlags::CLOEXEC) else {
+            std::thread::sleep(quorate_control_protocol::CONNECT_INTERVAL);
+            continue;
+        };
+        if !peer_credentials(client.as_fd()).is_ok_and(|peer| peer.uid == geteuid().as_raw()) {
+            continue;
         }
-    };
-    std::thread::Builder::new().spawn(accept).map(drop)
+        // Use a thread for each request, because connecting blocks while the listener's backlog is
+        // full. If no thread can be started, the client sees its connection close.
+        let cluster = cluster.to_path_buf();
+        let _ = std::thread::Builder::new().spawn(move || {
+            let errno: i32 = match connect_for(&client, &cluster) {
+                Ok(()) => 0,
+                Err(error) => error.raw_os_error(),
+            };
+            send(&client, &errno.to_ne_bytes(), SendFlags::NOSIGNAL)
+        });
+    }
 }
 
 /// Receives a socket and an abstract name from the program at `client`, and connects the socket to
 /// that name on the program's behalf. Fails with `EPERM` if the name is one of corosync's, or if
 /// the listener does not belong to the cluster with the directory `cluster`.
-fn serve(client: &OwnedFd, cluster: &Path) -> Result<(), Errno> {
+fn connect_for(client: &OwnedFd, cluster: &Path) -> Result<(), Errno> {
     let mut name = [0; MAX_ADDRESS_LEN];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
@@ -97,11 +105,9 @@ fn serve(client: &OwnedFd, cluster: &Path) -> Result<(), Errno> {
         return Err(Errno::PERM);
     };
     let socket = sockets.next().ok_or(Errno::PERM)?;
+    // The name of a service of corosync may be padded with NULs.
     let unpadded = name.split(|byte| *byte == 0).next();
-    if SERVICES
-        .iter()
-        .any(|service| unpadded == Some(service.as_bytes()))
-    {
+    if SERVICES.iter().any(|it| unpadded == Some(it.as_bytes())) {
         return Err(Errno::PERM);
     }
     connect(&socket, &SocketAddrUnix::new_abstract_name(name)?)?;
@@ -112,18 +118,14 @@ fn serve(client: &OwnedFd, cluster: &Path) -> Result<(), Errno> {
     }
     // The listener can be identified only after connecting. It belongs to the cluster if it, or an
     // ancestor, was started on one of the cluster's nodes.
-    let lineage = ancestors(
-        peer_credentials(socket.as_fd()).map_or(0, |listener| listener.pid.unsigned_abs()),
-    );
-    if lineage
-        .into_iter()
-        .filter_map(run_dir_of)
-        .any(|dir| dir.starts_with(cluster))
-    {
+    // An unknown listener gets the id 0, which no process has.
+    let listener = peer_credentials(socket.as_fd()).map_or(0, |peer| peer.pid.unsigned_abs());
+    let mut run_dirs = ancestors(listener).into_iter().filter_map(run_dir_of);
+    if run_dirs.any(|dir| dir.starts_with(cluster)) {
         return Ok(());
     }
     // A listener that has exited right after accepting cannot be identified. Permit the connection
-    // if it is closed, since it then reaches nobody.
+    // if it is closed, since it then reaches nobody. poll(2) reports a hangup without being asked.
     let mut closed = [PollFd::new(&socket, PollFlags::empty())];
     if poll(&mut closed, Some(&EXIT_TIME))? > 0 {
         return Ok(());

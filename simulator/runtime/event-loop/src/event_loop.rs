@@ -153,6 +153,7 @@ impl<'a> EventLoop<'a> {
     /// Begins the orderly stop of a cluster that `quorate serve` keeps running, as if a control
     /// client had sent `stop`. The stop proceeds while the event loop runs.
     pub fn begin_stop(&mut self) {
+        // The process id 0 says that no client has asked for the stop.
         self.control.begin_stop(&mut self.testbed, 0);
     }
 
@@ -290,6 +291,7 @@ impl<'a> EventLoop<'a> {
     /// `programs` such as a restart. `state` says whether all programs were found asleep. Returns
     /// the real time for which the event loop may then sleep.
     fn advance(&mut self, programs: &mut dyn Programs, state: ProgramsState) -> Result<Timeout> {
+        // Discard earlier activity, so that the loop below sees only what it causes itself.
         advance::take_activity(&mut self.testbed);
         // A thread that takes no virtual time, such as that of a check, runs first.
         if let Some(timeout) = self.testbed.state.scheduler.wake_urgent() {

@@ -18,6 +18,7 @@ pub(crate) struct NodeProcesses {
 impl NodeProcesses {
     pub(crate) fn of(run_dir: &Path) -> Self {
         let address = fs::read_to_string(run_dir.join(NAMESPACES)).unwrap_or_default();
+        // The file begins with the id of the node's init, and is missing without namespaces.
         let init = address.split(' ').next().and_then(|id| id.parse().ok());
         Self { init }
     }

@@ -88,6 +88,17 @@ pub(crate) struct Start<'a> {
     pub(crate) start_key: u64,
 }
 
+impl Start<'_> {
+    /// Mixes the process's identity into `seed`. The result does not depend on which other
+    /// processes have started.
+    fn derive_seed(&self, mut seed: u64) -> u64 {
+        for part in [u64::from(self.node.0), self.program_key, self.start_key] {
+            seed = Rng::new(seed).next_u64() ^ part;
+        }
+        seed
+    }
+}
+
 /// The purpose of a process in a run, which decides how it is launched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
@@ -116,15 +127,15 @@ impl NodeEnvironments {
         if corosync.is_none() {
             open_files::raise();
         }
-        let own = cluster.join(FILES);
-        let failed =
-            |error| io::Error::other(format!("{}: {error}", keep.unwrap_or(&own).display()));
-        let files = std::path::absolute(keep.unwrap_or(&own)).map_err(failed)?;
-        std::fs::create_dir_all(files.join(SHARED)).map_err(failed)?;
+        let usual_place = cluster.join(FILES);
+        let place = keep.unwrap_or(&usual_place);
+        let name_place = |error| io::Error::other(format!("{}: {error}", place.display()));
+        let files = std::path::absolute(place).map_err(name_place)?;
+        std::fs::create_dir_all(files.join(SHARED)).map_err(name_place)?;
         if keep.is_some() {
-            std::os::unix::fs::symlink(&files, &own).map_err(failed)?;
+            std::os::unix::fs::symlink(&files, &usual_place).map_err(name_place)?;
         }
-        quorate_spawn::libraries::choose(cluster, scenario.libraries).map_err(failed)?;
+        quorate_spawn::libraries::choose(cluster, scenario.libraries).map_err(name_place)?;
         let mut environments = Self {
             files,
             phases: PhaseFiles::default(),
@@ -139,34 +150,39 @@ impl NodeEnvironments {
         };
         // With real daemons, corosync-qnetd needs a machine of its own too.
         let server = corosync.map(|_| NodeId::QDEVICE);
-        // Give each node that has private paths its own disk, syslog socket and corosync.conf. With
-        // real daemons, every node has such paths.
         for node in scenario.nodes().into_iter().chain(server) {
             let mut private = Private::of_node(&scenario.programs, node);
+            // With real daemons, every node has private paths.
             if let Some(corosync) = corosync {
-                private
-                    .get_or_insert_default()
-                    .paths
-                    .extend(corosync.private_paths());
+                let private = private.get_or_insert_default();
+                private.paths.extend(corosync.private_paths());
             }
             if let Some(private) = private {
-                let run_dir = run_dir(cluster, node);
-                let name = host_name(&scenario.config, node);
-                let new = std::fs::create_dir_all(&run_dir).and_then(|()| {
-                    environments
-                        .syslogs
-                        .insert(node, Syslog::new(&run_dir, private_node::SYSLOG)?);
-                    let directory = environments.node_dir(node);
-                    let mut new = private_node::machine(&private, name, &directory, &run_dir)?;
-                    new.install(&scenario.config).map(|()| new)
-                });
-                let new = new.map_err(name_node(node))?;
                 environments
-                    .private
-                    .insert(node, Rc::new(RefCell::new(new)));
+                    .add_private_node(cluster, node, &private, &scenario.config)
+                    .map_err(name_node(node))?;
             }
         }
         Ok(environments)
+    }
+
+    /// Gives a node that has private paths its own syslog socket, disk and corosync.conf.
+    fn add_private_node(
+        &mut self,
+        cluster: &Path,
+        node: NodeId,
+        private: &Private,
+        config: &ClusterConfig,
+    ) -> io::Result<()> {
+        let run_dir = run_dir(cluster, node);
+        std::fs::create_dir_all(&run_dir)?;
+        let syslog = Syslog::new(&run_dir, private_node::SYSLOG)?;
+        self.syslogs.insert(node, syslog);
+        let name = host_name(config, node);
+        let mut machine = private_node::machine(private, name, &self.node_dir(node), &run_dir)?;
+        machine.install(config)?;
+        self.private.insert(node, Rc::new(RefCell::new(machine)));
+        Ok(())
     }
 
     /// Creates the cluster of real daemons in the nodes' namespaces. No daemon is started yet.
@@ -219,25 +235,17 @@ impl NodeEnvironments {
         start: &Start<'_>,
     ) -> io::Result<Vec<Variable>> {
         let mut variables = self.variables(testbed, start.node)?.clone();
-        variables.retain(|old| start.variables.iter().all(|new| new.0 != old.0));
+        variables.retain(|(name, _)| start.variables.iter().all(|(own, _)| own != name));
         variables.extend_from_slice(&start.variables);
-        // Derive the process's random seed from its identity, so that the seed does not depend on
-        // which other processes have started.
-        let parts = [start.node.0.into(), start.program_key, start.start_key];
-        let own = |seed| {
-            parts
-                .into_iter()
-                .fold(seed, |seed, part: u64| Rng::new(seed).next_u64() ^ part)
-        };
-        variables.extend(
-            self.seed
-                .map(|seed| ("QUORATE_RANDOM_SEED", own(seed).to_string().into())),
-        );
+        if let Some(seed) = self.seed {
+            let process_seed = start.derive_seed(seed);
+            variables.push(("QUORATE_RANDOM_SEED", process_seed.to_string().into()));
+        }
         if start.role != Role::Check && self.debugged == Some(start.node) {
             variables.extend(debugging_variables());
         }
         testbed.note(Influence::Starts(Origin {
-            key: own(0),
+            key: start.derive_seed(0),
             is_check: start.role == Role::Check,
         }));
         Ok(variables)
@@ -352,9 +360,9 @@ impl NodeEnvironments {
     fn variables(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<&Vec<Variable>> {
         self.capture_syslog(testbed, node)?;
         let directory = self.node_dir(node);
-        let new = match self.variables.entry(node) {
+        let entry = match self.variables.entry(node) {
             Entry::Occupied(known) => return Ok(known.into_mut()),
-            Entry::Vacant(new) => new,
+            Entry::Vacant(entry) => entry,
         };
         std::fs::create_dir_all(&directory)?;
         let mut variables =
@@ -372,7 +380,7 @@ impl NodeEnvironments {
                 host_name(testbed.nodes().config(), node).into(),
             ));
         }
-        Ok(new.insert(variables))
+        Ok(entry.insert(variables))
     }
 }
 
@@ -384,24 +392,20 @@ pub fn validate_keep(directory: &Path, scenario: &Scenario, is_real: bool) -> an
     let is_private =
         |node: &NodeId| is_real || Private::of_node(&scenario.programs, *node).is_some();
     let nodes = scenario.nodes().into_iter().chain([NodeId::QDEVICE]);
-    let is_used = |name: &String| {
-        directory
-            .join(name)
-            .read_dir()
-            .is_ok_and(|mut files| files.next().is_some())
+    let has_files = |name: &String| {
+        let entries = directory.join(name).read_dir();
+        entries.is_ok_and(|mut entries| entries.next().is_some())
     };
-    let used = nodes.filter(is_private).map(node_dir).find(is_used);
-    let shared = directory
-        .join(SHARED)
-        .symlink_metadata()
-        .ok()
-        .map(|_| SHARED.to_owned());
-    let reason = match (directory.read_dir(), shared.or(used)) {
-        (Err(error), _) if error.kind() != io::ErrorKind::NotFound => error.into(),
-        (_, Some(name)) => {
+    let mut existing = nodes.filter(is_private).map(node_dir).find(has_files);
+    if directory.join(SHARED).symlink_metadata().is_ok() {
+        existing = Some(SHARED.to_owned());
+    }
+    let reason = match directory.read_dir() {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => error.into(),
+        _ => {
+            let Some(name) = existing else { return Ok(()) };
             anyhow!("has {name} already, which the run would change; choose a new directory")
         }
-        (_, None) => return Ok(()),
     };
     Err(reason.context(format!("--keep {}", directory.display())))
 }

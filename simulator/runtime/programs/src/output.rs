@@ -179,6 +179,7 @@ impl ProgramOutput {
         self.read();
         let mut lines = Vec::new();
         for printed in self.programs.values_mut() {
+            // Take the output up to its last newline, or all of it if one line has grown too long.
             let complete = match printed.unlabelled.iter().rposition(|byte| *byte == b'\n') {
                 None if printed.unlabelled.len() > MAX_UNLABELLED => printed.unlabelled.len(),
                 end => end.map_or(0, |end| end + 1),

@@ -44,6 +44,7 @@ impl PhaseFiles {
         testbed: &Testbed<'_>,
         node: NodeId,
     ) -> io::Result<Option<PathBuf>> {
+        // The empty entry differs from every phase, so `update` writes the file.
         self.written.entry(node).or_default();
         self.update(testbed)?;
         Ok(self.phase.map(|_| path(testbed, node)))
@@ -57,6 +58,7 @@ impl PhaseFiles {
         };
         for (&node, written) in &mut self.written {
             let since = since.saturating_add(testbed.state.skew(node)).max(0);
+            // Remember the new content, and write the file only if the old content differs.
             if std::mem::replace(written, (name, since)) != (name, since) {
                 let new = testbed.directory().join("phase.new");
                 std::fs::write(

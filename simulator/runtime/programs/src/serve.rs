@@ -68,7 +68,10 @@ impl Service<'_, '_> {
     /// `exit_code` expects its status.
     fn record_failures(&mut self, testbed: &mut Testbed<'_>) {
         for (index, program) in self.programs.iter().enumerate() {
-            let is_new = program.failure.is_some() && self.failed.insert(index);
+            if program.failure.is_none() {
+                continue;
+            }
+            let is_new = self.failed.insert(index);
             if is_new && !program.has_failed_as(testbed.state.scenario.exit_code) {
                 testbed.add_check(failure_of(program));
             }
@@ -85,9 +88,10 @@ impl Service<'_, '_> {
         // At the manual pace, time must not run a step that the test has not reached.
         let has_time =
             testbed.scheduler().pace() != Pace::Manual || testbed.player().steps_left() == 0;
+        let virtual_limit = if has_time { longest } else { Duration::ZERO };
         self.programs.begin_shutdown(Signal::SIGTERM);
         self.cleanup = Some(Cleanup {
-            virtual_end: testbed.now() + longest * u32::from(has_time),
+            virtual_end: testbed.now() + virtual_limit,
             real_end: Instant::now() + longest.max(crate::launch::TERMINATION_TIMEOUT) * 2,
             is_over: false,
         });
@@ -95,6 +99,7 @@ impl Service<'_, '_> {
     }
 }
 
+/// Returns the failed check that reports a program's bad exit.
 fn failure_of(program: &Program) -> Check {
     Check {
         name: format!("{}: expected to succeed", program.title()),
@@ -106,13 +111,11 @@ impl Programs for Service<'_, '_> {
     fn collect(&mut self, testbed: &mut Testbed<'_>, is_readable: bool) -> Result<Option<Stop>> {
         let interrupts_before = self.interrupts;
         if is_readable {
-            while let Some(info) = self
-                .options
-                .signals
-                .read_signal()
-                .map_err(io::Error::from)?
-            {
-                self.interrupts += usize::from(signals::note(&info) != Some(Signal::SIGCHLD));
+            let signal_fd = self.options.signals;
+            while let Some(info) = signal_fd.read_signal().map_err(io::Error::from)? {
+                if signals::note(&info) != Some(Signal::SIGCHLD) {
+                    self.interrupts += 1;
+                }
             }
             self.programs.collect(testbed)?;
         }
@@ -133,9 +136,9 @@ impl Programs for Service<'_, '_> {
     }
 
     fn follow(&mut self, testbed: &mut Testbed<'_>) -> Result<Option<Duration>> {
-        findings::take_notices(testbed)
-            .iter()
-            .for_each(|notice| self.console.report(notice));
+        for notice in findings::take_notices(testbed) {
+            self.console.report(&notice);
+        }
         self.programs.follow(testbed)?;
         Ok(self.cleanup.as_ref().map(|_| POLL))
     }
@@ -151,15 +154,18 @@ impl Programs for Service<'_, '_> {
 
     fn act(&mut self, testbed: &mut Testbed<'_>, _: bool) -> Result<Option<Duration>> {
         self.programs.show_syslog(testbed);
-        let mut has_acted = self.programs.wake_next(testbed)?;
+        let has_woken = self.programs.wake_next(testbed)?;
+        if has_woken {
+            return Ok(Some(Duration::ZERO));
+        }
+        let Some(cleanup) = &mut self.cleanup else {
+            return Ok(None);
+        };
         // During the cleanup, send one SIGTERM at a time. It is over when every process has had its
         // signal and the virtual deadline has come.
-        if let (Some(cleanup), false) = (&mut self.cleanup, has_acted) {
-            has_acted = self.programs.terminate_next(testbed);
-            cleanup.is_over = !has_acted && testbed.now() >= cleanup.virtual_end;
-            has_acted |= cleanup.is_over;
-        }
-        Ok(has_acted.then_some(Duration::ZERO))
+        let has_signalled = self.programs.terminate_next(testbed);
+        cleanup.is_over = !has_signalled && testbed.now() >= cleanup.virtual_end;
+        Ok((has_signalled || cleanup.is_over).then_some(Duration::ZERO))
     }
 }
 
@@ -193,7 +199,8 @@ pub fn serve(
         cleanup: None,
     };
     // After a first signal, stop as orderly as if a control client had asked for the stop.
-    if event_loop.run(&mut service)? == Stop::Ended && !service.is_abandoned() {
+    let stop = event_loop.run(&mut service)?;
+    if stop == Stop::Ended && !service.is_abandoned() {
         event_loop.begin_stop();
         event_loop.run(&mut service)?;
     }
@@ -201,23 +208,18 @@ pub fn serve(
     // Judge the scenario before the cleanup, whose events it does not expect.
     let testbed = &mut event_loop.testbed;
     let mut verdict = Verdict::new(testbed.state.scenario);
-    let failed = service
-        .failed
-        .iter()
-        .map(|index| &service.programs.all[*index]);
+    let all = &service.programs.all;
+    let failed = service.failed.iter().map(|index| &all[*index]);
     judge::conclude(&mut verdict, testbed, Program::first_failed_status(failed));
-    verdict
-        .checks
-        .extend(service.programs.untested(testbed.now()));
+    let now = testbed.now();
+    verdict.checks.extend(service.programs.untested(now));
     if !service.is_abandoned() {
         service.terminate(event_loop)?;
     }
-    verdict.tolerated.extend(
-        service
-            .programs
-            .iter()
-            .filter_map(|it| it.late_stop(&event_loop.testbed)),
-    );
+    for program in service.programs.iter() {
+        let warning = program.late_stop(&event_loop.testbed);
+        verdict.tolerated.extend(warning);
+    }
     service.programs.abort(&mut event_loop.testbed)?;
     // The loop has ended with the last program, whose last syslog messages may explain its crash.
     Syslog::receive_all(&mut service.programs.environments.syslogs);
@@ -225,9 +227,9 @@ pub fn serve(
     // A crash fails the verdict even if it has happened during the cleanup.
     for (index, program) in service.programs.iter().enumerate() {
         if program.has_crashed() {
-            verdict
-                .checks
-                .extend((!service.failed.contains(&index)).then(|| failure_of(program)));
+            if !service.failed.contains(&index) {
+                verdict.checks.push(failure_of(program));
+            }
             verdict.evidence += &program.backtrace.clone().with_names().to_string();
         }
     }

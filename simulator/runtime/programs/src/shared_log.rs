@@ -29,6 +29,7 @@ pub(crate) fn tee<'a>(mut log: LogSink<'a>, directory: &Path) -> io::Result<LogS
             is_empty = false;
         }
         let copied = file.write_all(lines.as_bytes()).map_err(&describe);
+        // Both logs get the records, even if writing the copy has failed.
         log(records).and(copied)
     }))
 }

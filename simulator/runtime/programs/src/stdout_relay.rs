@@ -211,7 +211,9 @@ fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> 
             PollFd::new(backlog.source.as_fd(), input),
             PollFd::new(destination.as_fd(), output),
         ];
+        // Repeat the poll if it fails, as when it is interrupted.
         while poll(&mut fds, PollTimeout::NONE).is_err() {}
+        // `any` returns `None` for events that nix does not know. They count as events too.
         let [is_stopped, has_input, _] = fds.map(|fd| fd.any() != Some(false));
         if is_stopped {
             return Some(backlog);

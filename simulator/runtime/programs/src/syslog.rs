@@ -65,6 +65,7 @@ impl Syslog {
     ) -> T {
         const INTERVAL: Duration = Duration::from_millis(10);
         std::thread::scope(|scope| {
+            // Dropping `_working` after `work` closes the channel, which ends the thread.
             let (_working, ended) = mpsc::channel::<()>();
             scope.spawn(move || {
                 while ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
@@ -118,6 +119,7 @@ fn without_header(message: &str) -> &str {
         .strip_prefix('<')
         .and_then(|rest| rest.split_once('>'));
     let message = priority.map_or(message, |(_, rest)| rest);
+    // The date has a fixed width, and is recognized by its end, `:MM:SS `.
     let is_dated = matches!(
         message.as_bytes().get(9..16),
         Some([b':', _, _, b':', _, _, b' '])

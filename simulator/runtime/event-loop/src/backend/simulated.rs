@@ -91,6 +91,7 @@ impl Simulated {
     /// Brings the log, the programs' clocks and disks, and the scenario's expectations up to date
     /// after requests of programs, which may have changed the cluster.
     fn follow_programs(&mut self, run: &mut RunState<'_>) -> Result<()> {
+        // The change is empty, because only the updates around it are needed.
         self.apply(run, |_, _| ())
     }
 }
@@ -138,6 +139,7 @@ impl Backend for Simulated {
         self.0
             .set_date(scenario.date.unwrap_or_else(SystemTime::now));
         set_up(scenario, |change| {
+            // The outer error is that of the daemons, and the inner that of the operation.
             Ok(self.disturb(run, |cluster, _| change(cluster))??)
         })
     }

@@ -66,6 +66,7 @@ impl ControlServer {
             StopStage::Serving | StopStage::Over => false,
             StopStage::AwaitingBlocked => {
                 self.terminate(testbed);
+                // `terminate` has entered the next stage, which may be over at once.
                 self.continue_stop(testbed)
             }
             StopStage::Terminating { has_time } => {
@@ -94,6 +95,7 @@ impl ControlServer {
             testbed.player().steps_left() == 0 && testbed.state.scenario.received.is_empty();
         self.stage = StopStage::Terminating { has_time };
         if testbed.attached.processes().next().is_some() {
+            // Without `has_time`, the wait ends at the present virtual time.
             let end = testbed.now() + TIME_TO_STOP * u32::from(has_time);
             self.waits
                 .insert(STOP, ClientWait::new(Until::Stopped(end), self.requester));

@@ -36,23 +36,33 @@ impl CoreFile {
     pub fn since(start: SystemTime, mark: &Path) -> Self {
         let pattern = fs::read_to_string("/proc/sys/kernel/core_pattern").unwrap_or_default();
         let pattern = pattern.trim_end();
-        let newest = || {
-            let path = std::path::absolute(pattern).ok()?;
-            let name = path.file_name()?.to_str()?;
-            let entries = path.parent()?.read_dir().ok()?.flatten();
-            let named =
-                entries.filter(|entry| matches_pattern(&entry.file_name().to_string_lossy(), name));
-            let dated = named.filter_map(|entry| Some((modified(&entry.path())?, entry.path())));
-            dated
-                .filter(|(time, file)| {
-                    *time + TICK >= start && is_core_with(file, mark).unwrap_or(false)
-                })
-                .max()
-        };
-        newest().map_or(Self::Pattern(pattern.to_owned()), |(time, file)| {
-            Self::Found(file, time)
-        })
+        match find_newest(pattern, start, mark) {
+            Some((time, file)) => Self::Found(file, time),
+            None => Self::Pattern(pattern.to_owned()),
+        }
     }
+}
+
+/// Searches the directory in `pattern` for core files that contain `mark` and were written since
+/// `start`. Returns the newest, with its modification time.
+fn find_newest(pattern: &str, start: SystemTime, mark: &Path) -> Option<(SystemTime, PathBuf)> {
+    let path = std::path::absolute(pattern).ok()?;
+    let name_pattern = path.file_name()?.to_str()?;
+    let entries = path.parent()?.read_dir().ok()?;
+    let mut cores = Vec::new();
+    for entry in entries.flatten() {
+        if !matches_pattern(&entry.file_name().to_string_lossy(), name_pattern) {
+            continue;
+        }
+        let file = entry.path();
+        let Some(time) = modification_time(&file) else {
+            continue;
+        };
+        if time + TICK >= start && is_core_with(&file, mark).unwrap_or(false) {
+            cores.push((time, file));
+        }
+    }
+    cores.into_iter().max()
 }
 
 /// Returns whether a file name begins with the part of `core_pattern` before the first `%`.
@@ -60,12 +70,10 @@ fn matches_pattern(name: &str, pattern: &str) -> bool {
     name.starts_with(pattern.split('%').next().unwrap_or_default())
 }
 
-fn modified(file: &Path) -> Option<SystemTime> {
-    file.metadata()
-        .ok()
-        .filter(fs::Metadata::is_file)?
-        .modified()
-        .ok()
+/// Returns when a file was last written, or `None` if it is missing or not a regular file.
+fn modification_time(file: &Path) -> Option<SystemTime> {
+    let metadata = file.metadata().ok().filter(fs::Metadata::is_file)?;
+    metadata.modified().ok()
 }
 
 /// Returns whether a file is an ELF core dump of a process that had an environment variable with
@@ -81,6 +89,7 @@ fn is_core_with(file: &Path, value: &Path) -> io::Result<bool> {
     let size = file.metadata()?.len();
     let mut tail = vec![0; size.min(TAIL) as usize];
     file.read_exact_at(&mut tail, size.saturating_sub(TAIL))?;
+    // Each variable is a string NAME=VALUE that ends with a NUL.
     let mut strings = tail.rsplit(|byte| *byte == 0);
     Ok(strings.any(|string| string.ends_with(value.as_os_str().as_encoded_bytes())))
 }
@@ -88,7 +97,7 @@ fn is_core_with(file: &Path, value: &Path) -> io::Result<bool> {
 impl fmt::Display for CoreFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Found(file, time) if modified(file) == Some(*time) => {
+            Self::Found(file, time) if modification_time(file) == Some(*time) => {
                 write!(f, "its core file is {}", file.display())
             }
             Self::Found(file, _) => write!(
@@ -99,12 +108,10 @@ impl fmt::Display for CoreFile {
             Self::Pattern(pattern) if pattern.contains("systemd-coredump") => {
                 f.write_str("'coredumpctl debug' opens its core file")
             }
+            // After `|` comes a program that receives the core, and after `@` a socket.
             Self::Pattern(pattern) if pattern.starts_with(['|', '@']) => {
-                write!(
-                    f,
-                    "the kernel passes core files to {}",
-                    pattern[1..].split_whitespace().next().unwrap_or_default()
-                )
+                let receiver = pattern[1..].split_whitespace().next().unwrap_or_default();
+                write!(f, "the kernel passes core files to {receiver}")
             }
             Self::Pattern(_) if getrlimit(Resource::Core).current == Some(0) => {
                 f.write_str("'ulimit -c unlimited' gives a core file")

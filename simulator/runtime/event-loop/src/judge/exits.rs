@@ -87,6 +87,7 @@ impl Subject {
         use Collection::{Asked, Uncollected, Unseen};
         let warning = Severity::Warning(Allowed::WorkerCrash);
         if let Some(report) = &self.report {
+            // A status from 128 on stands for a signal, which is a failure only if it is a crash.
             let has_failed = |status| status < 128 || crash_of(status).is_some();
             let severity = match (self.collection, self.status) {
                 (Uncollected, _) | (_, Some(0)) => Severity::Failure,
@@ -118,7 +119,7 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
     // reports.
     let _ = testbed.read_reports();
     let scenario = testbed.state.scenario;
-    for subject in subjects(testbed) {
+    for subject in list_subjects(testbed) {
         let Some((end, severity)) = subject.judge() else {
             continue;
         };
@@ -129,18 +130,16 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
         };
         let is_expected = scenario.exit_code.is_some() && scenario.exit_code == subject.status;
         let key = (subject.node, subject.process);
+        if testbed.observed.reported.contains(&key) {
+            continue;
+        }
         match severity {
-            _ if testbed.observed.reported.contains(&key) => {}
             Severity::Failure => {
                 testbed.observed.reported.insert(key);
-                verdict.evidence += &evidence(testbed, subject.node, subject.id_on_node, &end);
-                fail(
-                    verdict,
-                    format!("{title} {words}"),
-                    subject.at,
-                    subject.name,
-                    end,
-                );
+                verdict.evidence +=
+                    &describe_crash(testbed, subject.node, subject.id_on_node, &end);
+                let message = format!("{title} {words}");
+                add_failure(verdict, message, subject.at, subject.name, end);
             }
             Severity::Warning(allowed) if is_expected || scenario.allow.contains(&allowed) => {}
             Severity::Warning(allowed) => {
@@ -163,24 +162,24 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
     for (death, text) in std::mem::take(&mut testbed.observed.daemon_crashes) {
         let signal = Signal::try_from(death.signal).ok().map(|it| it.to_string());
         let end = ProgramEnd::Status(128 + death.signal, signal);
-        verdict.evidence += &evidence(testbed, death.node, death.process as u32, &end);
-        fail(verdict, text, testbed.now(), "a daemon".to_owned(), end);
+        verdict.evidence += &describe_crash(testbed, death.node, death.process as u32, &end);
+        add_failure(verdict, text, testbed.now(), "a daemon".to_owned(), end);
     }
 }
 
 /// Adds a failure to the verdict for the program `name`, which has crashed or has a sanitizer's
-/// report, as `end` says. `message` is the text for the user, and `at` the virtual time.
-fn fail(verdict: &mut Verdict, message: String, at: Duration, name: String, end: ProgramEnd) {
+/// report, as `end` says. `text` is the message for the user, and `at` the virtual time.
+fn add_failure(verdict: &mut Verdict, text: String, at: Duration, name: String, end: ProgramEnd) {
     verdict.checks.push(Check {
         is_of_exit: true,
         cause: Some(Failure::Program { name, end }),
-        ..Check::new("no program crashes", at, Some(message.clone()))
+        ..Check::new("no program crashes", at, Some(text.clone()))
     });
-    verdict.messages.push(message);
+    verdict.messages.push(text);
 }
 
 /// Describes where a process has crashed, and where its core file is.
-fn evidence(testbed: &Testbed<'_>, node: NodeId, process: u32, end: &ProgramEnd) -> String {
+fn describe_crash(testbed: &Testbed<'_>, node: NodeId, process: u32, end: &ProgramEnd) -> String {
     if matches!(end, ProgramEnd::Sanitizer(_)) {
         return String::new();
     }
@@ -197,17 +196,14 @@ fn evidence(testbed: &Testbed<'_>, node: NodeId, process: u32, end: &ProgramEnd)
 /// Lists the processes whose exits could fail a test, each with what is known about its exit. These
 /// are the programs that tests have started, any other process that has reported a failure through
 /// the preload library, and the test's zombie children that had connected to corosync.
-fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
+fn list_subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
     let lost = clients_without_corosync(testbed);
     let testbed = &*testbed;
     // Begin with the programs that tests have announced on the control socket.
-    let mut programs = BTreeMap::from_iter(
-        testbed
-            .attached
-            .spawned
-            .iter()
-            .map(|(&id, spawned)| (id, of_attached(testbed, id, spawned, &lost))),
-    );
+    let mut programs = BTreeMap::new();
+    for (&id, spawned) in &testbed.attached.spawned {
+        programs.insert(id, examine_attached(testbed, id, spawned, &lost));
+    }
     // Assign each failure that the preload library has reported either to one of those programs, or
     // to an entry for the failing process alone.
     let mut others = BTreeMap::new();
@@ -222,20 +218,18 @@ fn subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
         // its processes counts for the program.
         let is_of_program =
             end.kinship == ProcessRole::First || matches!(end.cause, EndCause::Sanitizer(_));
+        let new_subject = || {
+            let collection = collection_of(testbed, end, is_attached);
+            let is_excused = has_program_failed || lost.contains(&end.process);
+            Subject {
+                must_succeed: end.is_client && !is_excused,
+                ..Subject::new(end.node, end.process, collection)
+            }
+        };
+        let key = (end.node, end.process);
         let subject = match programs.get_mut(&end.program) {
             Some(program) if is_of_program => program,
-            _ => others
-                .entry((end.node, end.process))
-                .or_insert_with(|| Subject {
-                    must_succeed: end.is_client
-                        && !has_program_failed
-                        && !lost.contains(&end.process),
-                    ..Subject::new(
-                        end.node,
-                        end.process,
-                        collection_of(testbed, end, is_attached),
-                    )
-                }),
+            _ => others.entry(key).or_insert_with(new_subject),
         };
         subject.add(end);
     }
@@ -295,15 +289,18 @@ impl Subject {
 
 /// Collects what is known about the exit of a program that a test has started. `lost` lists the
 /// processes that have lost their connection to corosync.
-fn of_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) -> Subject {
+fn examine_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) -> Subject {
     let (note, observed) = (&spawned.note, &testbed.observed);
     // A process stays the test's child, if only as a zombie, until the test collects its status.
     let is_uncollected = parent_of(id) == Some(spawned.parent);
-    let collection = match (is_uncollected, note.is_unseen) {
-        (true, _) => Collection::Uncollected,
-        (false, true) => Collection::Unseen,
-        (false, false) => Collection::Asked,
+    let collection = if is_uncollected {
+        Collection::Uncollected
+    } else if note.is_unseen {
+        Collection::Unseen
+    } else {
+        Collection::Asked
     };
+    // These are the program's processes that have connected, apart from corosync's own tools.
     let clients = Vec::from_iter(observed.clients.iter().filter(|(_, client)| {
         client.family.as_ref().is_some_and(|it| it.program == id) && !is_tool(&client.name)
     }));
@@ -314,10 +311,8 @@ fn of_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) 
     let has_reported = ends().any(|end| end.kinship == ProcessRole::First);
     let has_lost_corosync = clients.iter().any(|(id, _)| lost.contains(id));
     let (status, report) = if is_uncollected {
-        (
-            zombie_status(id),
-            note.output.as_deref().and_then(printed_report),
-        )
+        let status = zombie_status(id);
+        (status, note.output.as_deref().and_then(printed_report))
     } else {
         (spawned.status.or(note.status), None)
     };
@@ -335,7 +330,10 @@ fn of_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) 
 /// Finds the summary of a sanitizer's report in the file with a program's output. A sanitizer that
 /// is linked statically, as by clang, tells the preload library only of fatal reports.
 fn printed_report(output: &Path) -> Option<String> {
-    let file = File::open(Some(output).filter(|it| it.is_file())?).ok()?;
+    if !output.is_file() {
+        return None;
+    }
+    let file = File::open(output).ok()?;
     let lines = BufReader::new(file).split(b'\n').map_while(Result::ok);
     let mut lines = lines.map(|line| String::from_utf8_lossy(&line).into_owned());
     lines.find(|line| is_sanitizer_summary(line))
@@ -373,6 +371,7 @@ fn collection_of(testbed: &Testbed<'_>, end: &ReportedEnd, is_attached: bool) ->
 /// not connected to it again. That excuses an error status of such a process.
 fn clients_without_corosync(testbed: &mut Testbed<'_>) -> Vec<u32> {
     let all = findings::client_processes(testbed).unwrap_or_default();
+    // `None`, for a process that has never lost corosync, is less than any time.
     let lost = all.iter().filter(|it| it.lost >= Some(it.connected));
     lost.map(|it| it.id).collect()
 }

@@ -152,6 +152,7 @@ impl Family {
     /// ended or was not started on a node.
     pub(super) fn of(process: u32) -> Option<Self> {
         let run_dir = run_dir_of(process)?;
+        // Read the two variables that can name the process's program, and view them as bytes.
         let [attached, first] = [ATTACHED, FIRST_PROCESS]
             .map(|name| variable(process, name.to_str().unwrap_or_default()));
         let [attached, first] = [&attached, &first].map(|it| it.as_deref().map(|it| it.as_bytes()));

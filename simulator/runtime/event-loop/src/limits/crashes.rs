@@ -88,6 +88,7 @@ impl Crashes {
     /// Returns a warning about the first process that has crashed while its program continued, if
     /// there was one. Signals that were sent on purpose do not count.
     pub(super) fn check(&self) -> Option<Check> {
+        // A signal may have been sent to this process, or to its whole group (the id 0).
         let is_sent = |death: Death| {
             self.sent.contains(&death)
                 || self.sent.contains(&Death {

@@ -57,6 +57,7 @@ fn parse_row(protocol: Protocol, row: &str) -> Option<OpenSocket> {
         address: parse_address(own)?,
         inode: inode.parse::<u64>().ok()? as u32,
     };
+    // A socket without a peer has the remote port 0.
     let peer = Some(parse_address(peer)?).filter(|peer| peer.port() != 0);
     (peer.is_none() || state == ESTABLISHED).then_some(OpenSocket { own, peer })
 }
@@ -82,6 +83,7 @@ fn parse_address(text: &str) -> Option<SocketAddr> {
 
 /// Maps the inode of each socket that a process of this cluster has open to that process's node.
 pub(super) fn owners(cluster: &Path) -> BTreeMap<u32, NodeId> {
+    // Skip what cannot be read, because processes exit and close descriptors meanwhile.
     let entries = |directory: &Path| fs::read_dir(directory).into_iter().flatten().flatten();
     let mut owners = BTreeMap::new();
     for process in entries(Path::new("/proc")) {

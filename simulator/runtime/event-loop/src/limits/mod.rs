@@ -29,7 +29,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_preload_protocol::programs::DEBTS;
-use quorate_preload_protocol::reports::{Fact, PORTS};
+use quorate_preload_protocol::reports::{Fact, PORTS, Socket};
 use quorate_proto::CsError;
 use quorate_scenario::fault::{Function, service_named};
 use quorate_scenario::log::{LogEvent, Record};
@@ -116,6 +116,7 @@ impl Limits {
     /// the directory `cluster`, the files that the preload library uses from inside the programs,
     /// such as the file for its reports and the list of hosts that programs may not reach.
     pub(crate) fn new(cluster: &Path, scenario: &Scenario, pace: Pace) -> io::Result<Self> {
+        // Only the programs use these two files, so they are created and closed again.
         create_shared(&cluster.join(DEBTS))?;
         create_shared(&cluster.join(PORTS))?;
         Ok(Self {
@@ -144,35 +145,20 @@ impl Limits {
         let now = nodes.now();
         match fact {
             Fact::Listens(socket) => self.network.add_listener(node, socket),
-            Fact::Sends(socket) => {
-                // Look for traffic that a simulated fault should have cut.
-                if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
-                    self.meet(Limit::UncutTraffic, now, occasion);
-                }
-                // A server outside the run matters only if virtual time skips, because a client's
-                // timeout can then expire before the server answers.
-                if self.skips_time {
-                    if let Some(occasion) = self.network.look_for_outside_server(node, socket) {
-                        self.meet(Limit::OutsideServer, now, occasion);
-                    }
+            Fact::Sends(socket) => self.note_traffic(node, socket, nodes),
+            Fact::Unreachable(host) => {
+                // Many programs look up their own host name, and do without the result.
+                let is_own = nodes.config().node(node).is_some_and(|it| it.name == host);
+                let is_address = host.parse::<IpAddr>().is_ok();
+                if !is_own || is_address {
+                    let occasion = format!("node {node} could not reach {host}");
+                    self.meet(Limit::NodeAddress, now, occasion);
                 }
             }
-            // Many programs look up their own host name, and do without the result.
-            Fact::Unreachable(host)
-                if nodes
-                    .config()
-                    .node(node)
-                    .is_some_and(|own| own.name == host && host.parse::<IpAddr>().is_err()) => {}
-            Fact::Unreachable(host) => self.meet(
-                Limit::NodeAddress,
-                now,
-                format!("node {node} could not reach {host}"),
-            ),
-            Fact::NoAddress(host) => self.meet(
-                Limit::NodeAddress,
-                now,
-                format!("node {node} could not bind to {host}"),
-            ),
+            Fact::NoAddress(host) => {
+                let occasion = format!("node {node} could not bind to {host}");
+                self.meet(Limit::NodeAddress, now, occasion);
+            }
             Fact::Forbidden(what) => {
                 self.meet(Limit::Machine, now, format!("{what} on node {node}"))
             }
@@ -191,22 +177,36 @@ impl Limits {
                 signal,
                 name,
                 parent,
-            } => self.crashes.add(
-                Death {
+            } => {
+                let death = Death {
                     node,
                     process,
                     signal,
-                },
-                name,
-                parent,
-                now,
-            ),
+                };
+                self.crashes.add(death, name, parent, now);
+            }
             Fact::Sent { process, signal } => self.crashes.excuse(Death {
                 node,
                 process,
                 signal,
             }),
             Fact::PortInUse(_) | Fact::NoDaemon(_) | Fact::MulticastRefused | Fact::Ends(_) => {}
+        }
+    }
+
+    /// Records that a program on `node` connects or sends to the address in `socket`. Stores a
+    /// warning if a simulated fault should have cut that traffic, or if it leaves the run.
+    fn note_traffic(&mut self, node: NodeId, socket: Socket, nodes: &dyn Nodes) {
+        let now = nodes.now();
+        if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
+            self.meet(Limit::UncutTraffic, now, occasion);
+        }
+        // A server outside the run matters only if virtual time skips, because a client's timeout
+        // can then expire before the server answers.
+        if self.skips_time {
+            if let Some(occasion) = self.network.look_for_outside_server(node, socket) {
+                self.meet(Limit::OutsideServer, now, occasion);
+            }
         }
     }
 
@@ -223,6 +223,7 @@ impl Limits {
                     files.push(nodes.file_of(node));
                     None
                 }
+                // Only the first occasion is reported, so spare the search for further connections.
                 _ if self.met.contains_key(&Limit::UncutTraffic) => None,
                 (LogEvent::Partitioned { .. } | LogEvent::LinkDown { .. }, _) => {
                     self.network.connection_across_fault(nodes)
@@ -244,9 +245,13 @@ impl Limits {
     /// already reports them. If the program has failed after finding a port in use, this records
     /// the warning that all nodes share the machine's ports.
     pub(crate) fn program_ended(&mut self, node: NodeId, status: i32) {
+        // As in a shell, signal N gives the status 128 + N. A lower status matches no crash.
         self.crashes.forget(node, status - 128);
         let has_failed = (1..128).contains(&status) || status == 128 + Signal::SIGABRT as i32;
-        if let (Some((at, occasion)), true) = (self.ports_in_use.remove(&node), has_failed) {
+        let Some((at, occasion)) = self.ports_in_use.remove(&node) else {
+            return;
+        };
+        if has_failed {
             self.meet(Limit::SharedPorts, at, occasion);
         }
     }

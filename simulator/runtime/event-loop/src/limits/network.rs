@@ -259,5 +259,6 @@ impl ProgramNetwork {
 
 /// Returns whether an address belongs to this machine.
 fn is_local(host: IpAddr) -> bool {
+    // The kernel lets a socket bind only to an address of this machine.
     host.is_loopback() || UdpSocket::bind((host, 0)).is_ok()
 }

@@ -196,6 +196,7 @@ fn report(hang: &PossibleHang) {
         let _ = std::io::stderr().write_all(line.as_bytes());
         return;
     }
+    // The variable is inherited from the test, so it applies only to this process's parent.
     let descriptor = match std::env::var(TEST_STDERR) {
         Ok(named) if hang.process == std::os::unix::process::parent_id() => named,
         _ => "2".to_owned(),

@@ -57,36 +57,34 @@ impl Debugging {
         Ok(())
     }
 
-    /// Returns the oldest process that matches `--debug` and passes the filter `is_new`, which gets
-    /// a program and the id of one of its processes. A name in `--debug` is tried as the name of a
-    /// program, and then as the name of an executable.
+    /// Returns the oldest process that matches `--debug` and passes the filter `is_eligible`, which
+    /// gets a program and the id of one of its processes. A name in `--debug` is tried as the name
+    /// of a program, and then as the name of an executable.
     fn choose(
         &self,
         programs: &Supervisor<'_>,
-        is_new: impl Fn(&Program, u32) -> bool,
+        is_eligible: impl Fn(&Program, u32) -> bool,
     ) -> Option<u32> {
-        let own = || programs.iter().filter(|it| it.spec.node == self.node);
+        let on_node = || programs.iter().filter(|it| it.spec.node == self.node);
         // Without a name, take the node's first program, preferring one without `client = true`.
         let selected = match &self.name {
-            Some(name) => own().find(|it| it.spec.name == *name),
-            None => own().min_by_key(|it| it.spec.is_client),
+            Some(name) => on_node().find(|it| it.spec.name == *name),
+            None => on_node().min_by_key(|it| it.spec.is_client),
         };
         // Skip programs that a step has stopped, because attaching would let them continue.
-        own().filter(|it| !it.is_stopped()).find_map(|program| {
-            let is_wanted = |id: &u32| match selected {
+        on_node().filter(|it| !it.is_stopped()).find_map(|program| {
+            let is_wanted = |id: u32| match selected {
                 Some(selected) => {
                     selected.spec == program.spec
-                        && (program.connected().contains(id) || is_worth_debugging(*id))
+                        && (program.connected().contains(&id) || is_worth_debugging(id))
                 }
                 None => fs::read_link(format!("/proc/{id}/exe"))
                     .is_ok_and(|file| self.name.iter().any(|name| file.ends_with(name))),
             };
             // List the program's processes without the launcher, which comes first.
-            let all = with_descendants([program.process()?])
-                .split_off(1)
-                .into_iter();
-            all.filter(|id| is_new(program, *id) && is_alive(*id))
-                .find(is_wanted)
+            let launcher = program.process()?;
+            let mut processes = with_descendants([launcher]).into_iter().skip(1);
+            processes.find(|&id| is_eligible(program, id) && is_alive(id) && is_wanted(id))
         })
     }
 }
@@ -209,54 +207,14 @@ impl<'a> Debugger<'a> {
         testbed: &mut Testbed<'_>,
     ) -> io::Result<bool> {
         self.approach(testbed.now());
-        if self
-            .session
-            .as_mut()
-            .map_or(Ok(false), Session::has_ended)?
-        {
-            if self.traced.is_empty() {
-                let name = &self.wanted.command[0];
-                return Err(io::Error::other(format!(
-                    "--debug: {name} has ended before it attached to the program"
-                )));
-            }
-            self.end();
-        }
-        // If the chosen process has died, look for its successor, as after a restart.
-        if matches!(self.state, AttachState::Attached(process) | AttachState::Offered { process, .. } if !is_alive(process))
-        {
-            self.state = AttachState::Seeking;
-        }
-        // Each new process connects and waits. Closing the connection lets an unwanted process go
-        // on.
-        while let Ok((connection, _)) = self.listener.accept() {
-            let new = socket_peercred(&connection)?.pid.as_raw_pid() as u32;
-            if matches!(self.state, AttachState::Seeking | AttachState::Due)
-                && self.wanted.choose(programs, |_, id| id == new).is_some()
-            {
-                self.offer(new, Some(connection), testbed)?;
-            }
-            testbed.note(Influence::Held);
-        }
-        // Look among the running processes too, and prefer those that have connected to corosync.
-        let running = match self.state {
-            AttachState::Due => {
-                self.state = AttachState::Seeking;
-                let connected = self
-                    .wanted
-                    .choose(programs, |it, id| it.connected().contains(&id));
-                connected.or_else(|| self.wanted.choose(programs, |_, _| true))
-            }
-            AttachState::Seeking => self.wanted.choose(programs, |it, id| {
-                it.connected().contains(&id) && !self.traced.contains(&id)
-            }),
-            _ => None,
-        };
-        if let Some(process) = running {
+        self.notice_exits()?;
+        self.offer_new_process(programs, testbed)?;
+        if let Some(process) = self.choose_running_process(programs) {
             self.offer(process, None, testbed)?;
         }
-        Ok(match self.state {
+        let must_wait = match self.state {
             AttachState::Offered { process, .. } => {
+                // The process's first thread has a tracer once the debugger has attached.
                 if tracer(process, process).is_some() {
                     self.session.iter().for_each(Session::withdraw);
                     self.traced.insert(process);
@@ -269,7 +227,67 @@ impl<'a> Debugger<'a> {
             AttachState::Early | AttachState::Due | AttachState::Seeking | AttachState::Exited => {
                 false
             }
-        })
+        };
+        Ok(must_wait)
+    }
+
+    /// Updates the state if the debugger or the chosen process has exited. Fails if the debugger
+    /// has exited without ever attaching.
+    fn notice_exits(&mut self) -> io::Result<()> {
+        if let Some(session) = &mut self.session {
+            if session.has_ended()? {
+                if self.traced.is_empty() {
+                    let name = &self.wanted.command[0];
+                    return Err(io::Error::other(format!(
+                        "--debug: {name} has ended before it attached to the program"
+                    )));
+                }
+                self.end();
+            }
+        }
+        // If the chosen process has died, look for its successor, as after a restart.
+        if let AttachState::Attached(process) | AttachState::Offered { process, .. } = self.state {
+            if !is_alive(process) {
+                self.state = AttachState::Seeking;
+            }
+        }
+        Ok(())
+    }
+
+    /// Accepts the connection on which each newly started process waits, and offers a matching
+    /// process to the debugger. Closing the connection lets an unwanted process go on.
+    fn offer_new_process(
+        &mut self,
+        programs: &Supervisor<'_>,
+        testbed: &mut Testbed<'_>,
+    ) -> io::Result<()> {
+        while let Ok((connection, _)) = self.listener.accept() {
+            let process = socket_peercred(&connection)?.pid.as_raw_pid() as u32;
+            let is_seeking = matches!(self.state, AttachState::Seeking | AttachState::Due);
+            let is_sender = |_: &Program, id: u32| id == process;
+            if is_seeking && self.wanted.choose(programs, is_sender).is_some() {
+                self.offer(process, Some(connection), testbed)?;
+            }
+            testbed.note(Influence::Held);
+        }
+        Ok(())
+    }
+
+    /// Returns a process that is already running, if the debugger needs one and it matches.
+    /// Processes that have connected to corosync are preferred.
+    fn choose_running_process(&mut self, programs: &Supervisor<'_>) -> Option<u32> {
+        let has_connected = |program: &Program, id: u32| program.connected().contains(&id);
+        match self.state {
+            AttachState::Due => {
+                self.state = AttachState::Seeking;
+                let connected = self.wanted.choose(programs, has_connected);
+                connected.or_else(|| self.wanted.choose(programs, |_, _| true))
+            }
+            AttachState::Seeking => self.wanted.choose(programs, |program, id| {
+                has_connected(program, id) && !self.traced.contains(&id)
+            }),
+            _ => None,
+        }
     }
 
     /// Tells the user that a process is waiting for the debugger, and starts the debugger if it is
@@ -280,6 +298,7 @@ impl<'a> Debugger<'a> {
         connection: Option<UnixStream>,
         testbed: &Testbed<'_>,
     ) -> io::Result<()> {
+        // A running gdb is handed the command to attach. Other debuggers leave that to the user.
         let advice = match &self.session {
             None => "set breakpoints, and continue",
             Some(session) if session.prepare(&format!("attach {process}"))? => {

@@ -49,6 +49,7 @@ impl Session {
             )?;
             words.extend(["-q".into(), "-ix".into(), script.into()]);
         }
+        // Without a placeholder, name the process with `-p`, as gdb and lldb expect.
         if !command.iter().any(|word| word.contains(PLACEHOLDER)) {
             words.extend(["-p".into(), id.into()]);
         }
@@ -70,6 +71,7 @@ impl Session {
         let Some(next) = &self.next else {
             return Ok(false);
         };
+        // Write the file under another name first, so that gdb never reads half a command.
         let new = next.with_extension("new");
         fs::write(&new, format!("{command}\n"))?;
         fs::rename(new, next).map(|()| true)

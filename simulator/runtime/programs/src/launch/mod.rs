@@ -142,17 +142,12 @@ pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]
     line.push(format!("--parent={parent}").into());
     // Give the program the user's limit of open files, if this process has raised its own.
     line.extend(open_files::original().map(|limit| format!("--open-files={limit}").into()));
-    line.extend(
-        options
-            .stop_timeout
-            .map(|time| format!("--stop-timeout={time}").into()),
-    );
+    if let Some(time) = options.stop_timeout {
+        line.push(format!("--stop-timeout={time}").into());
+    }
     // clap spells the variants of `Leftovers` in lower case.
-    line.push(
-        format!("--leftovers={:?}", options.leftovers)
-            .to_lowercase()
-            .into(),
-    );
+    let leftovers = format!("--leftovers={:?}", options.leftovers);
+    line.push(leftovers.to_lowercase().into());
     if let Some(pipe) = options.pipe {
         line.extend([
             "--pipe".into(),
@@ -211,19 +206,20 @@ pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
         let _ =
             personality::get().and_then(|own| personality::set(own | Persona::ADDR_NO_RANDOMIZE));
     }
-    let run = |job: &Job| run(&job.words, &job.variables, Some(*parent), options, console);
+    let run_job = |job: &Job| run(&job.words, &job.variables, Some(*parent), options, console);
     let mut job = Job {
         variables: env.clone(),
         words: words.clone(),
     };
     if !options.repeat {
-        return Ok(run(&job)?.unwrap_or(NOT_RUNNABLE));
+        return Ok(run_job(&job)?.unwrap_or(NOT_RUNNABLE));
     }
     // Run further commands until the socket is closed, which saves starting a launcher for each
     // command.
     let mut socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     dup2_stdin(File::open("/dev/null")?)?;
-    while let Some(status) = run(&job)? {
+    while let Some(status) = run_job(&job)? {
+        // The alarm for killing this job's leftovers must not hit the next job.
         alarm::cancel();
         let sent = socket.write_all(&[status]);
         match sent.and_then(|()| Job::read_from(&socket)) {
@@ -264,12 +260,12 @@ fn run(
     options: &Options,
     console: &dyn Console,
 ) -> io::Result<Option<u8>> {
-    let follow = options.leftovers == Leftovers::Follow;
+    let follows_daemons = options.leftovers == Leftovers::Follow;
     if options.leftovers != Leftovers::Leave {
         adopt_orphans()?;
     }
-    let orphaned = || parent.is_some_and(|parent| getppid().as_raw() as u32 != parent);
-    if orphaned() {
+    let is_orphaned = || parent.is_some_and(|parent| getppid().as_raw() as u32 != parent);
+    if is_orphaned() {
         return Ok(None);
     }
     // The launcher blocks the signals that it reads from a descriptor. The program must start with
@@ -279,8 +275,9 @@ fn run(
     signals.thread_block()?;
     signals.iter().for_each(|signal| mask.remove(signal));
     let pipe = options.pipe.as_deref().map(Pipe::open).transpose()?;
-    let report = |report| {
-        if let Some(Err(error)) = pipe.as_ref().map(|pipe| pipe.send(options.index, report)) {
+    let report = |report: Report| {
+        let Some(pipe) = &pipe else { return };
+        if let Err(error) = pipe.send(options.index, report) {
             console.report(&format!(
                 "the end of a process could not be reported: {error}"
             ));
@@ -289,85 +286,58 @@ fn run(
     // The leader of a process group cannot leave the group, because setsid(2) would fail.
     let leaves_group = parent.is_some() && getpgrp() != Pid::this();
     let attrs = spawn::Attrs { mask, leaves_group };
-    let program = if follow || options.repeat {
+    let program = if follows_daemons || options.repeat {
         spawn::command(words, variables, attrs)?
     } else {
         spawn::program(words, variables, attrs)?
     };
-    let signals = SignalFd::new(&signals)?;
+    let first_process = program.as_raw() as u32;
+    let signal_fd = SignalFd::new(&signals)?;
     // Each pass below reaps the children that have exited, terminates the remaining children if the
     // program is ending, and then waits for a signal.
-    let mut code = None;
-    let mut ending = false;
+    let mut first_code = None;
+    let mut is_ending = false;
     let mut clients = BTreeSet::new();
     let mut remaining = Remaining::default();
     loop {
-        loop {
-            // This uses rustix, because nix loses the status of a process that a real-time signal
-            // has killed.
-            match wait(WaitOptions::NOHANG) {
-                Ok(Some((process, end))) => {
-                    let process = process.as_raw_pid() as u32;
-                    let status = self::code(ExitStatus::from_raw(end.as_raw()));
-                    if code.is_none() && process == program.as_raw() as u32 {
-                        code = Some(status as u8);
-                        report(Report::First { code: status });
-                    } else {
-                        report(Report::Orphan {
-                            process,
-                            code: status,
-                        });
-                    }
-                }
-                // `quorate exec` does not wait for the children that it has inherited.
-                Ok(None) if parent.is_none() && children(std::process::id()).is_empty() => {
-                    return Ok(code);
-                }
-                Ok(None) => break,
-                Err(Errno::INTR) => {}
-                // Any other error of wait(2) means that all processes of the program have ended.
-                Err(_) => return Ok(code),
-            }
+        let has_children = reap_children(first_process, &mut first_code, &report);
+        // `quorate exec`, which passes no `parent`, does not wait for the children that it has
+        // inherited.
+        if !has_children || (parent.is_none() && children(std::process::id()).is_empty()) {
+            return Ok(first_code);
         }
-        // The first process has succeeded. Tell the supervisor which orphans use corosync, so that
-        // it can tell daemons from helpers.
-        if code == Some(0) {
-            for process in children(std::process::id()) {
-                if !clients.contains(&process) && has_client_library(process) {
-                    clients.insert(process);
-                    report(Report::Client { process });
-                }
-            }
+        if first_code == Some(0) {
+            report_new_clients(&mut clients, &report);
         }
         // The program ends with its first process, unless that has succeeded and its daemons are
         // followed. It also ends with the launcher's parent.
-        ending |= code.is_some_and(|code| code != 0 || !follow) || orphaned();
-        if ending {
+        is_ending |= first_code.is_some_and(|code| code != 0 || !follows_daemons) || is_orphaned();
+        if is_ending {
             // If the run itself has died, the program gets only the default time to stop.
-            remaining.terminate(if orphaned() {
-                None
-            } else {
-                options.stop_timeout
-            });
+            let has_parent = !is_orphaned();
+            let stop_timeout = options.stop_timeout.filter(|_| has_parent);
+            remaining.terminate(stop_timeout);
         }
-        let Some(info) = signals.read_signal()? else {
+        let Some(info) = signal_fd.read_signal()? else {
             continue;
         };
+        let is_from_terminal = info.ssi_code == signals::FROM_TERMINAL;
         match signals::note(&info) {
             Some(Signal::SIGCHLD) | None => {}
-            Some(END) => ending |= Some(info.ssi_pid) == parent,
+            Some(END) => is_ending |= Some(info.ssi_pid) == parent,
             // The alarm has gone off again, or the parent has repeated its request, after SIGKILL
             // was sent. Give up.
             Some(KILL) if remaining.killed => {
                 console.report("some processes of the program cannot be killed");
-                return Ok(code);
+                return Ok(first_code);
             }
             Some(KILL) => remaining.kill(),
-            Some(signal) if !ending && !orphaned() && info.ssi_code != signals::FROM_TERMINAL => {
+            // Forward any other signal to the first process, or after its exit to the daemons.
+            Some(signal) if !is_ending && !is_orphaned() && !is_from_terminal => {
                 // A receiver may have ended meanwhile. That is safe, because its process id is not
                 // reused until it has been waited for.
-                let receivers = match code {
-                    None => vec![program.as_raw() as u32],
+                let receivers = match first_code {
+                    None => vec![first_process],
                     Some(_) => children(std::process::id()),
                 };
                 for process in receivers {
@@ -375,6 +345,41 @@ fn run(
                 }
             }
             Some(_) => {}
+        }
+    }
+}
+
+/// Collects and reports the exit status of each child that has ended, without blocking. The status
+/// of `first_process` is also stored in `first_code`. Returns whether any child is left.
+fn reap_children(first_process: u32, first_code: &mut Option<u8>, report: &dyn Fn(Report)) -> bool {
+    loop {
+        // This uses rustix, because nix loses the status of a process that a real-time signal has
+        // killed.
+        let (child, status) = match wait(WaitOptions::NOHANG) {
+            Ok(Some(ended)) => ended,
+            Ok(None) => return true,
+            Err(Errno::INTR) => continue,
+            // Any other error of wait(2) means that all processes of the program have ended.
+            Err(_) => return false,
+        };
+        let process = child.as_raw_pid() as u32;
+        let code = self::code(ExitStatus::from_raw(status.as_raw()));
+        if first_code.is_none() && process == first_process {
+            *first_code = Some(code as u8);
+            report(Report::First { code });
+        } else {
+            report(Report::Orphan { process, code });
+        }
+    }
+}
+
+/// Tells the supervisor which orphans use corosync, so that it can tell daemons from helpers.
+/// `clients` holds the processes that have been reported already.
+fn report_new_clients(clients: &mut BTreeSet<u32>, report: &dyn Fn(Report)) {
+    for process in children(std::process::id()) {
+        if !clients.contains(&process) && has_client_library(process) {
+            clients.insert(process);
+            report(Report::Client { process });
         }
     }
 }
@@ -402,7 +407,8 @@ impl Remaining {
             return self.kill();
         }
         let children = children(std::process::id());
-        let before = self.terminated.replace(children.clone());
+        let signalled = self.terminated.take().unwrap_or_default();
+        self.terminated = Some(children.clone());
         let seconds = stop_timeout
             .unwrap_or(0)
             .max(TERMINATION_TIMEOUT.as_secs() as u32);
@@ -412,8 +418,7 @@ impl Remaining {
             // program that waits in real time.
             alarm::set(seconds);
         }
-        let before = before.unwrap_or_default();
-        for child in children.into_iter().filter(|id| !before.contains(id)) {
+        for child in children.into_iter().filter(|id| !signalled.contains(id)) {
             let _ = kill(Pid::from_raw(child as i32), Signal::SIGTERM);
         }
     }
@@ -424,6 +429,7 @@ impl Remaining {
             self.killed = true;
             alarm::set(TERMINATION_TIMEOUT.as_secs() as u32);
         }
+        // The list begins with the launcher itself.
         for process in with_descendants([std::process::id()]).split_off(1) {
             let _ = kill(Pid::from_raw(process as i32), Signal::SIGKILL);
         }

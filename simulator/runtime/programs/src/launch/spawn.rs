@@ -35,7 +35,7 @@ struct Environment(Vec<OsString>);
 
 impl Environment {
     fn inherited() -> Self {
-        let variables = std::env::vars_os().map(|(name, value)| [name, value].join("=".as_ref()));
+        let variables = std::env::vars_os().map(|(name, value)| assignment(name, value));
         Self(variables.collect())
     }
 
@@ -58,6 +58,11 @@ impl Environment {
     }
 }
 
+/// Joins the name and the value of an environment variable to NAME=VALUE.
+fn assignment(name: impl AsRef<OsStr>, value: impl AsRef<OsStr>) -> OsString {
+    [name.as_ref(), value.as_ref()].join(OsStr::new("="))
+}
+
 /// Starts a program with these additional environment variables.
 pub(super) fn program(words: &[OsString], variables: &[OsString], attrs: Attrs) -> io::Result<Pid> {
     spawn(words, Environment::inherited().with(variables), attrs)
@@ -66,53 +71,55 @@ pub(super) fn program(words: &[OsString], variables: &[OsString], attrs: Attrs) 
 /// Starts a program like [`program`], but runs `sh -c COMMAND` without the shell if the command is
 /// simple. If that fails, the shell runs after all, and prints the reason.
 pub(super) fn command(words: &[OsString], variables: &[OsString], attrs: Attrs) -> io::Result<Pid> {
-    let without_shell = || {
-        let command = match words {
-            [shell, option, command] if shell == "sh" && option == "-c" => command.to_str()?,
-            _ => return None,
-        };
-        let mut environment = Environment::inherited().with(variables);
-        let words = simple_command::words(command, |name| environment.get(name))?;
-        // Correct a stale `PWD`, as a shell would.
-        let here = std::env::current_dir().ok()?;
-        let said = environment.get("PWD").map(Path::new);
-        let is_here = |path: &Path| path.canonicalize().is_ok_and(|path| path == here);
-        if !said.is_some_and(|path| path.is_absolute() && is_here(path)) {
-            environment =
-                environment.with(&[[OsStr::new("PWD"), here.as_ref()].join("=".as_ref())]);
-        }
-        spawn(&words, environment, attrs).ok()
-    };
-    without_shell().map_or_else(|| program(words, variables, attrs), Ok)
+    match spawn_without_shell(words, variables, attrs) {
+        Some(process) => Ok(process),
+        None => program(words, variables, attrs),
+    }
 }
 
+/// Starts the COMMAND of `sh -c COMMAND` directly. Returns `None` if `words` has another form, if
+/// the command needs a shell, or if it cannot be started.
+fn spawn_without_shell(words: &[OsString], variables: &[OsString], attrs: Attrs) -> Option<Pid> {
+    let command = match words {
+        [shell, option, command] if shell == "sh" && option == "-c" => command.to_str()?,
+        _ => return None,
+    };
+    let mut environment = Environment::inherited().with(variables);
+    let command_words = simple_command::words(command, |name| environment.get(name))?;
+    // Correct a stale `PWD`, as a shell would.
+    let here = std::env::current_dir().ok()?;
+    let pwd = environment.get("PWD").map(Path::new);
+    let is_here = |path: &Path| path.canonicalize().is_ok_and(|path| path == here);
+    if !pwd.is_some_and(|path| path.is_absolute() && is_here(path)) {
+        environment = environment.with(&[assignment("PWD", here)]);
+    }
+    spawn(&command_words, environment, attrs).ok()
+}
+
+/// Finds the executable for `words[0]` in the environment's `PATH`, and starts it.
 fn spawn(words: &[OsString], mut environment: Environment, attrs: Attrs) -> io::Result<Pid> {
     let path = environment.get("PATH");
     let program = find_program(&words[0], path.unwrap_or(OsStr::new("/usr/bin:/bin")))?;
     // `LD_LIBRARY_PATH` overrides a program's run path, so remove the stand-ins for libraries that
     // the program brings along.
     let search_path = environment.get(SEARCH_PATH).unwrap_or_default();
-    if let Some(own) = yield_to_run_path(&program, search_path) {
-        environment = environment.with(&[[SEARCH_PATH.into(), own].join("=".as_ref())]);
+    if let Some(reduced_path) = yield_to_run_path(&program, search_path) {
+        environment = environment.with(&[assignment(SEARCH_PATH, reduced_path)]);
     }
+    // Leave a warning for the user if the preload library cannot be loaded into the program.
     let run_dir = environment.get(RUN_DIR);
     if let Some(cluster) = run_dir.and_then(|dir| Path::new(dir).parent()) {
         // Ignore an unreadable program here, because starting it reports the error.
         let _ = NotPreloaded::from_now(cluster).add_if_affected(&program);
     }
-    let text = |text: OsString| CString::new(text.into_vec()).map_err(io::Error::from);
-    let texts = |all: &[OsString]| {
-        all.iter()
-            .cloned()
-            .map(text)
-            .collect::<io::Result<Vec<_>>>()
-    };
-    let (mut words, variables) = (texts(words)?, texts(&environment.0)?);
+    let mut arguments = to_c_strings(words)?;
+    let variables = to_c_strings(&environment.0)?;
     // The child waits before it executes the program, until the launcher has left the process
     // group.
     if attrs.leaves_group {
-        let program = text(program.into())?;
-        return spawn_gated(&program, &words, &variables, &attrs.mask, || _ = setsid());
+        let program = to_c_string(program.into())?;
+        let leave_group = || _ = setsid();
+        return spawn_gated(&program, &arguments, &variables, &attrs.mask, leave_group);
     }
 
     let mut attributes = PosixSpawnAttr::init()?;
@@ -123,15 +130,24 @@ fn spawn(words: &[OsString], mut environment: Environment, attrs: Attrs) -> io::
     // Restore the default action of SIGPIPE, which Rust's runtime ignores.
     attributes.set_sigdefault(&SigSet::from(Signal::SIGPIPE))?;
     let actions = PosixSpawnFileActions::init()?;
-    let spawn = |path: &Path, words: &[CString]| {
-        posix_spawn(path, &actions, &attributes, words, &variables)
+    let execute = |path: &Path, arguments: &[CString]| {
+        posix_spawn(path, &actions, &attributes, arguments, &variables)
     };
-    match spawn(&program, &words) {
+    match execute(&program, &arguments) {
         // Run a script that has no `#!` line with the shell, as execvp(3) does.
         Err(Errno::ENOEXEC) => {
-            words.splice(..1, [c"/bin/sh".to_owned(), text(program.into())?]);
-            Ok(spawn(Path::new("/bin/sh"), &words)?)
+            arguments[0] = to_c_string(program.into())?;
+            arguments.insert(0, c"/bin/sh".to_owned());
+            Ok(execute(Path::new("/bin/sh"), &arguments)?)
         }
         result => Ok(result?),
     }
+}
+
+fn to_c_string(text: OsString) -> io::Result<CString> {
+    CString::new(text.into_vec()).map_err(io::Error::from)
+}
+
+fn to_c_strings(texts: &[OsString]) -> io::Result<Vec<CString>> {
+    texts.iter().cloned().map(to_c_string).collect()
 }

@@ -52,6 +52,7 @@ fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> S
         repeat: None,
         variables: vec![(CHECK, "1".into())],
         role: Role::Check,
+        // No program has this index, so a check gets random numbers of its own.
         program_key: u64::MAX,
         start_key: testbed.now().as_micros() as u64,
     }
@@ -146,6 +147,7 @@ impl RunningCommand {
         if environments.is_private(node) {
             return None;
         }
+        // Only a launcher that has sent a status is waiting for another command.
         self.status.take()?;
         self.output.set_len(0).ok()?;
         self.output.rewind().ok()?;
@@ -163,6 +165,7 @@ impl RunningCommand {
         match self.socket.as_mut().map(|socket| socket.read(&mut status)) {
             Some(Ok(1)) => self.status = Some(status[0]),
             Some(Err(error)) if error.kind() == ErrorKind::WouldBlock => {}
+            // The launcher has exited, or has no socket. `result` then uses its exit status.
             _ => self.socket = None,
         }
     }

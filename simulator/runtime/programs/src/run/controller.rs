@@ -313,6 +313,7 @@ impl<'a, 'b> Run<'a, 'b> {
     pub(super) fn enter(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<()> {
         let before = std::mem::replace(&mut self.phase, phase);
         match phase.part() {
+            // The first actions of a part are taken only once, even if the phase changes.
             part if part == before.part() => {}
             Part::Steps => {}
             Part::Repaired(goal) => {

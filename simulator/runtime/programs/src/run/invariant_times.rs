@@ -43,8 +43,8 @@ pub(super) struct InvariantTimes {
     /// The virtual time of the scenario's last step, or of the run's start. The intervals between
     /// the checks of the invariants grow with the time since then.
     since: Duration,
-    /// The cluster's count of installed memberships (rings) when it was last read. A different
-    /// count means a new membership.
+    /// The last value read from `Nodes::rings`, a number that changes whenever a node enters a new
+    /// membership (ring). It only serves to detect such a change.
     rings: u64,
     /// The virtual time at which the invariants are next due.
     pub(super) next: Option<Duration>,
@@ -78,27 +78,38 @@ impl InvariantTimes {
     /// cluster's membership, a coin toss decides whether they are due after a short random delay.
     pub(super) fn observe(&mut self, scenario: &Scenario, testbed: &Testbed<'_>) {
         let now = testbed.now();
-        let (steps, rings) = (testbed.player().position(), testbed.nodes().rings());
-        // `rings` is stored in either branch, so that each new membership is noticed only once.
+        let steps = testbed.player().position();
+        let rings = testbed.nodes().rings();
+        let has_new_membership = rings != self.rings;
+        self.rings = rings;
         if steps != self.steps {
-            // Seed the generator from the text of the step's operation, and not from its position,
-            // which changes when a search removes earlier steps.
-            let operation = scenario.steps[steps - 1].operation.as_ref();
-            let text = operation.map(ToString::to_string).unwrap_or_default();
-            let seed = text.bytes().fold(scenario.seed, |seed, byte| {
-                Rng::new(seed).next_u64() ^ u64::from(byte)
-            });
-            *self = Self {
-                rng: Rng::new(seed),
-                steps,
-                since: now,
-                rings,
-                next: Some(now),
-            };
-        } else if std::mem::replace(&mut self.rings, rings) != rings && self.rng.one_in(2) {
-            let longest = self.rng.pick(&AFTER_CHANGE);
-            let soon = now + self.rng.below(longest);
+            self.rng = Rng::new(seed_of_step(scenario, steps - 1));
+            self.steps = steps;
+            self.since = now;
+            self.next = Some(now);
+        } else if has_new_membership {
+            self.check_soon_by_chance(now);
+        }
+    }
+
+    /// With a chance of one in two, brings the next check forward to a random time soon after
+    /// `now`. A check that is due earlier stays.
+    fn check_soon_by_chance(&mut self, now: Duration) {
+        let is_chosen = self.rng.one_in(2);
+        if is_chosen {
+            let longest_delay = self.rng.pick(&AFTER_CHANGE);
+            let soon = now + self.rng.below(longest_delay);
             self.next = Some(self.next.map_or(soon, |next| next.min(soon)));
         }
     }
+}
+
+/// Returns the seed for the times after the step with this index. It comes from the text of the
+/// step's operation, and not from the index, which changes when a search removes earlier steps.
+fn seed_of_step(scenario: &Scenario, index: usize) -> u64 {
+    let operation = scenario.steps[index].operation.as_ref();
+    let text = operation.map(ToString::to_string).unwrap_or_default();
+    text.bytes().fold(scenario.seed, |seed, byte| {
+        Rng::new(seed).next_u64() ^ u64::from(byte)
+    })
 }

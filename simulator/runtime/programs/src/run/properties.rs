@@ -10,9 +10,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::Duration;
 
-use nix::sys::signal::Signal;
 use quorate_event_loop::Testbed;
-use quorate_event_loop::evidence::is_crash;
+use quorate_event_loop::evidence::crash_of;
 use quorate_scenario::COMMAND_TIMEOUT;
 use quorate_scenario::{
     Check, CommandResult, DaemonState, Failure, NodeId, Property, PropertyNodes, Scenario,
@@ -275,9 +274,11 @@ impl<'a> Properties<'a> {
 
     /// Returns the virtual time at which a property's command next has to be started or polled.
     pub(super) fn due(&self, now: Duration) -> Option<Duration> {
+        if self.ends_run {
+            return None;
+        }
         let attempt = self.is_unmet().then_some(self.attempts.next);
         let next = match &self.running {
-            _ if self.ends_run => return None,
             Some(running) => return Some(running.poll),
             None if !self.due.is_empty() => now,
             None => self.invariant_times.next.into_iter().chain(attempt).min()?,
@@ -292,26 +293,45 @@ impl<'a> Properties<'a> {
         programs: &mut Supervisor<'_>,
         testbed: &mut Testbed<'_>,
     ) -> io::Result<()> {
+        match self.running.take() {
+            Some(running) => self.poll_command(running, programs, testbed),
+            None => self.start_next_command(programs, testbed),
+        }
+    }
+
+    /// Judges the result of the command in `running` if it has ended or timed out. Otherwise
+    /// schedules its next poll, after a growing interval.
+    fn poll_command(
+        &mut self,
+        mut running: RunningTask<'a>,
+        programs: &mut Supervisor<'_>,
+        testbed: &mut Testbed<'_>,
+    ) -> io::Result<()> {
         let now = testbed.now();
-        // If a command is running, judge its result, or poll it again after a growing interval.
-        if let Some(mut running) = self.running.take() {
-            let result = running
-                .command
-                .result(&mut programs.environments, testbed)?;
-            if result.is_none() && now < running.since + COMMAND_TIMEOUT {
-                let next = now + FIRST_POLL.max(now - running.since);
-                running.poll = next.min(running.since + COMMAND_TIMEOUT);
-                self.running = Some(running);
-                return Ok(());
-            }
-            let task = running.task;
-            if result.is_some() {
-                self.ended = Some(running.command);
-            }
-            self.judge(testbed, task, result);
+        let deadline = running.since + COMMAND_TIMEOUT;
+        let environments = &mut programs.environments;
+        let result = running.command.result(environments, testbed)?;
+        if result.is_none() && now < deadline {
+            let interval = FIRST_POLL.max(now - running.since);
+            running.poll = deadline.min(now + interval);
+            self.running = Some(running);
             return Ok(());
         }
-        // Otherwise choose the next command, once no thread is waiting to run.
+        let task = running.task;
+        if result.is_some() {
+            self.ended = Some(running.command);
+        }
+        self.judge(testbed, task, result);
+        Ok(())
+    }
+
+    /// Starts or skips the next command that is due, once no thread is waiting to run.
+    fn start_next_command(
+        &mut self,
+        programs: &mut Supervisor<'_>,
+        testbed: &mut Testbed<'_>,
+    ) -> io::Result<()> {
+        let now = testbed.now();
         if let Some(later) = self.check_delay.postpone(testbed) {
             self.not_before = later;
             return Ok(());
@@ -321,10 +341,9 @@ impl<'a> Properties<'a> {
             self.invariant_times.choose(now);
         }
         // Invariants go first. A `progress` or `eventually` stays in its queue until it has held.
-        let task = match (self.due.pop_front(), self.unmet.front()) {
-            (Some(task), _) => task,
-            (None, Some(task)) if self.attempts.next <= now => *task,
-            (None, _) => return Ok(()),
+        let retry = self.unmet.front().filter(|_| self.attempts.next <= now);
+        let Some(task) = self.due.pop_front().or(retry.copied()) else {
+            return Ok(());
         };
         // While a search shrinks a scenario, it may skip the invariants of the first steps.
         if task.goal.is_none() && testbed.player().position() < self.options.invariants_from {
@@ -333,10 +352,8 @@ impl<'a> Properties<'a> {
         // Skip a node on which the property need not hold, but remember whether it has applied
         // anywhere.
         let applies = task.applies(programs, testbed);
-        *self
-            .examined
-            .entry(name(task.property, task.goal))
-            .or_default() |= applies;
+        let name = check_name(task.property, task.goal);
+        *self.examined.entry(name).or_default() |= applies;
         if !applies {
             if task.goal.is_some() {
                 self.unmet.pop_front();
@@ -376,34 +393,29 @@ impl<'a> Properties<'a> {
     /// timed out.
     fn judge(&mut self, testbed: &mut Testbed<'_>, task: Task<'_>, result: Option<CommandResult>) {
         let (now, within) = (testbed.now(), self.scenario.properties.within);
-        let mut failure = match &result {
-            Some(result) if result.status == 0 => None,
-            Some(CommandResult { status, .. }) => Some(match Signal::try_from(status - 128) {
-                Ok(signal) if is_crash(signal) => format!("it ended with {status} ({signal})"),
-                _ => format!("it ended with {status}"),
-            }),
-            None => Some(format!("it was still running after {COMMAND_TIMEOUT:?}")),
-        };
-        let Attempts { began, next } = &mut self.attempts;
+        let mut failure = describe_failure(result.as_ref());
         // An invariant is recorded only if it fails. `progress` and `eventually` are retried at
         // growing intervals, and fail only when `within` is over.
-        match (task.goal, &mut failure) {
-            (None, None) => return,
-            (None, Some(_)) => {}
-            (Some(_), None) => _ = self.unmet.pop_front(),
-            (Some(_), Some(_)) if now < *began + within => {
-                *next = (*began + within).min(now + FIRST_RETRY.max((now - *began) / 4));
-                return;
+        if let Some(goal) = task.goal {
+            let began = self.attempts.began;
+            let deadline = began + within;
+            match &mut failure {
+                None => _ = self.unmet.pop_front(),
+                Some(_) if now < deadline => {
+                    let interval = FIRST_RETRY.max((now - began) / 4);
+                    self.attempts.next = deadline.min(now + interval);
+                    return;
+                }
+                Some(text) if goal == Goal::Progress => {
+                    *text += &format!(", {within:?} after the faults had ended");
+                }
+                Some(text) => *text += &format!(", {within:?} after the cluster was whole again"),
             }
-            (Some(Goal::Progress), Some(text)) => {
-                *text += &format!(", {within:?} after the faults had ended");
-            }
-            (Some(Goal::Eventually), Some(text)) => {
-                *text += &format!(", {within:?} after the cluster was whole again");
-            }
+        } else if failure.is_none() {
+            return;
         }
         self.ends_run = failure.is_some() || self.was_last(task);
-        let mut name = name(task.property, task.goal);
+        let mut name = check_name(task.property, task.goal);
         let cause = Some(Failure::Property {
             key: task.goal.map_or("invariant", Goal::key).to_owned(),
             command: task.property.command.clone(),
@@ -423,15 +435,18 @@ impl<'a> Properties<'a> {
     /// succeeded, and a warning for each `invariant`, `progress` or `eventually` command that was
     /// skipped on all its nodes. The list is empty if such a command has ended the run early.
     pub(super) fn checks(&self, now: Duration) -> Vec<Check> {
+        if self.ends_run {
+            return Vec::new();
+        }
         let mut checks = Vec::new();
         for goal in [None, Some(Goal::Progress), Some(Goal::Eventually)] {
             for property in self.list(goal) {
-                let name = name(property, goal);
-                let check = match (self.examined.get(&name), goal) {
-                    _ if self.ends_run => continue,
-                    (Some(true), None) => Check::new(name, now, None),
-                    (Some(false), _) => Check::skipped(name, now, self.skip_reason(goal)),
-                    (Some(true) | None, _) => continue,
+                let name = check_name(property, goal);
+                let check = match self.examined.get(&name) {
+                    Some(true) if goal.is_none() => Check::new(name, now, None),
+                    Some(false) => Check::skipped(name, now, self.skip_reason(goal)),
+                    // `judge` has recorded a goal that has held. `None` means never due.
+                    Some(true) | None => continue,
                 };
                 let place = property.place.clone();
                 checks.push(Check { place, ..check });
@@ -455,7 +470,23 @@ impl<'a> Properties<'a> {
     }
 }
 
-fn name(property: &Property, goal: Option<Goal>) -> String {
+/// Says how a property's command has failed, or returns `None` if it has succeeded. `result` is
+/// `None` if the command has timed out.
+fn describe_failure(result: Option<&CommandResult>) -> Option<String> {
+    let Some(&CommandResult { status, .. }) = result else {
+        return Some(format!("it was still running after {COMMAND_TIMEOUT:?}"));
+    };
+    if status == 0 {
+        return None;
+    }
+    match crash_of(status) {
+        Some(signal) => Some(format!("it ended with {status} ({signal})")),
+        None => Some(format!("it ended with {status}")),
+    }
+}
+
+/// Returns the name of a property in the verdict: its key in the scenario, and its command.
+fn check_name(property: &Property, goal: Option<Goal>) -> String {
     format!(
         "{} {}",
         goal.map_or("invariant", Goal::key),

@@ -65,6 +65,7 @@ impl Supervisor<'_> {
         if program.failure.is_none() {
             self.keep_evidence(testbed, index, ended);
             let program = &mut self.all[index];
+            // If the exit itself is no failure, only a sanitizer's report can make it one.
             let code = if has_failed { code } else { REPORTED };
             let at = program.reported_at.unwrap_or(ended.at);
             has_failed |= program.report.is_some();

@@ -146,7 +146,8 @@ impl<'a> Supervisor<'a> {
             // The random key depends only on the node, so the programs of one node keep their
             // order.
             order.sort_by_key(|&index| {
-                Rng::new(scenario.seed ^ u64::from(specs[index].node.0) << 32).next_u64()
+                let node = u64::from(specs[index].node.0);
+                Rng::new(scenario.seed ^ (node << 32)).next_u64()
             });
         }
         Self {
@@ -261,16 +262,19 @@ impl<'a> Supervisor<'a> {
         Syslog::receive_all(&mut self.environments.syslogs);
         self.read_reports(testbed);
         for index in 0..self.all.len() {
-            let child = self.all[index].child.as_mut();
-            if let Some(status) = child.map_or(Ok(None), |child| child.try_wait())? {
-                let node = self.all[index].spec.node;
-                match self.environments.take_reset(node)? {
-                    Some(restarts) => self.reset(testbed, node, restarts)?,
-                    None => {
-                        let code = self.exit_code(testbed, index, status);
-                        self.record_exit(testbed, index, code);
-                    }
-                }
+            let Some(child) = &mut self.all[index].child else {
+                continue;
+            };
+            let Some(status) = child.try_wait()? else {
+                continue;
+            };
+            // The program may have died because its node has been rebooted from within.
+            let node = self.all[index].spec.node;
+            if let Some(restarts) = self.environments.take_reset(node)? {
+                self.reset(testbed, node, restarts)?;
+            } else {
+                let code = self.exit_code(testbed, index, status);
+                self.record_exit(testbed, index, code);
             }
         }
         Ok(())
@@ -282,22 +286,19 @@ impl<'a> Supervisor<'a> {
     fn exit_code(&mut self, testbed: &mut Testbed<'_>, index: usize, status: ExitStatus) -> i32 {
         self.read_reports(testbed);
         self.queue.retain(|queued| *queued != (index, Wake::End));
-        self.all[index]
-            .life
-            .background
-            .status
-            .unwrap_or(launch::code(status))
+        let daemon_status = self.all[index].life.background.status;
+        daemon_status.unwrap_or(launch::code(status))
     }
 
     /// Cuts a node's power after one of its programs has called reboot(2) in the node's own
     /// namespaces, as it does to fence itself. If the call `restarts` the node, the power is turned
     /// on again.
     fn reset(&mut self, testbed: &mut Testbed<'_>, node: NodeId, restarts: bool) -> io::Result<()> {
-        let operations = [
-            Operation::PowerOff(vec![node]),
-            Operation::PowerOn(vec![node]),
-        ];
-        for operation in &operations[..1 + usize::from(restarts)] {
+        let mut operations = vec![Operation::PowerOff(vec![node])];
+        if restarts {
+            operations.push(Operation::PowerOn(vec![node]));
+        }
+        for operation in &operations {
             testbed.state.player.expect_interference();
             // A refusal is no error of the run, and the log says why a node does not start.
             drop(testbed.operate(operation).map_err(io::Error::other)?);
@@ -328,7 +329,9 @@ impl<'a> Supervisor<'a> {
         }
         // Without a seeded schedule nothing has to wait for the programs to block, so carry out all
         // that is due.
-        while !self.scenario.schedule.is_seeded() && self.wake_next(testbed)? {}
+        if !self.scenario.schedule.is_seeded() {
+            while self.wake_next(testbed)? {}
+        }
         Ok(())
     }
 
@@ -343,17 +346,16 @@ impl<'a> Supervisor<'a> {
     ) -> io::Result<()> {
         // Powering on also ends the node's namespaces, and with them the checks that have run there
         // while it had no power.
-        let is_cut = match action {
+        let has_power_changed = match action {
             ProgramAction::PowerOff => self.powered_off.insert(target.node),
             ProgramAction::Start => self.powered_off.remove(&target.node),
             ProgramAction::Signal(_) => false,
             ProgramAction::Configure => {
-                return self
-                    .environments
-                    .install(target.node, testbed.nodes().file_of(target.node));
+                let config = testbed.nodes().file_of(target.node);
+                return self.environments.install(target.node, config);
             }
         };
-        if is_cut {
+        if has_power_changed {
             if self.environments.debugged == Some(target.node) {
                 // Kill the programs first, because the namespaces end only when the debugger has
                 // seen its process exit.
@@ -432,38 +434,29 @@ impl<'a> Supervisor<'a> {
             self.kill_at_stop_deadline(now);
             return Ok(true);
         }
-        // A queued start or signal goes before an automatic restart.
-        let restart = self
-            .all
-            .iter()
-            .position(|program| program.restart_at.is_some_and(|at| at <= now));
-        let position = self.first_ready(testbed);
-        let queued = position.and_then(|position| self.queue.remove(position));
-        if let (Some((index, Wake::Start)), Some(daemons)) = (queued, testbed.backend.daemons()) {
-            daemons.slow_starts.end(self.all[index].spec.node);
-        }
-        let Some((index, wake)) = queued.or(restart.map(|index| (index, Wake::Start))) else {
+        let Some((index, wake)) = self.take_next_wake(testbed) else {
             return Ok(false);
         };
         if wake == Wake::Terminate {
             self.look_up_real_connections(testbed);
         }
         let program = &mut self.all[index];
+        // The second value is the program's launcher, which exists only while the program runs.
         match (wake, program.process()) {
             (Wake::Start, None) if self.shutdown_signals.is_empty() => {
                 self.spawn(testbed, index)?
             }
             (Wake::Terminate, Some(launcher)) => {
-                let processes = processes::to_terminate(launcher, &program.life.connected);
+                let receivers = processes::to_terminate(launcher, &program.life.connected);
                 // The signal can excuse the program's exit only if some receiver does not ignore
                 // it.
-                if !processes.iter().all(|id| processes::ignores_sigterm(*id)) {
+                if !receivers.iter().all(|id| processes::ignores_sigterm(*id)) {
                     program.life.step_signal = Some(Signal::SIGTERM);
                     program.life.background.expect_sigterm(launcher);
                 }
-                processes
-                    .into_iter()
-                    .for_each(|process| send(process, Signal::SIGTERM));
+                for process in receivers {
+                    send(process, Signal::SIGTERM);
+                }
             }
             (Wake::AfterStart(signal), Some(launcher)) => {
                 if let scenario::Signal::Kill | scenario::Signal::Stop = signal {
@@ -478,6 +471,25 @@ impl<'a> Supervisor<'a> {
         Ok(true)
     }
 
+    /// Returns the start or signal to carry out now, with the index of its program. A queued one is
+    /// removed from the queue, and goes before an automatic restart.
+    fn take_next_wake(&mut self, testbed: &mut Testbed<'_>) -> Option<(usize, Wake)> {
+        let Some(position) = self.first_ready(testbed) else {
+            let now = testbed.now();
+            let is_due = |program: &Program| program.restart_at.is_some_and(|at| at <= now);
+            let index = self.all.iter().position(is_due)?;
+            return Some((index, Wake::Start));
+        };
+        let (index, wake) = self.queue.remove(position)?;
+        if wake == Wake::Start {
+            if let Some(daemons) = testbed.backend.daemons() {
+                daemons.slow_starts.end(self.all[index].spec.node);
+            }
+        }
+        Some((index, wake))
+    }
+
+    /// Starts the program with this index under a new launcher.
     fn spawn(&mut self, testbed: &mut Testbed<'_>, index: usize) -> io::Result<()> {
         let program = &mut self.all[index];
         let Spec { node, role, .. } = program.spec;
@@ -492,16 +504,14 @@ impl<'a> Supervisor<'a> {
             .output
             .borrow_mut()
             .add(index, (node, &program.spec.name), testbed)?;
+        let stop_timeout = program.spec.stop_timeout;
         let start = Start {
             repeat: None,
             options: launch::Options {
                 leftovers: program.spec.leftovers,
                 pipe: Some(pipe_path(testbed)),
                 index,
-                stop_timeout: program
-                    .spec
-                    .stop_timeout
-                    .map(|time| time.as_secs_f64().ceil() as u32),
+                stop_timeout: stop_timeout.map(|time| time.as_secs_f64().ceil() as u32),
                 ..launch::Options::default()
             },
             variables,
@@ -552,6 +562,7 @@ impl<'a> Supervisor<'a> {
         let code = self.exit_code(testbed, index, status);
         let is_exact = self.scenario.schedule.is_seeded() && testbed.scheduler().can_skip();
         let has_crashed = crash_of(code).is_some();
+        // Higher statuses stand for signals, and so may come from the kill itself.
         let has_exited = (1..=125).contains(&code) || NOT_EXECUTED.contains(&code);
         if has_crashed || (is_exact && has_exited) {
             self.record_exit(testbed, index, code);
@@ -579,13 +590,14 @@ impl<'a> Supervisor<'a> {
         // again.
         let lines = self.output.borrow_mut().take_lines(testbed.now());
         for line in &lines {
-            if let LogEvent::Output { program, text } = &line.event {
-                if is_sanitizer_summary(text) {
-                    let own = self
-                        .all
-                        .iter_mut()
-                        .filter(|it| Some(it.spec.node) == line.node && it.spec.name == *program);
-                    own.for_each(|it| _ = it.reported_at.get_or_insert(line.at));
+            let LogEvent::Output { program, text } = &line.event else {
+                continue;
+            };
+            if is_sanitizer_summary(text) {
+                for writer in &mut self.all {
+                    if Some(writer.spec.node) == line.node && writer.spec.name == *program {
+                        writer.reported_at.get_or_insert(line.at);
+                    }
                 }
             }
         }
@@ -627,17 +639,20 @@ impl<'a> Supervisor<'a> {
     /// because it never started, or exited with 0 before the scenario's first step. The main
     /// program is left out.
     pub(crate) fn untested(&self, now: Duration) -> impl Iterator<Item = Check> {
-        let others = self.all.iter().skip(self.main().is_some().into());
-        others.filter_map(move |program| {
-            let (at, reason) = match program.first_end {
-                _ if program.starts == 0 => (now, "it was never started"),
-                Some(Ended { code: 0, steps: 0, at, .. }) if !self.scenario.steps.is_empty() => (
-                    at,
-                    "it ended with 0 before the first step, as a daemon does whose pid file another node has taken",
-                ),
-                _ => return None,
+        let main_count = usize::from(self.main().is_some());
+        self.all.iter().skip(main_count).filter_map(move |program| {
+            let (at, reason) = if program.starts == 0 {
+                (now, "it was never started")
+            } else {
+                let ended = program.first_end?;
+                if ended.code != 0 || ended.steps > 0 || self.scenario.steps.is_empty() {
+                    return None;
+                }
+                let reason = "it ended with 0 before the first step, as a daemon does whose pid file another node has taken";
+                (ended.at, reason)
             };
-            Some(Check::skipped(format!("{}: runs during the steps", program.title()), at, reason))
+            let name = format!("{}: runs during the steps", program.title());
+            Some(Check::skipped(name, at, reason))
         })
     }
 
@@ -721,10 +736,10 @@ impl<'a> Supervisor<'a> {
     /// program is noticed.
     pub(crate) fn wait_launched(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
         for index in 0..self.all.len() {
-            while self.all[index]
-                .process()
-                .map_or(Ok(false), processes::is_launching)?
-            {
+            while let Some(launcher) = self.all[index].process() {
+                if !processes::is_launching(launcher)? {
+                    break;
+                }
                 std::thread::sleep(Duration::from_millis(1));
                 self.collect(testbed)?;
             }
@@ -757,11 +772,7 @@ fn backtrace_file(testbed: &Testbed<'_>, program: usize) -> PathBuf {
 impl Drop for Supervisor<'_> {
     fn drop(&mut self) {
         self.signal(launch::KILL);
-        for child in self
-            .all
-            .iter_mut()
-            .filter_map(|program| program.child.as_mut())
-        {
+        for child in self.all.iter_mut().filter_map(|it| it.child.as_mut()) {
             // The exit status of a killed program does not matter.
             let _ = child.wait();
         }

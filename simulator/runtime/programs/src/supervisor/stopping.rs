@@ -40,6 +40,7 @@ impl Program {
 
     /// Kills the program, and records that it has not exited in time after SIGTERM.
     fn kill_as_late(&mut self) {
+        // Send the signal only once, because a second one makes the launcher give up.
         if let (Some(launcher), false) = (self.process(), self.life.has_outlasted_stop) {
             self.life.has_outlasted_stop = true;
             send(launcher, launch::KILL);
