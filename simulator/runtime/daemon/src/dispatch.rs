@@ -132,6 +132,7 @@ impl SimDaemons {
                 self.flow_control.pause(node, paused);
                 services.pause(server, paused)?;
             }
+            // These were handled above.
             OutputKind::Started | OutputKind::Stopped => {}
         }
         Ok(())

@@ -118,6 +118,7 @@ pub(crate) fn connect_error(cluster: &mut Cluster, node: NodeId, service: Servic
     let function = Function::connecting(service);
     match find_fault(cluster, Call { node, function }, None)?.1 {
         Action::Error(error) => connect_errno(error),
+        // Any other fault makes the client try again.
         _ => Some(libc::EAGAIN),
     }
 }

@@ -70,6 +70,7 @@ impl Retries {
             return None;
         }
         *retries = retries.saturating_add(1);
+        // The subtraction fails for the first retries, which get no delay.
         let factor = 2_u32.saturating_pow(retries.checked_sub(FIRST_DELAYED_RETRY)?);
         Some((FIRST_DELAY * factor).min(LONGEST_DELAY))
     }

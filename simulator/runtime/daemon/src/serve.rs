@@ -249,6 +249,7 @@ impl SimDaemons {
             if client.requested_size == PROBE_MESSAGE_SIZE {
                 return Ok(());
             }
+            // Admit the client, unless an injected fault refuses it with an errno.
             fault_injection::connect_error(cluster, *node, client.service).map_or(Ok(()), Err)
         };
         Ok(self.server.poll(limit, admit)?)

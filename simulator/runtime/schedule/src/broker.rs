@@ -46,9 +46,11 @@ impl Message {
 /// clock's socket by path, as after `chroot`. After an error other than `EAGAIN` or `EINTR`, the
 /// caller closes `broker`.
 pub(crate) fn receive(broker: &OwnedFd) -> Result<OwnedFd, Errno> {
+    // A message without a descriptor, as at the end of the stream, counts as a broken pipe.
     let connection = Message::receive(broker, &mut [0])?
         .descriptor
         .ok_or(Errno::PIPE)?;
+    // Only the failure matters: it rejects a passed descriptor that has no peer's credentials.
     rustix::net::sockopt::socket_peercred(&connection)?;
     ioctl_fionbio(&connection, true)?;
     Ok(connection)

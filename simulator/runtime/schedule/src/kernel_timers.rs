@@ -79,8 +79,9 @@ impl KernelTimers {
             process.identify(id, is_connected);
         }
         process.runs = process.runs.saturating_add(1);
-        self.due
-            .extend((process.runs < 4 || process.runs.is_power_of_two()).then_some(id));
+        if process.runs < 4 || process.runs.is_power_of_two() {
+            self.due.insert(id);
+        }
         self.unscanned.insert((process.scanned_at, id));
     }
 
@@ -96,13 +97,12 @@ impl KernelTimers {
     ) -> Deadlines {
         // Add the processes that have run since their last scan, if that scan would be too old at
         // `until`.
-        while self
-            .unscanned
-            .first()
-            .is_some_and(|(since, _)| until > *since + LONGEST_GAP)
-        {
-            self.due
-                .extend(self.unscanned.pop_first().map(|(_, id)| id));
+        while let Some(&(scanned_at, id)) = self.unscanned.first() {
+            if until <= scanned_at + LONGEST_GAP {
+                break;
+            }
+            self.unscanned.pop_first();
+            self.due.insert(id);
         }
         // Scan the processes that are due. One that has a timer stays due.
         let mut deadlines = Deadlines::Known;
@@ -112,16 +112,16 @@ impl KernelTimers {
             };
             let had_timer = process.timer.is_some();
             self.unscanned.remove(&(process.scanned_at, id));
-            (process.timer, process.scanned_at) = (process.scan(id, timers), now);
-            self.due.extend(process.timer.map(|_| id));
-            match process.timer {
-                call @ Some(_) => {
-                    let program = WallClockProgram::Waits { process: id, call };
-                    deadlines = Deadlines::WallClock(program, None);
-                }
+            process.timer = process.scan(id, timers);
+            process.scanned_at = now;
+            if let Some(timer) = process.timer {
+                self.due.insert(id);
+                let call = Some(timer);
+                let program = WallClockProgram::Waits { process: id, call };
+                deadlines = Deadlines::WallClock(program, None);
+            } else if had_timer {
                 // The timer has disappeared, so it may just have expired and woken the process.
-                None if had_timer => deadlines = Deadlines::Awaited,
-                None => {}
+                deadlines = Deadlines::Awaited;
             }
         }
         deadlines
@@ -137,8 +137,7 @@ impl ScannedProcess {
         let program = executable(id);
         if program.is_some() && program != self.program {
             let maps = || read_proc_file(format!("/proc/{id}/maps")).unwrap_or_default();
-            self.is_preloaded =
-                is_connected || after_each(&maps(), LIBRARY.as_bytes()).next().is_some();
+            self.is_preloaded = is_connected || contains(&maps(), LIBRARY.as_bytes());
             self.can_set_alarm =
                 !self.is_preloaded && fs::read(path).is_ok_and(|file| can_set_alarm(&file));
             self.runs = 0;
@@ -150,6 +149,7 @@ impl ScannedProcess {
     /// real time. If so, returns words for the user's warning, such as `a timer`. `timers` are the
     /// simulated timers, which do not count.
     fn scan(&self, id: u32, timers: &Timers) -> Option<&'static str> {
+        // A process without an identified executable is not checked.
         self.program?;
         if let Some(timer) = descriptor_with_timer(id) {
             return Some(timer);
@@ -168,32 +168,35 @@ impl ScannedProcess {
 /// request, which may be a timeout. Returns a description of the first match.
 fn descriptor_with_timer(process: u32) -> Option<&'static str> {
     let directory = fs::File::open(format!("/proc/{process}/fd")).ok()?;
-    Dir::read_from(&directory)
-        .ok()?
-        .flatten()
-        .filter(|entry| entry.file_type() != FileType::Directory)
-        .find_map(|entry| {
-            let fd = entry.file_name().to_str().ok()?;
-            let field = |name: &str| {
-                let info = fs::read_to_string(format!("/proc/{process}/fdinfo/{fd}")).ok()?;
-                Some(
-                    info.lines()
-                        .find_map(|line| line.strip_prefix(name))?
-                        .trim()
-                        .to_owned(),
-                )
-            };
-            let count = |name| field(name)?.parse::<u32>().ok();
-            // `it_value` is the time left on a timerfd. `SqHead` counts the requests that the
-            // kernel has taken from an io_uring, and `CqTail` those that it has completed.
-            match readlinkat(&directory, fd, Vec::new()).ok()?.to_str().ok()? {
-                "anon_inode:[timerfd]" => (field("it_value:")? != "(0, 0)").then_some("a timerfd"),
-                "anon_inode:[io_uring]" => {
-                    (count("SqHead:")? > count("CqTail:")?).then_some("io_uring")
-                }
-                _ => None,
-            }
-        })
+    let entries = Dir::read_from(&directory).ok()?.flatten();
+    let mut links = entries.filter(|entry| entry.file_type() != FileType::Directory);
+    links.find_map(|link| {
+        let fd = link.file_name().to_str().ok()?;
+        let target = readlinkat(&directory, fd, Vec::new()).ok()?;
+        describe_timer(process, fd, target.to_str().ok()?)
+    })
+}
+
+/// Describes a process's descriptor `fd` if it is an armed timerfd or a busy io_uring. `target` is
+/// the text of the descriptor's link in `/proc`.
+fn describe_timer(process: u32, fd: &str, target: &str) -> Option<&'static str> {
+    let field = |name: &str| {
+        let info = fs::read_to_string(format!("/proc/{process}/fdinfo/{fd}")).ok()?;
+        let value = info.lines().find_map(|line| line.strip_prefix(name))?;
+        Some(value.trim().to_owned())
+    };
+    match target {
+        "anon_inode:[timerfd]" => {
+            let time_left = field("it_value:")?;
+            (time_left != "(0, 0)").then_some("a timerfd")
+        }
+        "anon_inode:[io_uring]" => {
+            let taken: u32 = field("SqHead:")?.parse().ok()?;
+            let completed: u32 = field("CqTail:")?.parse().ok()?;
+            (taken > completed).then_some("io_uring")
+        }
+        _ => None,
+    }
 }
 
 /// Counts a process's POSIX timers in the kernel, except for timers on CPU-time clocks (ids 2, 3
@@ -212,13 +215,11 @@ fn posix_timers(process: u32) -> usize {
 /// Returns whether an executable imports a function that sets an alarm, or is statically linked and
 /// contains such code.
 fn can_set_alarm(file: &[u8]) -> bool {
-    let contains = |pattern: &[u8]| after_each(file, pattern).next().is_some();
     // A dynamically linked file has the names of its imports as strings between NULs. The mode 0
     // and the flags make the test ignore set-user-ID bits.
     if Obstacle::of(0, [true; 2], file) != Some(Obstacle::Static) {
-        return [&b"\0alarm\0"[..], b"\0ualarm\0", b"\0setitimer\0"]
-            .into_iter()
-            .any(contains);
+        let imports: [&[u8]; 3] = [b"\0alarm\0", b"\0ualarm\0", b"\0setitimer\0"];
+        return imports.iter().any(|name| contains(file, name));
     }
     cfg!(target_arch = "x86_64") && has_alarm_code(file)
 }
@@ -226,32 +227,38 @@ fn can_set_alarm(file: &[u8]) -> bool {
 /// Returns whether x86-64 code contains `alarm`, or calls `setitimer` with `ITIMER_REAL`. Merely
 /// containing `setitimer` proves nothing: every static glibc program has it for profiling.
 fn has_alarm_code(file: &[u8]) -> bool {
-    const SYSCALL: &[u8] = b"\x0f\x05";
-    const CALL: &[u8] = b"\xe8";
     const SYS_ALARM: u8 = 37;
     const SYS_SETITIMER: u8 = 38;
-    // The encodings of `xor edi, edi` and `mov edi, 0`, which pass 0 (`ITIMER_REAL`) as the first
-    // argument.
+    find_system_call(file, SYS_ALARM).is_some()
+        || find_system_call(file, SYS_SETITIMER).is_some_and(|at| is_called_with_0(file, at))
+}
+
+/// Returns the file offset after a `mov eax, number` that is closely followed by `syscall`.
+fn find_system_call(file: &[u8], number: u8) -> Option<usize> {
+    const SYSCALL: &[u8] = b"\x0f\x05";
+    let mov_eax = [0xb8, number, 0, 0, 0];
+    let mut candidates = after_each(file, &mov_eax);
+    let rest = candidates.find(|rest| contains(&rest[..rest.len().min(16)], SYSCALL))?;
+    Some(file.len() - rest.len())
+}
+
+/// Returns whether x86-64 code has a `call` to just before the offset `inside_function`, shortly
+/// after it sets the first argument to 0 (`ITIMER_REAL`).
+fn is_called_with_0(file: &[u8], inside_function: usize) -> bool {
+    const CALL: &[u8] = b"\xe8";
+    // The encodings of `xor edi, edi` and `mov edi, 0`.
     const FIRST_ARGUMENT_0: [&[u8]; 2] = [b"\x31\xff", b"\xbf\0\0\0\0"];
-    let has = |code: &[u8], pattern| after_each(code, pattern).next().is_some();
-    // Finds the file offset after a `mov eax, number` that is closely followed by `syscall`.
-    let system_call = |number: u8| {
-        let load = [0xb8, number, 0, 0, 0];
-        let rest = after_each(file, &load).find(|rest| has(&rest[..rest.len().min(16)], SYSCALL));
-        rest.map(|rest| file.len() - rest.len())
-    };
-    // Finds a `call` to just before the offset `function`, shortly after the first argument is set
-    // to 0.
-    let calls_with_0 = |function: usize| {
-        after_each(file, CALL).any(|rest| {
-            let at = file.len() - rest.len();
-            let distance = rest.first_chunk().map(|bytes| i32::from_le_bytes(*bytes));
-            let target =
-                distance.and_then(|distance| (at + 4).checked_add_signed(distance as isize));
-            let before = &file[at.saturating_sub(48)..at];
-            target.is_some_and(|target| (target..target + 16).contains(&function))
-                && FIRST_ARGUMENT_0.iter().any(|pattern| has(before, pattern))
-        })
-    };
-    system_call(SYS_ALARM).is_some() || system_call(SYS_SETITIMER).is_some_and(calls_with_0)
+    after_each(file, CALL).any(|rest| {
+        // The operand of `call` has four bytes, and counts from the end of the instruction.
+        let at = file.len() - rest.len();
+        let distance = rest.first_chunk().map(|bytes| i32::from_le_bytes(*bytes));
+        let target = distance.and_then(|distance| (at + 4).checked_add_signed(distance as isize));
+        let before = &file[at.saturating_sub(48)..at];
+        target.is_some_and(|target| (target..target + 16).contains(&inside_function))
+            && FIRST_ARGUMENT_0.iter().any(|code| contains(before, code))
+    })
+}
+
+fn contains(bytes: &[u8], pattern: &[u8]) -> bool {
+    after_each(bytes, pattern).next().is_some()
 }

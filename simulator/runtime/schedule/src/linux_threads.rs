@@ -134,7 +134,7 @@ impl LinuxThreads {
         let waiting = self
             .clock
             .iter()
-            .flat_map(|all| all.waits.processes().chain(all.timers.processes()));
+            .flat_map(|clock| clock.waits.processes().chain(clock.timers.processes()));
         let known = processes.connected.iter().copied().chain(waiting);
         let mut roots: Vec<u32> = known.filter(counts).collect();
         if self.pace == Pace::Manual {
@@ -176,21 +176,17 @@ impl LinuxThreads {
         let holder = waits.holder();
         // The announcements prove nothing until the scheduled thread has announced its next wait.
         let is_silent = holder.is_some_and(|holder| waits.announced(holder) == Announced::Nothing);
-        match (!is_silent)
-            .then(|| self.detector.is_still_blocked(waits))
-            .flatten()
-        {
-            Some(true) => Some(Examined::Blocked),
-            // The kernel has woken a polling thread, which is about to report that.
-            Some(false) if self.active_at.elapsed() < POLL => Some(Examined::Running),
-            _ if self.expects_announcement() && self.active_at.elapsed() < PATIENT_POLL => {
-                Some(Examined::Running)
+        if !is_silent {
+            match self.detector.is_still_blocked(waits) {
+                Some(true) => return Some(Examined::Blocked),
+                // The kernel has woken a polling thread, which is about to report that.
+                Some(false) if self.active_at.elapsed() < POLL => return Some(Examined::Running),
+                Some(false) | None => {}
             }
-            _ => self
-                .detector
-                .is_still_running()
-                .then_some(Examined::Running),
         }
+        let will_announce = self.expects_announcement() && self.active_at.elapsed() < PATIENT_POLL;
+        let is_running = will_announce || self.detector.is_still_running();
+        is_running.then_some(Examined::Running)
     }
 
     /// Breaks a deadlock of a run whose threads run one at a time, by waking out of order the
@@ -198,9 +194,10 @@ impl LinuxThreads {
     /// its process if it seems to be spin-waiting. Otherwise each would wait for the other for
     /// ever.
     fn help_running(&mut self) {
-        let Some(VirtualClock { waits, page, .. }) =
-            self.clock.as_mut().filter(|_| self.is_in_turns)
-        else {
+        if !self.is_in_turns {
+            return;
+        }
+        let Some(VirtualClock { waits, page, .. }) = &mut self.clock else {
             return;
         };
         if let Some(tracer) = self.detector.tracer() {
@@ -212,15 +209,14 @@ impl LinuxThreads {
                 });
             }
         } else if let Some((spinner, used)) = self.detector.running() {
-            let patience = self
-                .spinners
-                .get(&spinner)
-                .copied()
-                .unwrap_or(FIRST_PATIENCE);
-            // `release_early` wakes the process's other threads, and says whether there were any.
-            if used > patience && waits.release_early(page, |process| process == spinner) {
-                self.spinners
-                    .insert(spinner, (patience / 8).max(LEAST_PATIENCE));
+            let patience = *self.spinners.get(&spinner).unwrap_or(&FIRST_PATIENCE);
+            if used <= patience {
+                return;
+            }
+            let has_released = waits.release_early(page, |process| process == spinner);
+            if has_released {
+                let next_patience = (patience / 8).max(LEAST_PATIENCE);
+                self.spinners.insert(spinner, next_patience);
                 self.last_spinner = Some(spinner);
             }
         }
@@ -242,12 +238,10 @@ impl LinuxThreads {
         self.detector.woken(thread);
         self.lone_check = self.lone_check.and_then(|check| check.released(thread));
         self.active_at = Instant::now();
-        if let Some(clock) = self
-            .clock
-            .as_ref()
-            .filter(|_| self.is_one_running && self.is_in_turns)
-        {
-            clock.page.suspend_turns();
+        if self.is_one_running && self.is_in_turns {
+            if let Some(clock) = &self.clock {
+                clock.page.suspend_turns();
+            }
         }
     }
 }
@@ -284,11 +278,8 @@ impl Threads for LinuxThreads {
         let processes = processes();
         let roots = self.roots(&processes);
         self.detector.supervisors = processes.supervisors.into_iter().collect();
-        let waits = self
-            .clock
-            .as_ref()
-            .map(|clock| &clock.waits)
-            .filter(|_| self.is_in_turns);
+        let clock = self.clock.as_ref().filter(|_| self.is_in_turns);
+        let waits = clock.map(|clock| &clock.waits);
         let examined = self.detector.examine_all(&roots, &processes.refused, waits);
         match examined {
             // A thread in a busy retry loop must notice each change before the next change, or the
@@ -308,10 +299,12 @@ impl Threads for LinuxThreads {
     }
 
     fn end_turn(&mut self, is_one_running: bool) {
-        (self.is_one_running, self.has_started) = (is_one_running, false);
-        if let Some(VirtualClock { waits, page, .. }) =
-            self.clock.as_mut().filter(|_| self.is_in_turns)
-        {
+        self.is_one_running = is_one_running;
+        self.has_started = false;
+        if !self.is_in_turns {
+            return;
+        }
+        if let Some(VirtualClock { waits, page, .. }) = &mut self.clock {
             if is_one_running {
                 waits.admit_all(page);
                 page.suspend_turns();
@@ -330,11 +323,14 @@ impl Threads for LinuxThreads {
     }
 
     fn wake_urgent(&mut self) -> bool {
-        let thread = self
-            .clock
-            .as_mut()
-            .and_then(|all| all.waits.release_urgent(&mut all.page));
-        thread.inspect(|thread| self.released(*thread)).is_some()
+        let Some(clock) = &mut self.clock else {
+            return false;
+        };
+        let Some(thread) = clock.waits.release_urgent(&mut clock.page) else {
+            return false;
+        };
+        self.released(thread);
+        true
     }
 
     fn deadlines(&mut self) -> Deadlines {
@@ -345,29 +341,28 @@ impl Threads for LinuxThreads {
     }
 
     fn kernel_timers(&mut self, now: Duration, until: Duration) -> Deadlines {
-        match (&self.clock, self.pace) {
-            // Skip the scan for new kernel timers while a thread is waiting to run, because time is
-            // about to advance by only a moment.
-            (Some(clock), Pace::Idle)
-                if !clock.waits.has_ready() || self.kernel_timers.has_any() =>
-            {
-                for (process, may_have_executed) in std::mem::take(&mut self.detector.ran) {
-                    if self.detector.contains(process) {
-                        let is_connected = clock.waits.threads_of(process).next().is_some();
-                        self.kernel_timers
-                            .has_run(process, may_have_executed, is_connected);
-                    } else {
-                        self.kernel_timers.forget(process);
-                    }
-                }
-                self.kernel_timers.deadlines(&clock.timers, now, until)
-            }
-            (_, Pace::Idle) => Deadlines::Known,
-            _ => {
-                self.detector.ran.clear();
-                Deadlines::Known
+        if self.pace != Pace::Idle {
+            self.detector.ran.clear();
+            return Deadlines::Known;
+        }
+        let Some(clock) = &self.clock else {
+            return Deadlines::Known;
+        };
+        // Skip the scan for new kernel timers while a thread is waiting to run, because time is
+        // about to advance by only a moment.
+        if clock.waits.has_ready() && !self.kernel_timers.has_any() {
+            return Deadlines::Known;
+        }
+        for (process, may_have_executed) in std::mem::take(&mut self.detector.ran) {
+            if self.detector.contains(process) {
+                let is_connected = clock.waits.threads_of(process).next().is_some();
+                self.kernel_timers
+                    .has_run(process, may_have_executed, is_connected);
+            } else {
+                self.kernel_timers.forget(process);
             }
         }
+        self.kernel_timers.deadlines(&clock.timers, now, until)
     }
 
     fn next_deadline(&self) -> Option<Duration> {
@@ -386,9 +381,9 @@ impl Threads for LinuxThreads {
     fn note(&mut self, influence: Influence) {
         match (influence, &mut self.clock) {
             (Influence::Woke(process), clock) => {
-                clock
-                    .iter_mut()
-                    .for_each(|clock| clock.waits.answered(process));
+                if let Some(clock) = clock {
+                    clock.waits.answered(process);
+                }
                 self.released(ThreadId::main_of(process));
             }
             (Influence::Held, _) => {

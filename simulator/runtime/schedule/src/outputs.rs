@@ -44,10 +44,17 @@ pub(crate) struct Outputs {
 #[derive(Debug)]
 struct Queue {
     process: u32,
-    /// The connection's held-back messages, oldest first, each with the time at which it is due.
-    outputs: VecDeque<(Duration, HeldKind)>,
+    /// The connection's held-back messages, oldest first.
+    outputs: VecDeque<QueuedOutput>,
     /// The virtual time at which the daemon last queued a message on this connection.
     last_at: Option<Duration>,
+}
+
+/// One held-back message, with the virtual time at which it is due.
+#[derive(Debug)]
+struct QueuedOutput {
+    due: Duration,
+    kind: HeldKind,
 }
 
 /// The kinds of daemon messages that the scheduler holds back and releases.
@@ -71,6 +78,7 @@ pub struct Release {
 
 impl Outputs {
     pub(crate) fn new(seed: u64) -> Self {
+        // The word gives this generator other numbers than the other users of the seed get.
         let mut rng = Rng::new(seed ^ u64::from_be_bytes(*b"schedule"));
         Self {
             seed: rng.next_u64(),
@@ -98,22 +106,24 @@ impl Outputs {
             last_at: None,
         });
         // Events sent on one connection at the same virtual time share one delay.
-        let is_first = queue.last_at.replace(now) != Some(now);
+        let is_first = queue.last_at != Some(now);
+        queue.last_at = Some(now);
         let mut due = now;
         // A disconnect makes all earlier messages of its connection due at once.
         match held.kind {
             HeldKind::Event if is_first => due += self.rng.below(longest),
-            HeldKind::Close => queue.outputs.iter_mut().for_each(|output| output.0 = now),
+            HeldKind::Close => queue.outputs.iter_mut().for_each(|output| output.due = now),
             HeldKind::Event | HeldKind::Reply | HeldKind::Switch => {}
         }
         // A message never overtakes an earlier one of its connection.
-        let due = queue.outputs.back().map_or(due, |last| last.0.max(due));
-        queue.outputs.push_back((due, held.kind));
+        let due = queue.outputs.back().map_or(due, |last| last.due.max(due));
+        let kind = held.kind;
+        queue.outputs.push_back(QueuedOutput { due, kind });
     }
 
     /// Returns the virtual time at which the next held-back message is due.
     pub(crate) fn next(&self) -> Option<Duration> {
-        let first = |queue: &Queue| Some(queue.outputs.front()?.0);
+        let first = |queue: &Queue| Some(queue.outputs.front()?.due);
         self.queues.values().filter_map(first).min()
     }
 
@@ -121,14 +131,14 @@ impl Outputs {
     /// for delivery. The batch begins with the earlier events for the same process, which must
     /// arrive first. Returns `None` if no reply is held back.
     pub(crate) fn choose_reply(&mut self) -> Option<Release> {
-        self.choose(|queue| queue.reply().is_some(), |_| true)
+        self.choose(|queue| queue.first_reply().is_some(), |_| true)
     }
 
     /// Picks at random a held-back daemon message whose delay is over, and removes it from its
     /// queue for delivery. By chance, the batch also has the other events held back for the same
     /// process. Returns `None` if no message is due.
     pub(crate) fn choose_events(&mut self, now: Duration) -> Option<Release> {
-        let is_due = |queue: &Queue| queue.outputs.front().is_some_and(|first| first.0 <= now);
+        let is_due = |queue: &Queue| queue.outputs.front().is_some_and(|first| first.due <= now);
         let together = self.together;
         self.choose(is_due, |rng| rng.chance(together))
     }
@@ -144,18 +154,25 @@ impl Outputs {
     ) -> Option<Release> {
         let ready = self.queues.iter().filter(|(_, queue)| is_ready(queue));
         let ready: Vec<_> = ready.map(|(conn, queue)| (*conn, queue.process)).collect();
-        let (chosen, process) = (!ready.is_empty()).then(|| self.rng.pick(&ready))?;
+        if ready.is_empty() {
+            return None;
+        }
+        let (chosen, process) = self.rng.pick(&ready);
         let mut outputs = Vec::new();
-        let first = self.queues.get(&chosen)?.outputs.front()?.1;
-        if first == HeldKind::Close || with_all(&mut self.rng) {
+        let first_kind = self.queues.get(&chosen)?.outputs.front()?.kind;
+        let drains_process = first_kind == HeldKind::Close || with_all(&mut self.rng);
+        if drains_process {
             let queues = self.queues.iter_mut();
             for (conn, queue) in queues.filter(|(_, queue)| queue.process == process) {
-                let count = queue.reply().unwrap_or(queue.outputs.len());
+                let count = queue.first_reply().unwrap_or(queue.outputs.len());
                 outputs.extend(queue.outputs.drain(..count).map(|_| *conn));
             }
         }
-        let rest = self.queues.get_mut(&chosen);
-        outputs.extend(rest.and_then(|queue| queue.outputs.pop_front().map(|_| chosen)));
+        // Add the chosen connection's next message, unless draining has left none.
+        let next = self.queues.get_mut(&chosen)?.outputs.pop_front();
+        if next.is_some() {
+            outputs.push(chosen);
+        }
         self.queues.retain(|_, queue| !queue.outputs.is_empty());
         Some(Release { process, outputs })
     }
@@ -163,8 +180,8 @@ impl Outputs {
 
 impl Queue {
     /// Returns the index of the first reply among the connection's held-back messages.
-    fn reply(&self) -> Option<usize> {
+    fn first_reply(&self) -> Option<usize> {
         let mut outputs = self.outputs.iter();
-        outputs.position(|(_, kind)| *kind == HeldKind::Reply)
+        outputs.position(|output| output.kind == HeldKind::Reply)
     }
 }

@@ -74,6 +74,7 @@ impl Page {
         io::Write::write_all(&mut &file, &[0; 4096])?;
         file.set_len(size_of::<ClockPage>() as u64)?;
         let mapped = MappedPage::new(&file)?;
+        // A seeded run begins with the first turn number. Other runs keep `NO_TURNS`.
         let turn = NO_TURNS + u64::from(seed.is_some());
         mapped.monotonic.store(nanoseconds(uptime), Release);
         mapped

@@ -93,6 +93,7 @@ pub fn with_descendants(processes: impl IntoIterator<Item = u32>) -> Vec<u32> {
 /// An attached debugger would resume a stopped process, so the debugger is stopped too, until
 /// [`signal_descendants`] is called.
 pub fn freeze(process: u32) {
+    // The first entry is the process itself, which is left out.
     let find = || with_descendants([process]).split_off(1);
     for Debugged { traced, debugger } in debugged(&find()) {
         stop_threads(debugger);
@@ -276,6 +277,8 @@ fn watch_exit(process: u32) -> io::Result<OwnedFd> {
     let stat = fs::File::open(format!("/proc/{process}/stat"))?;
     let (ours, mut theirs) = UnixStream::pair()?;
     theirs.set_read_timeout(Some(INTERVAL))?;
+    // Nobody writes to the socket, so a read times out until the caller closes its end. That
+    // timeout is also the pause between two polls.
     let mut is_open = move || theirs.read(&mut [0]).is_err();
     start_thread(c"exit", 256 << 10, Signals::Blocked, move || {
         while stat.read_at(&mut [0], 0).is_ok() && !is_zombie(process) && is_open() {}
@@ -393,6 +396,7 @@ fn value_in(environment: &[u8], name: &str) -> Option<OsString> {
 pub fn parent_of(process: u32) -> Option<u32> {
     // Take the parent's pid from `stat`, because reading `status` takes several times as long.
     let stat = read(process, process, "stat")?;
+    // The state and the parent follow the name in parentheses. The parent 0 means none.
     stat.rsplit_once(") ")?
         .1
         .split(' ')
@@ -415,6 +419,7 @@ pub(crate) fn status(process: u32, thread: u32, field: &str) -> Option<String> {
 /// in `/proc`. `set` names the mask, such as `SigPnd` for the pending signals.
 pub fn has_signal(process: u32, thread: u32, set: &str, signal: u32) -> bool {
     let set = status(process, thread, set).and_then(|set| u64::from_str_radix(&set, 16).ok());
+    // The lowest bit of the mask stands for signal 1.
     set.and_then(|set| set.checked_shr(signal.checked_sub(1)?))
         .is_some_and(|set| set & 1 == 1)
 }

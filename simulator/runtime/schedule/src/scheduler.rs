@@ -556,6 +556,7 @@ impl Scheduler {
             TimeRequest::None | TimeRequest::Settled => None,
         };
         match (self.pace, state) {
+            // `None` sorts lowest, so a request can only move the horizon beyond the wall clock.
             (Pace::Real(_), _) if self.can_skip => limit.max(Some(self.wall_time(agenda.now))),
             (Pace::Real(_), _) => Some(self.wall_time(agenda.now)),
             _ if !self.is_skipping(agenda) => None,

@@ -16,7 +16,7 @@ use std::os::unix::fs::FileExt as _;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use crate::notices::is_intercepted;
+use crate::notices;
 use crate::process::{self, ExecutableId, executable, ids};
 use crate::timed_calls::{awaits_reader, call_name, is_sanitizer_thread, is_vfork, timed_call};
 
@@ -40,6 +40,9 @@ const DISK: [&str; 10] = [
 ];
 /// Substrings of `wchan` that show a thread in a wait that may have a timeout.
 const TIMED: [&str; 6] = ["sleep", "poll", "select", "futex", "timed", "timer"];
+
+/// The system calls that wait only for a signal or a child's exit.
+const SIGNAL_CALLS: [&str; 5] = ["waitpid", "waitid", "pause", "sigsuspend", "sigtimedwait"];
 
 /// Whether the kernel has ever shown a `wchan`, the function in which a thread sleeps. If so, a
 /// thread without one is not really asleep; otherwise the kernel may just hide it.
@@ -103,9 +106,9 @@ pub(crate) struct Thread {
     call: BlockingCall,
     /// Whether the thread is in a system call that waits only for a signal or a child's exit.
     awaits_signal: bool,
-    /// The executable that the thread was last seen running, and whether the preload library
-    /// intercepts that program's waits.
-    intercepted: Option<(ExecutableId, bool)>,
+    /// The executable that the thread was last seen running, if the preload library intercepts that
+    /// program's waits.
+    intercepted: Option<ExecutableId>,
 }
 
 impl Thread {
@@ -131,12 +134,13 @@ impl Thread {
 
     /// Returns the name of the kernel function in which the thread sleeps, if the kernel shows one.
     fn wchan(&self) -> Option<String> {
-        let wchan = self
-            .wchan
-            .as_ref()
-            .and_then(read_from)
-            .filter(|wchan| wchan != "0");
-        wchan.inspect(|_| HAS_WCHAN.store(true, Relaxed))
+        let wchan = read_from(self.wchan.as_ref()?)?;
+        // The file reads 0 if the thread is on a run queue, or if the kernel hides the function.
+        if wchan == "0" {
+            return None;
+        }
+        HAS_WCHAN.store(true, Relaxed);
+        Some(wchan)
     }
 
     /// Returns whether the thread is asleep or stopped now (state S or T in `/proc`). That proves
@@ -183,7 +187,8 @@ impl Thread {
 
     /// Records that the thread has run, or is about to run.
     pub(crate) fn woken(&mut self) {
-        (self.since, self.sleeps) = (Instant::now(), false);
+        self.since = Instant::now();
+        self.sleeps = false;
     }
 
     /// Reads the thread's state and system call, and returns whether the thread is blocked. If the
@@ -197,10 +202,10 @@ impl Thread {
         }
         // The iterator stands at field 4, after the state.
         let is_untraceable = fields.nth(START_CODE - 4) == Some("1");
-        (self.sleeps, self.awaits_signal, self.call) = (false, false, BlockingCall::Untimed);
-        let is_in = |functions: &[&str]| {
-            wchan.is_some_and(|wchan| functions.iter().any(|part| wchan.contains(part)))
-        };
+        self.sleeps = false;
+        self.awaits_signal = false;
+        self.call = BlockingCall::Untimed;
+        let is_in = |functions: &[&str]| sleeps_in(wchan, functions);
         // Under gVisor, a thread's statistics do not show that it has run, so rely on state R.
         if self.state == Some('R') {
             self.since = Instant::now();
@@ -216,30 +221,10 @@ impl Thread {
             // This kernel shows a `wchan` for sleeping threads, so the thread is on a run queue.
             Some('S') if wchan.is_none() && HAS_WCHAN.load(Relaxed) && waited < LONG_GRACE => false,
             Some('S') => {
-                self.call = match self.syscall() {
-                    Some(call)
-                        if call.starts_with("running") || awaits_reader(self.process, &call) =>
-                    {
-                        return false;
-                    }
-                    Some(call) if is_sanitizer_thread(self.process, self.id, &call) => {
-                        BlockingCall::Untimed
-                    }
-                    Some(call) => {
-                        const CALLS: [&str; 5] =
-                            ["waitpid", "waitid", "pause", "sigsuspend", "sigtimedwait"];
-                        self.awaits_signal =
-                            call_name(&call).is_some_and(|name| CALLS.contains(&name));
-                        timed_call(self.process, &call)
-                            .map_or(BlockingCall::Untimed, BlockingCall::Timed)
-                    }
-                    None if wchan.is_none() && waited < GRACE => return false,
-                    // The system call is also unreadable if the thread has just begun to exit.
-                    None if self.present_state() != Some('S') => return false,
-                    None => BlockingCall::Hidden {
-                        may_be_timed: (wchan.is_none() || is_in(&TIMED)) && !self.is_intercepted(),
-                    },
+                let Some(call) = self.read_blocking_call(wchan, waited) else {
+                    return false;
                 };
+                self.call = call;
                 self.sleeps = wchan.is_some();
                 true
             }
@@ -255,6 +240,34 @@ impl Thread {
             },
             _ => false,
         }
+    }
+
+    /// Classifies the system call of a thread that has been in state S for the time `waited`, and
+    /// updates `awaits_signal`. Returns `None` if the thread does not count as blocked after all.
+    fn read_blocking_call(
+        &mut self,
+        wchan: Option<&str>,
+        waited: Duration,
+    ) -> Option<BlockingCall> {
+        let Some(syscall) = self.syscall() else {
+            let is_too_early = wchan.is_none() && waited < GRACE;
+            // The system call is also unreadable if the thread has just begun to exit.
+            if is_too_early || self.present_state() != Some('S') {
+                return None;
+            }
+            let looks_timed = wchan.is_none() || sleeps_in(wchan, &TIMED);
+            let may_be_timed = looks_timed && !self.is_intercepted();
+            return Some(BlockingCall::Hidden { may_be_timed });
+        };
+        if syscall.starts_with("running") || awaits_reader(self.process, &syscall) {
+            return None;
+        }
+        if is_sanitizer_thread(self.process, self.id, &syscall) {
+            return Some(BlockingCall::Untimed);
+        }
+        self.awaits_signal = call_name(&syscall).is_some_and(|name| SIGNAL_CALLS.contains(&name));
+        let timed = timed_call(self.process, &syscall);
+        Some(timed.map_or(BlockingCall::Untimed, BlockingCall::Timed))
     }
 
     fn syscall(&self) -> Option<String> {
@@ -278,10 +291,10 @@ impl Thread {
         };
         // Do not cache a negative result: a program maps the virtual clock only some time after it
         // starts.
-        self.intercepted = self.intercepted.filter(|known| *known == (program, true));
-        self.intercepted
-            .get_or_insert_with(|| (program, is_intercepted(self.process)))
-            .1
+        if self.intercepted != Some(program) {
+            self.intercepted = notices::is_intercepted(self.process).then_some(program);
+        }
+        self.intercepted.is_some()
     }
 
     /// Describes the thread's state and system call for the user, as in `waits in poll`.
@@ -348,6 +361,11 @@ impl Thread {
             _ => Duration::ZERO,
         }
     }
+}
+
+/// Returns whether a thread's `wchan` contains one of the substrings in `functions`.
+fn sleeps_in(wchan: Option<&str>, functions: &[&str]) -> bool {
+    wchan.is_some_and(|wchan| functions.iter().any(|part| wchan.contains(part)))
 }
 
 /// Reads the whole text of an open file in `/proc`, from the start.

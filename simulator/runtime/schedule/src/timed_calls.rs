@@ -109,7 +109,8 @@ pub(crate) fn timed_call(process: u32, syscall: &str) -> Option<&'static str> {
     let mut words = syscall.split_whitespace();
     let number: i64 = words.next()?.parse().ok()?;
     if let Some((_, name, timeout)) = SOCKET_CALLS.iter().find(|call| call.0 == number) {
-        return has_timeout(process, descriptor(words.next()?)?, *timeout).then_some(name);
+        let descriptor = parse_descriptor(words.next()?)?;
+        return has_timeout(process, descriptor, *timeout).then_some(name);
     }
     let (_, name, position, timeout) = CALLS.iter().find(|call| call.0 == number)?;
     let argument = words.nth(*position)?.strip_prefix("0x")?;
@@ -126,25 +127,25 @@ pub(crate) fn timed_call(process: u32, syscall: &str) -> Option<&'static str> {
 /// nothing for the program. Such a thread blocks all signals, and sleeps for 100 ms at a time in
 /// the system call `nanosleep`, which the C library does not use.
 pub(crate) fn is_sanitizer_thread(process: u32, thread: u32, syscall: &str) -> bool {
-    // Reads the seconds and nanoseconds of the `timespec` that the thread has passed.
-    let sleep_time = || {
-        let address = syscall.split_whitespace().nth(1)?.strip_prefix("0x")?;
-        let memory = fs::File::open(format!("/proc/{process}/mem")).ok()?;
-        let mut time = [0; 16];
-        memory
-            .read_exact_at(&mut time, u64::from_str_radix(address, 16).ok()?)
-            .ok()?;
-        Some((
-            u64::from_ne_bytes(*time.first_chunk()?),
-            u64::from_ne_bytes(*time.last_chunk()?),
-        ))
-    };
+    let is_blocked = |signal: i32| has_signal(process, thread, "SigBlk", signal as u32);
+    // These rarely used signals stand for all signals.
+    let signals = [libc::SIGPROF, libc::SIGURG, libc::SIGWINCH];
     number_of(syscall) == Some(libc::SYS_nanosleep)
         && thread != process
-        && [libc::SIGPROF, libc::SIGURG, libc::SIGWINCH]
-            .iter()
-            .all(|signal| has_signal(process, thread, "SigBlk", *signal as u32))
-        && sleep_time() == Some((0, 100_000_000))
+        && signals.into_iter().all(is_blocked)
+        && read_sleep_time(process, syscall) == Some((0, 100_000_000))
+}
+
+/// Reads from a process's memory the seconds and nanoseconds that it has passed to `nanosleep`.
+fn read_sleep_time(process: u32, syscall: &str) -> Option<(u64, u64)> {
+    let first_argument = syscall.split_whitespace().nth(1)?.strip_prefix("0x")?;
+    let memory = fs::File::open(format!("/proc/{process}/mem")).ok()?;
+    let address = u64::from_str_radix(first_argument, 16).ok()?;
+    let mut timespec = [0; 16];
+    memory.read_exact_at(&mut timespec, address).ok()?;
+    let seconds = u64::from_ne_bytes(*timespec.first_chunk()?);
+    let nanoseconds = u64::from_ne_bytes(*timespec.last_chunk()?);
+    Some((seconds, nanoseconds))
 }
 
 /// The numbers and names of system calls without a timeout in which threads often block.
@@ -168,12 +169,11 @@ fn number_of(syscall: &str) -> Option<i64> {
 /// Returns the name of the system call in the text of `/proc/PID/syscall`, if the call is a common
 /// one.
 pub(crate) fn call_name(syscall: &str) -> Option<&'static str> {
-    let timed = CALLS.iter().map(|call| (call.0, call.1));
-    let mut all = timed
-        .chain(SOCKET_CALLS.iter().map(|call| (call.0, call.1)))
-        .chain(UNTIMED_CALLS.iter().copied());
-    let number = number_of(syscall)?;
-    all.find_map(|call| (call.0 == number).then_some(call.1))
+    let wanted = number_of(syscall)?;
+    let timed = CALLS.iter().map(|&(number, name, ..)| (number, name));
+    let on_sockets = SOCKET_CALLS.iter().map(|&(number, name, _)| (number, name));
+    let mut all = timed.chain(on_sockets).chain(UNTIMED_CALLS.iter().copied());
+    all.find_map(|(number, name)| (number == wanted).then_some(name))
 }
 
 /// Returns whether the text of `/proc/PID/syscall` shows `vfork` or `clone`. A thread that blocks
@@ -189,18 +189,20 @@ pub(crate) fn is_vfork(syscall: &str) -> bool {
 /// Returns whether a thread is writing to the simulator's standard output or error, whose reader,
 /// such as a pager, runs in real time.
 pub(crate) fn awaits_reader(process: u32, syscall: &str) -> bool {
-    let identity = |path: String| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
-    let mut words = syscall.split_whitespace();
-    let number = words.next().and_then(|number| number.parse().ok());
-    matches!(number, Some(libc::SYS_write | libc::SYS_writev))
-        && (words.next().and_then(descriptor))
-            .and_then(|descriptor| identity(format!("/proc/{process}/fd/{descriptor}")))
-            .is_some_and(|file| {
-                (1..=2).any(|own| identity(format!("/proc/self/fd/{own}")) == Some(file))
-            })
+    let Some(libc::SYS_write | libc::SYS_writev) = number_of(syscall) else {
+        return false;
+    };
+    let first_argument = syscall.split_whitespace().nth(1);
+    let Some(descriptor) = first_argument.and_then(parse_descriptor) else {
+        return false;
+    };
+    let file_id = |path: String| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
+    let written = file_id(format!("/proc/{process}/fd/{descriptor}"));
+    let mut outputs = [libc::STDOUT_FILENO, libc::STDERR_FILENO].into_iter();
+    written.is_some() && outputs.any(|own| file_id(format!("/proc/self/fd/{own}")) == written)
 }
 
-fn descriptor(argument: &str) -> Option<i32> {
+fn parse_descriptor(argument: &str) -> Option<i32> {
     i32::from_str_radix(argument.strip_prefix("0x")?, 16).ok()
 }
 

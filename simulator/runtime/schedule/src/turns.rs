@@ -142,6 +142,17 @@ impl SeededProcess {
         let recent = self.stalls.iter().map(|stall| stall.end - stall.start);
         recent.sum::<u64>() + length <= STALLS_IN_SECOND
     }
+
+    /// Draws at which of its next pausable calls a thread is paused, counted from 1. Returns 0 if
+    /// the process cannot afford a pause of `length` nanoseconds now.
+    fn draw_stall_point(&mut self, rng: &mut Rng, now: u64, length: u64) -> u32 {
+        if !self.can_stall(now, length) {
+            return 0;
+        }
+        // Each pausable call is chosen with a probability of 1 in `stall_distance`.
+        let distance = u64::from(self.stall_distance);
+        (1..).find(|_| rng.one_in(distance)).unwrap_or(0)
+    }
 }
 
 /// What the scheduler tells a thread when it lets that thread run: how much to add to the simulated
@@ -228,12 +239,16 @@ impl Turns {
         let Range { start, end } = self.slow_start;
         let is_due =
             self.seeded.has_slow_children && self.is_origin_a_program && now >= end + (end - start);
-        let mut rng = Rng::new(!self.origin.key ^ self.seeded.seed);
-        if !(is_due && rng.one_in(CHILDREN_PER_SLOW_ONE)) {
+        if !is_due {
             return 0;
         }
-        let shortest = SHORTEST_SLOW_START << rng.below(SLOW_START_DOUBLINGS);
-        let length = shortest + rng.below(shortest / MICROSECOND) * MICROSECOND;
+        // Inverting the key keeps these numbers apart from those of the thread's own stream.
+        let mut rng = Rng::new(!self.origin.key ^ self.seeded.seed);
+        let is_slow = rng.one_in(CHILDREN_PER_SLOW_ONE);
+        if !is_slow {
+            return 0;
+        }
+        let length = draw_length(&mut rng, SHORTEST_SLOW_START, SLOW_START_DOUBLINGS);
         self.slow_start = now..now + length;
         length
     }
@@ -242,9 +257,10 @@ impl Turns {
     /// how late the thread runs after each wait, and where it is paused. For a process's first
     /// thread, also decides whether the process starts late.
     pub(crate) fn stream(&mut self, process: u32, now: u64) -> Stream {
+        // Advance the key, so that each thread of one origin gets a different stream.
         self.origin.key = Rng::new(self.origin.key).next_u64();
         let mut rng = Rng::new(self.origin.key ^ Rng::new(self.seeded.seed).next_u64());
-        let start = rng.below(LONGEST_START);
+        let start_cost = rng.below(LONGEST_START);
         let stall_distance = rng.pick(&STALL_DISTANCES);
         let slow_start = if self.processes.contains_key(&process) {
             0
@@ -264,7 +280,7 @@ impl Turns {
             number: 0,
             delay: 0,
             key: 0,
-            cost: if process.threads == 1 { start } else { 0 },
+            cost: if process.threads == 1 { start_cost } else { 0 },
             stall: 0,
             yields: 0,
             slow_start,
@@ -278,9 +294,9 @@ impl Turns {
     pub(crate) fn draw(&mut self, process: u32, stream: &mut Stream, wait: &WaitRequest, now: u64) {
         let is_first = stream.number == 0;
         // Remember the wait's number, and stop if its choices have been drawn already.
-        if std::mem::replace(&mut stream.number, wait.number) == wait.number
-            || (wait.is_repeated && !is_first)
-        {
+        let is_drawn = stream.number == wait.number || (wait.is_repeated && !is_first);
+        stream.number = wait.number;
+        if is_drawn {
             return;
         }
         stream.key = stream.rng.next_u64();
@@ -325,21 +341,25 @@ impl Turns {
         let (key, is_check) = (rng.next_u64(), stream.is_check);
         self.set_origin(Origin { key, is_check }, now);
         self.is_origin_a_program = !self.is_exempt(stream, now);
-        // Draw a power of two first, so that short and long pauses are equally common.
-        let shortest = SHORTEST_STALL << rng.below((LONGEST_STALL / SHORTEST_STALL).ilog2() + 1);
-        stream.stall =
-            (shortest + rng.below(shortest / MICROSECOND) * MICROSECOND).min(LONGEST_STALL);
+        let doublings = (LONGEST_STALL / SHORTEST_STALL).ilog2() + 1;
+        stream.stall = draw_length(&mut rng, SHORTEST_STALL, doublings).min(LONGEST_STALL);
         let may_stall = self.seeded.has_stalls && !self.is_exempt(stream, now);
-        let process = self.processes.get_mut(&process).filter(|_| may_stall);
-        let distance =
-            process.and_then(|it| it.can_stall(now, stream.stall).then_some(it.stall_distance));
-        // Each pausable call is chosen with a probability of 1 in `distance`.
-        let points = distance.and_then(|distance| (1..).find(|_| rng.one_in(distance.into())));
+        let stall_point = match self.processes.get_mut(&process) {
+            Some(process) if may_stall => process.draw_stall_point(&mut rng, now, stream.stall),
+            _ => 0,
+        };
         TurnPlan {
             cpu_time: std::mem::take(&mut stream.cost),
-            stall_point: points.unwrap_or(0),
+            stall_point,
         }
     }
+}
+
+/// Draws a time in nanoseconds from `shortest` up to `shortest` doubled `doublings` times. The
+/// power of two is drawn first, so that short and long times are equally common.
+fn draw_length(rng: &mut Rng, shortest: u64, doublings: u32) -> u64 {
+    let base = shortest << rng.below(doublings);
+    base + rng.below(base / MICROSECOND) * MICROSECOND
 }
 
 #[cfg(test)]

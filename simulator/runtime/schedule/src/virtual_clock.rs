@@ -167,6 +167,7 @@ impl VirtualClock {
                 match key {
                     LISTENER => self.accept()?,
                     TIMERS => self.timers.remove_ended()?,
+                    // `None` means that the connection is not a broker. A failed broker is closed.
                     id => match self.brokers.get(&id).map(broker::receive) {
                         None => self.receive(id)?,
                         Some(Ok(connection)) => self.adopt(connection)?,
@@ -221,6 +222,7 @@ impl VirtualClock {
         let mut bytes = [0; WaitRequest::LEN + timers::LEN];
         let message = match Message::receive(fd, &mut bytes) {
             Err(Errno::AGAIN | Errno::INTR) => return Ok(()),
+            // Any other error yields an empty message, which ends the connection.
             received => received.unwrap_or_default(),
         };
         match Decoded::from_bytes(&bytes[..message.size]) {

@@ -45,52 +45,51 @@ impl BlockDetector {
         let mut result = Deadlines::Known;
         for &id in &self.unsure {
             let found = self.processes.get_mut(&id.process);
-            if let Some(watched) = found.and_then(|found| found.threads.get_mut(&id.thread)) {
-                let process = id.process;
-                let thread = &watched.thread;
-                let was_unregistered = std::mem::take(&mut watched.waits_by_wall_clock);
-                // Skip the threads whose timeouts are harmless. For the others, `call` is the name
-                // of the system call, if the kernel shows it. The first arm waits for a thread that
-                // has yet to notice that the simulation has ended its wait.
-                let call = match (thread.call(), waits.announced(id)) {
-                    (_, Announced::Overdue)
-                        if thread.state() == Some('S')
-                            && self.examined_at < thread.blocked_since() + SLICE_LIMIT =>
-                    {
-                        is_awaited = true;
-                        continue;
-                    }
-                    (
-                        BlockingCall::Untimed
-                        | BlockingCall::Hidden {
-                            may_be_timed: false,
-                        },
-                        _,
-                    )
-                    | (_, Announced::Parked | Announced::Watched) => continue,
-                    // Assume that an untraceable thread has no timeout if its process announces
-                    // waits, or if it has a child, for which it most likely waits.
-                    (BlockingCall::Untraceable, _)
-                        if waits.threads_of(process).next().is_some()
-                            || !thread.children().is_empty() =>
-                    {
-                        continue;
-                    }
-                    (BlockingCall::Untraceable | BlockingCall::Hidden { .. }, _) => None,
-                    (BlockingCall::Timed(call), _) => Some(call),
-                };
-                // The thread may have a timeout that it has not announced. It gets a grace period
-                // for the announcement, unless it was already waiting in real time.
-                watched.waits_by_wall_clock = was_unregistered || is_late;
-                let program = WallClockProgram::Waits { process, call };
-                // A thread in its grace period keeps the result open. A newly detected wait in real
-                // time takes precedence over one that was detected before.
-                match (was_unregistered, is_late, result) {
-                    (false, false, _) => self.unknown_since = Some(since),
-                    (false, true, _) => result = Deadlines::WallClock(program, Some(since)),
-                    (true, _, Deadlines::Known) => result = Deadlines::WallClock(program, None),
-                    (true, ..) => {}
+            let Some(watched) = found.and_then(|found| found.threads.get_mut(&id.thread)) else {
+                continue;
+            };
+            let process = id.process;
+            let thread = &watched.thread;
+            let was_by_wall_clock = std::mem::take(&mut watched.waits_by_wall_clock);
+            let is_in_slice = thread.state() == Some('S')
+                && self.examined_at < thread.blocked_since() + SLICE_LIMIT;
+            match waits.announced(id) {
+                // The simulation knows the deadline.
+                Announced::Parked | Announced::Watched => continue,
+                // The thread has yet to notice that the simulation has ended its wait.
+                Announced::Overdue if is_in_slice => {
+                    is_awaited = true;
+                    continue;
                 }
+                Announced::Overdue | Announced::Nothing => {}
+            }
+            // Assume that an untraceable thread has no timeout if its process announces waits, or
+            // if it has a child, for which it most likely waits.
+            let seems_untimed =
+                || waits.threads_of(process).next().is_some() || !thread.children().is_empty();
+            // Skip a thread without a timeout. For the others, `call` is the name of the system
+            // call, if the kernel shows it.
+            let call = match thread.call() {
+                BlockingCall::Untimed => continue,
+                BlockingCall::Timed(call) => Some(call),
+                BlockingCall::Hidden { may_be_timed: true } => None,
+                BlockingCall::Hidden { .. } => continue,
+                BlockingCall::Untraceable if seems_untimed() => continue,
+                BlockingCall::Untraceable => None,
+            };
+            // The thread may have a timeout that it has not announced.
+            watched.waits_by_wall_clock = was_by_wall_clock || is_late;
+            let program = WallClockProgram::Waits { process, call };
+            if was_by_wall_clock {
+                // A wait that was detected before must not displace a newly detected one.
+                if matches!(result, Deadlines::Known) {
+                    result = Deadlines::WallClock(program, None);
+                }
+            } else if is_late {
+                result = Deadlines::WallClock(program, Some(since));
+            } else {
+                // The thread is still in its grace period, which keeps the result open.
+                self.unknown_since = Some(since);
             }
         }
         if is_awaited || self.unknown_since.is_some() {

@@ -168,7 +168,8 @@ impl BlockDetector {
         // Examine the cached threads first. The process trees are scanned again only if those
         // threads are blocked and the cache may be out of date.
         let is_blocked = self.known_are_blocked(hints);
-        if is_blocked && std::mem::take(&mut self.dirty.includes_all) {
+        if is_blocked && self.dirty.includes_all {
+            self.dirty.includes_all = false;
             // Only the supervisor processes remain in doubt: all others have just been examined.
             self.dirty.processes.extend(&self.supervisors);
         }
@@ -177,11 +178,11 @@ impl BlockDetector {
         self.dirty.threads_changed = !is_blocked || self.has_spinning;
         if !is_blocked {
             // A thread that stays in state D may be waiting for a FUSE daemon of the run.
-            if self.running_thread().is_some_and(|(_, thread)| {
+            let is_stuck = self.running_thread().is_some_and(|(_, thread)| {
                 thread.state() == Some('D') && thread.blocked_since().elapsed() > crate::POLL
-            }) {
-                self.has_fuse =
-                    self.has_fuse || self.processes.keys().any(|id| process::serves_fuse(*id));
+            });
+            if is_stuck && !self.has_fuse {
+                self.has_fuse = self.processes.keys().any(|id| process::serves_fuse(*id));
             }
             return self
                 .computing_process(hints)
@@ -219,9 +220,9 @@ impl BlockDetector {
     /// Returns whether a thread has exited, or waits without a timeout only for a signal or a
     /// child's exit. A seeded run need not examine such a thread again until something may have
     /// woken it.
-    fn is_quiet(&self, id @ ThreadId { process, .. }: ThreadId, waits: &Waits) -> bool {
+    fn is_quiet(&self, id: ThreadId, waits: &Waits) -> bool {
         self.thread(id).is_some_and(|thread| {
-            let is_known = self.supervisors.contains(&process)
+            let is_known = self.supervisors.contains(&id.process)
                 || (thread.awaits_signal() && waits.contains(id));
             (is_known || thread.has_exited()) && thread.call() == BlockingCall::Untimed
         })
@@ -253,11 +254,11 @@ impl BlockDetector {
             }
         }
         // A thread that is blocked without an announcement may have continued unnoticed.
-        for id @ ThreadId { process, thread } in self
-            .unsure
-            .iter()
-            .filter(|id| waits.announced(**id) == Announced::Nothing)
-        {
+        for id in &self.unsure {
+            if waits.announced(*id) != Announced::Nothing {
+                continue;
+            }
+            let ThreadId { process, thread } = id;
             let watched = self.processes.get_mut(process)?.threads.get_mut(thread)?;
             if watched.thread.examine(self.has_fuse) != ThreadState::Blocked {
                 self.dirty.processes.insert(*process);
@@ -336,21 +337,9 @@ impl BlockDetector {
     /// Determines whether one thread is blocked. Skips reading `/proc` if the thread has told the
     /// simulation that it waits, and nothing can have woken it since. If the thread has run, marks
     /// the processes that it may have woken, so that they are examined again.
-    fn examine(
-        &mut self,
-        id @ ThreadId { process, thread }: ThreadId,
-        hints: Hints<'_>,
-    ) -> ThreadState {
-        // In a seeded run, try to answer from the thread's announced wait.
-        let is_dirty = self.dirty.includes_all || self.dirty.processes.contains(&process);
-        let is_blocked = hints.turns.is_some_and(|waits| match waits.announced(id) {
-            Announced::Parked if !is_dirty => true,
-            Announced::Parked | Announced::Watched => {
-                self.thread(id).is_some_and(Thread::is_asleep)
-            }
-            Announced::Nothing | Announced::Overdue => !is_dirty && self.is_quiet(id, waits),
-        });
-        if is_blocked {
+    fn examine(&mut self, id: ThreadId, hints: Hints<'_>) -> ThreadState {
+        let ThreadId { process, thread } = id;
+        if hints.turns.is_some_and(|waits| self.is_waiting(id, waits)) {
             return ThreadState::Blocked;
         }
         // Otherwise examine the thread in `/proc`. A thread that is no longer watched counts as
@@ -372,16 +361,7 @@ impl BlockDetector {
         if watched.thread.has_exited() && (state == ThreadState::HasRun || !had_exited) {
             // The exit may have woken the parent and reparented the children, so rescan them.
             self.complete_at = None;
-            let children = self
-                .processes
-                .get(&process)
-                .map_or(&[][..], |it| &it.children);
-            let ancestors =
-                std::iter::successors(Some(process), |id| self.processes.get(id)?.parent);
-            let family = ancestors
-                .take(self.processes.len() + 1)
-                .chain(children.iter().copied());
-            self.dirty.processes.extend(family);
+            self.mark_family_dirty(process);
             return ThreadState::HasRun;
         }
         // A thread without the preload library may have sent signals without announcing them.
@@ -390,24 +370,49 @@ impl BlockDetector {
             self.dirty.processes.extend(children.into_iter().flatten());
             self.dirty.includes_all |= !self.supervisors.contains(&process);
         }
-        let Some(watched) = self
-            .processes
-            .get_mut(&process)
-            .and_then(|it| it.threads.get_mut(&thread))
-        else {
-            return state;
-        };
-        if state != ThreadState::Running {
-            return state;
+        match state {
+            ThreadState::Running => self.examine_running(id, hints),
+            ThreadState::HasRun | ThreadState::Blocked => state,
         }
-        // The thread is running. Count its CPU time, to recognize a loop of refused calls.
+    }
+
+    /// Returns whether a thread of a seeded run is known to be blocked without a full examination.
+    fn is_waiting(&self, id: ThreadId, waits: &Waits) -> bool {
+        let is_dirty = self.dirty.includes_all || self.dirty.processes.contains(&id.process);
+        match waits.announced(id) {
+            Announced::Parked if !is_dirty => true,
+            Announced::Parked | Announced::Watched => {
+                self.thread(id).is_some_and(Thread::is_asleep)
+            }
+            Announced::Nothing | Announced::Overdue => !is_dirty && self.is_quiet(id, waits),
+        }
+    }
+
+    /// Marks a process, its ancestors and its children to be examined again.
+    fn mark_family_dirty(&mut self, process: u32) {
+        let ancestors = std::iter::successors(Some(process), |id| self.processes.get(id)?.parent);
+        // The limit ends the walk even if the cached parents form a cycle.
+        let limit = self.processes.len() + 1;
+        self.dirty.processes.extend(ancestors.take(limit));
+        if let Some(watched) = self.processes.get(&process) {
+            self.dirty.processes.extend(&watched.children);
+        }
+    }
+
+    /// Counts the CPU time of a thread that was found running. Returns `Blocked` if the thread only
+    /// retries refused calls in a busy loop, and otherwise `Running`.
+    fn examine_running(&mut self, id: ThreadId, hints: Hints<'_>) -> ThreadState {
+        let found = self.processes.get_mut(&id.process);
+        let Some(watched) = found.and_then(|process| process.threads.get_mut(&id.thread)) else {
+            return ThreadState::Running;
+        };
         let time = watched.thread.cpu_time();
         let since = self.computing.entry(id).or_insert(RunningSince {
             cpu_time: time,
             real: self.examined_at,
         });
         let used = time.saturating_sub(since.cpu_time);
-        if hints.refused.contains(&process) && used >= watched.spinning_limit {
+        if hints.refused.contains(&id.process) && used >= watched.spinning_limit {
             watched.spinning_limit = SPINNING_AGAIN;
             self.has_spinning = true;
             return ThreadState::Blocked;

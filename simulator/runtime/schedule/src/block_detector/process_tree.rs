@@ -82,6 +82,7 @@ impl BlockDetector {
         self.complete_at = None;
         for _ in 0..2 {
             let last_pid = self.last_pid.as_ref().and_then(read_from);
+            // `None`: a thread runs, or the walk has failed. `Some(false)`: walk again.
             match self.walk_trees(processes, hints) {
                 None => return false,
                 Some(false) => {}

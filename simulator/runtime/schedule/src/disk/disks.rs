@@ -86,6 +86,7 @@ impl Disks {
     pub fn set_lose_writes(&mut self, is_losing: bool) {
         if is_losing != self.tracked.is_some() {
             self.tracked = is_losing.then(BTreeMap::new);
+            // A sync that ends at time 0 is complete as soon as the disks advance.
             self.with_each_disk(|disk| disk.sync_all(0));
             self.advance(self.now);
         }
@@ -185,7 +186,8 @@ impl Disks {
         self.examine_programs();
         let number = self.power_cuts.entry(node).or_default();
         *number += 1;
-        let seed = Rng::new(self.seed ^ u64::from(node) << 32).next_u64() ^ *number;
+        let node_seed = self.seed ^ (u64::from(node) << 32);
+        let seed = Rng::new(node_seed).next_u64() ^ *number;
         let losses = self
             .with_disk(node, |disk| disk.cut_power(seed, may_lose))
             .flatten();
@@ -246,21 +248,9 @@ impl Disks {
         numbers: &[u64],
         usage: FileUse,
     ) -> u64 {
-        let disk = match self.failing.remove(&node) {
-            Some(disk) => Ok(disk),
-            None => self
-                .tree(node)
-                .map(|tree| FailingDisk::new(tree, self.full.contains(&node))),
-        };
-        let failed = disk.and_then(|disk| {
-            self.failing
-                .entry(node)
-                .or_insert(disk)
-                .decide(device, numbers, usage)
-        });
-        let Some(FailedCall { path, is_first }) =
-            self.record_failure("disk_error", node, failed).flatten()
-        else {
+        let result = self.decide_call(node, device, numbers, usage);
+        let failed = self.record_failure("disk_error", node, result).flatten();
+        let Some(FailedCall { path, is_first }) = failed else {
             return UNAFFECTED;
         };
         self.failed_at.insert(node, self.now);
@@ -274,10 +264,27 @@ impl Disks {
             FileUse::WholeWrite { .. } | FileUse::Sync => 0,
         };
         let mut rng = rng_for_path(self.seed ^ self.now, &path);
-        let short_write = (size > 1 && rng.one_in(2)).then(|| (1 + rng.below(size - 1), size));
-        self.events
-            .push((self.now, node, Event::Failed(path, short_write)));
-        short_write.map_or(0, |(written, _)| written)
+        let is_short = size > 1 && rng.one_in(2);
+        let written = if is_short { 1 + rng.below(size - 1) } else { 0 };
+        let event = Event::Failed(path, is_short.then_some((written, size)));
+        self.events.push((self.now, node, event));
+        written
+    }
+
+    /// Asks a node's failing disk whether a call fails. The first call of an error creates it.
+    fn decide_call(
+        &mut self,
+        node: u32,
+        device: Option<u64>,
+        numbers: &[u64],
+        usage: FileUse,
+    ) -> io::Result<Option<FailedCall>> {
+        let disk = match self.failing.remove(&node) {
+            Some(disk) => disk,
+            None => FailingDisk::new(self.tree(node)?, self.full.contains(&node)),
+        };
+        let disk = self.failing.entry(node).or_insert(disk);
+        disk.decide(device, numbers, usage)
     }
 
     /// Opens the directory of a node for scanning.
@@ -335,8 +342,10 @@ fn mapped_inodes(process: u32, (start, end): (u64, u64)) -> Option<Vec<u64>> {
     let inode = |line: &str| {
         let mut fields = line.split_whitespace();
         let (from, to) = fields.next()?.split_once('-')?;
-        let [from, to] = [from, to].map(|address| u64::from_str_radix(address, 16).ok());
-        (from? < end && start < to?).then_some(fields.nth(3)?.parse().ok()?)
+        let from = u64::from_str_radix(from, 16).ok()?;
+        let to = u64::from_str_radix(to, 16).ok()?;
+        let number: u64 = fields.nth(3)?.parse().ok()?;
+        (from < end && start < to).then_some(number)
     };
     let maps = String::from_utf8_lossy(&maps);
     Some(maps.lines().filter_map(inode).collect())

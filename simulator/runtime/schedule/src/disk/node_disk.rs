@@ -174,6 +174,7 @@ impl Disk {
     /// serves `msync`, for which the devices of the mapped files are unknown.
     pub(crate) fn sync_inode_numbers(&mut self, numbers: &[u64], end: u64) -> io::Result<()> {
         self.scan(Tree::read_changes)?;
+        // `devices` lacks the root's device until a scan has found another inode there.
         let devices = &self.tree.devices | &BTreeSet::from([self.tree.root.id.0]);
         for device in devices {
             numbers
@@ -225,6 +226,7 @@ impl Disk {
         // A file that was not seen empty may have come from elsewhere, with content of any age. So
         // its present content counts as durable.
         files.retain(|file| file.history.borrow().durable().is_none());
+        // The default flush has ended at time 0.
         self.take_snapshots(files, Flush::default())
     }
 

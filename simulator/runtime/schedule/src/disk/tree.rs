@@ -199,6 +199,7 @@ impl Tree {
             self.mounts.push(path.to_owned());
             return Ok(None);
         }
+        // Keep using the known inode, if there is one. Otherwise register the new one.
         Ok(Some(self.inode(new.id).unwrap_or_else(|| {
             let new = Rc::new(new);
             self.known.insert(new.id, Rc::downgrade(&new));

@@ -86,7 +86,7 @@ impl Timers {
     /// Removes the timers that were closed, or whose process has exited or called `exec`.
     pub(crate) fn remove_ended(&mut self) -> io::Result<()> {
         for watched in pending(&self.poller)? {
-            self.handle(watched);
+            self.handle_readable(watched);
         }
         Ok(())
     }
@@ -120,6 +120,7 @@ impl Timers {
             }
             _ => None,
         };
+        // If the timer does not exist or could not be created, the connection closes unanswered.
         let Some(reply) = self.table.update(key, |timer| perform(timer, action, now)) else {
             return Ok(());
         };
@@ -128,11 +129,16 @@ impl Timers {
                 self.watch(&connection, process, Role::Descriptor(key))?
             }
             (_, TimerAction::Exec) => self.watch(&connection, process, Role::Exec)?,
-            (_, TimerAction::Delete) => drop(self.table.remove(key)),
+            (_, TimerAction::Delete) => {
+                self.table.remove(key);
+            }
             // Another timer may have been waiting to send the signal that was just received.
-            (_, TimerAction::Received) => drop(self.table.refresh(now)),
+            (_, TimerAction::Received) => {
+                self.table.refresh(now);
+            }
             _ => {}
         }
+        // Sending fails if the process has been killed meanwhile.
         let _ = send(&connection, &reply.to_bytes(), SendFlags::NOSIGNAL);
         Ok(())
     }
@@ -178,6 +184,7 @@ impl Timers {
         self.table.of(process, TimerId::Posix(0)).count()
     }
 
+    /// Adds a descriptor to the poller, so that `remove_ended` acts when it becomes readable.
     fn watch(&mut self, fd: &Arc<OwnedFd>, process: u32, role: Role) -> io::Result<()> {
         self.last += 1;
         watch(&self.poller, fd, self.last)?;
@@ -189,17 +196,21 @@ impl Timers {
 
     /// Deletes a program's timers after it has closed a timerfd, called `exec` or exited. Each of
     /// these makes a descriptor in `watched` readable, and `serial` is that descriptor's key.
-    fn handle(&mut self, serial: u64) {
+    fn handle_readable(&mut self, serial: u64) {
         let Some(Watched { fd, process, role }) = self.watched.get(&serial).cloned() else {
             return;
         };
         // A closed connection reads as empty. A message instead means that the timerfd is still
         // open, or that the `exec` has failed.
-        let is_message = matches!(recv(&fd, &mut [0], RecvFlags::DONTWAIT), Ok((1.., _)));
+        let received = recv(&fd, &mut [0], RecvFlags::DONTWAIT);
+        let is_message = matches!(received, Ok((1.., _)));
         match role {
             Role::Descriptor(_) if is_message => return,
-            Role::Descriptor(key) => drop(self.table.remove(key)),
+            Role::Descriptor(key) => {
+                self.table.remove(key);
+            }
             Role::Exec if is_message => {}
+            // The id is the lowest one to remove, and the alarm sorts before all POSIX timers.
             Role::Exec => self.table.remove_of(process, TimerId::Posix(0)),
             Role::Process => {
                 self.table.remove_of(process, TimerId::Alarm);
@@ -222,6 +233,7 @@ impl Timers {
         id: TimerId,
         mut notification: Notification,
     ) -> Option<()> {
+        // The thread 0 stands for any thread of the process.
         if notification.thread != 0 {
             notification.thread = process::thread_with_own_id(process, notification.thread)?;
         }
@@ -235,6 +247,7 @@ impl Timers {
         Some(())
     }
 
+    /// Returns a process's pidfd, which is opened and watched at its first use.
     fn pidfd(&mut self, process: u32) -> Option<Arc<OwnedFd>> {
         if !self.processes.contains_key(&process) {
             let fd = Arc::new(process::exit_descriptor(process as i32).ok()?);

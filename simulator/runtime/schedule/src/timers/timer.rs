@@ -218,6 +218,7 @@ impl Timer {
     /// send it again. Returns whether anything changed.
     pub(super) fn refresh(&mut self, now: u64) -> bool {
         if !self.is_queued {
+            // An expiration that is not queued has not been sent yet, so try again.
             return self.has_expired && self.send();
         }
         let is_received = !self.is_pending();

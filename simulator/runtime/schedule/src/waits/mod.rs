@@ -228,6 +228,7 @@ impl Waits {
         first: &WaitRequest,
         page: &Page,
     ) {
+        // The request has the thread's id in its own PID namespace, or 0 for the main thread.
         let thread = match first.thread {
             0 => process,
             own => process::thread_with_own_id(process, own).unwrap_or(own),
@@ -239,6 +240,7 @@ impl Waits {
         let waiter = Waiter {
             fd,
             id: ThreadId { process, thread },
+            // With the number 0, `handle` takes the first request for a new wait.
             wait: WaitRequest {
                 number: 0,
                 ..*first
@@ -259,13 +261,10 @@ impl Waits {
     /// Forgets a thread that has exited or called `exec`.
     pub(crate) fn remove(&mut self, id: WaitId) {
         self.set_phase(id, Phase::Running);
-        let Some(Waiter {
-            id: thread @ ThreadId { process, .. },
-            ..
-        }) = self.waiters.remove(&id)
-        else {
+        let Some(Waiter { id: thread, .. }) = self.waiters.remove(&id) else {
             return;
         };
+        let process = thread.process;
         self.by_thread.remove(&thread);
         self.descriptors.remove(id);
         self.dirty.processes.insert(process);
@@ -294,28 +293,21 @@ impl Waits {
             WaitKind::Woken if is_current && phase == Phase::Waiting => self.end(id),
             WaitKind::Woken if is_current && phase == Phase::Ready => {}
             // A signal handler reported the wake-up before the thread had announced the wait.
-            WaitKind::Woken if is_new => self.begin(
-                id,
-                &WaitRequest {
-                    kind: WaitKind::Turn,
-                    ..*request
-                },
-                page,
-            ),
+            WaitKind::Woken if is_new => {
+                let mut wait = *request;
+                wait.kind = WaitKind::Turn;
+                self.begin(id, &wait, page);
+            }
             // The wait has already ended, so repeat the last reply.
-            WaitKind::Woken => reply(
-                &waiter.fd,
-                &WaitReply {
-                    number: request.number,
-                    ..waiter.reply
-                },
-            ),
+            WaitKind::Woken => {
+                let mut repeated = waiter.reply;
+                repeated.number = request.number;
+                reply(&waiter.fd, &repeated);
+            }
             WaitKind::Left if is_current => self.set_phase(id, Phase::Running),
             WaitKind::SendsConcurrently => {
-                _ = self
-                    .concurrent
-                    .entry(process)
-                    .or_insert_with(|| Some(process::title(process)))
+                let sender = self.concurrent.entry(process);
+                sender.or_insert_with(|| Some(process::title(process)));
             }
             WaitKind::RanOutOfTurn => self.out_of_turn = Some(process::title(process)),
             WaitKind::Signals => self.dirty.includes_all = true,
@@ -363,8 +355,12 @@ impl Waits {
         match wait.kind {
             WaitKind::Turn | WaitKind::Yield | WaitKind::Stall => self.end(id),
             WaitKind::Parked if is_ready => self.end(id),
-            WaitKind::Polling => _ = self.polling.insert(id, ThreadId { process, thread }),
-            WaitKind::Retrying => _ = self.retrying.insert(id, false),
+            WaitKind::Polling => {
+                self.polling.insert(id, ThreadId { process, thread });
+            }
+            WaitKind::Retrying => {
+                self.retrying.insert(id, false);
+            }
             WaitKind::Busy => *self.busy_waits.entry(process).or_default() += 1,
             _ => {}
         }
@@ -404,9 +400,13 @@ impl Waits {
     /// Queues a thread to be woken at a virtual time, unless it is already queued to wake earlier.
     fn place(&mut self, sort_key: WaitSortKey) {
         if let Some(waiter) = self.waiters.get_mut(&sort_key.id) {
-            waiter.sort_key.inspect(|old| _ = self.order.remove(old));
-            let first = waiter.sort_key.map_or(sort_key, |old| old.min(sort_key));
-            self.order.insert(*waiter.sort_key.insert(first));
+            let mut earliest = sort_key;
+            if let Some(old) = waiter.sort_key {
+                self.order.remove(&old);
+                earliest = old.min(sort_key);
+            }
+            waiter.sort_key = Some(earliest);
+            self.order.insert(earliest);
         }
     }
 
@@ -415,11 +415,8 @@ impl Waits {
     /// retry of a call, it is `NO_TURNS`. `plan` tells the thread how much simulated CPU time to
     /// add, and at which call to pause.
     fn send_reply(&mut self, id: WaitId, turn: u64, plan: TurnPlan) {
-        let is_in_slice = self
-            .waiters
-            .get(&id)
-            .is_some_and(|it| it.wait.kind == WaitKind::Sliced);
-        let phase = if is_in_slice {
+        let kind = self.waiters.get(&id).map(|waiter| waiter.wait.kind);
+        let phase = if kind == Some(WaitKind::Sliced) {
             Phase::Overdue
         } else {
             Phase::Running
@@ -455,12 +452,11 @@ impl Waits {
     /// which is usually what such threads wait for.
     pub(crate) fn answered(&mut self, process: u32) {
         let threads = self.by_thread.range(ThreadId::all_of(process));
-        let retrying = threads
-            .map(|(_, id)| *id)
-            .filter(|id| self.retrying.contains_key(id));
-        Vec::from_iter(retrying)
-            .into_iter()
-            .for_each(|id| self.end(id));
+        let mut retrying: Vec<WaitId> = threads.map(|(_, id)| *id).collect();
+        retrying.retain(|id| self.retrying.contains_key(id));
+        for id in retrying {
+            self.end(id);
+        }
     }
 
     /// Records that a new process or thread may appear, so that the lists of threads must be read
@@ -534,14 +530,15 @@ impl Waits {
     }
 
     pub(crate) fn announced(&self, thread: ThreadId) -> Announced {
-        match self
-            .waiter_of(thread)
-            .map(|waiter| (waiter.phase, waiter.wait.kind))
-        {
-            None | Some((Phase::Running, _)) => Announced::Nothing,
-            Some((Phase::Overdue, _)) => Announced::Overdue,
-            Some((Phase::Waiting, WaitKind::Polling | WaitKind::Sliced)) => Announced::Watched,
-            Some(_) => Announced::Parked,
+        let Some(waiter) = self.waiter_of(thread) else {
+            return Announced::Nothing;
+        };
+        let kernel_can_wake = matches!(waiter.wait.kind, WaitKind::Polling | WaitKind::Sliced);
+        match waiter.phase {
+            Phase::Running => Announced::Nothing,
+            Phase::Overdue => Announced::Overdue,
+            Phase::Waiting if kernel_can_wake => Announced::Watched,
+            Phase::Waiting | Phase::Ready => Announced::Parked,
         }
     }
 
@@ -550,11 +547,11 @@ impl Waits {
     pub(crate) fn describe(&self, thread: ThreadId) -> Option<String> {
         let Waiter { phase, wait, .. } = self.waiter_of(thread)?;
         let call = wait.call.name();
-        Some(match (phase, wait.kind, wait.deadline) {
-            (Phase::Running, ..) => return None,
-            (Phase::Ready, WaitKind::Stall, _) => format!("stalls in {call}"),
-            (Phase::Ready, ..) => format!("waits for its turn after {call}"),
-            (.., NEVER) => format!("waits in {call}"),
+        Some(match phase {
+            Phase::Running => return None,
+            Phase::Ready if wait.kind == WaitKind::Stall => format!("stalls in {call}"),
+            Phase::Ready => format!("waits for its turn after {call}"),
+            _ if wait.deadline == NEVER => format!("waits in {call}"),
             _ => format!(
                 "waits in {call} until {:.3?}",
                 Duration::from_nanos(wait.deadline)

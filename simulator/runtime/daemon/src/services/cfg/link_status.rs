@@ -103,6 +103,7 @@ impl CfgContext<'_> {
             }
             None => {}
         }
+        // Only `CFG_NODE_STATUS_V1` exists.
         match version {
             1 => NodeStatusReply::message(&status),
             _ => NodeStatusReply::refusal(CS_ERR_NOT_SUPPORTED),
@@ -198,6 +199,7 @@ impl CfgContext<'_> {
     /// often it has come up.
     fn link_status(&self, node: NodeId, link: usize) -> (bool, u32, u32) {
         if node == self.local {
+            // A node's link to itself has come up once, and never goes down.
             return (true, 0, 1);
         }
         self.cluster.link_status(self.local, node, link)

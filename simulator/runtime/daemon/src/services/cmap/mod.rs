@@ -124,6 +124,7 @@ impl Cmap {
         else {
             return None;
         };
+        // A key that does not exist misleads nobody.
         self.statistics.get(name)?;
         let name = String::from_utf8_lossy(name);
         let parts = [
@@ -249,6 +250,7 @@ impl Cmap {
                 } else if client.trackers > 0 || !client.iterators.is_empty() {
                     Err(CS_ERR_BUSY)
                 } else {
+                    // Map 1 is `CMAP_MAP_STATS`.
                     client.uses_statistics = map == 1;
                     Ok(())
                 };
@@ -356,6 +358,7 @@ impl Cmap {
                 return None;
             }
         };
+        // The size is that of the encoded bytes. A deletion has the size 0, and is never refused.
         let size = value.as_ref().map_or(0, |value| value.encode().1.len());
         if self.map.bytes() + name.len() + size > MAX_MAP_BYTES && size > 0 {
             server.reply(conn, status(reply_id, CS_ERR_NO_MEMORY));
