@@ -289,6 +289,7 @@ fn shorter_timeouts(config: &ClusterConfig, reason: String, watchdog: u64) -> Ad
     let Some((key, _)) = changes.first() else {
         return Advice::new("totem.interface.knet_ping_timeout", reason, "remove it");
     };
+    // The text of the change is filled in below, once all its steps are known.
     let mut advice = Advice::new(key, reason, "");
     let mut steps = Vec::new();
     for (key, value) in changes {

@@ -29,7 +29,7 @@ pub fn table(
     compat: &[String],
 ) -> anyhow::Result<Table> {
     let mut table: Table = toml::from_str(text)?;
-    include(&mut table, files);
+    embed_files(&mut table, files);
     if let Some(Value::Table(section)) = table.get_mut("cluster") {
         append(section, "compat", compat);
     }
@@ -46,7 +46,7 @@ pub fn table(
 /// Embeds `files` (contents by path) in the scenario's table `[files]`, and updates the keys that
 /// refer to them. The names lose their directories: `/etc/a.conf` becomes `a.conf`, or `2-a.conf`
 /// if that name is taken.
-fn include(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
+fn embed_files(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
     let mut included = match table.remove("files") {
         Some(Value::Table(included)) => included,
         _ => Table::new(),
@@ -57,19 +57,16 @@ fn include(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
     }
     let mut renamed = BTreeMap::new();
     for (name, content) in files {
-        let own = Path::new(&name)
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned();
-        let mut names = [own.clone()]
-            .into_iter()
-            .chain((2..).map(|number| format!("{number}-{own}")));
-        let new = names
-            .find(|new| !included.contains_key(new))
-            .unwrap_or_default();
-        included.insert(new.clone(), file_value(&content));
-        renamed.insert(name, new);
+        let file_name = Path::new(&name).file_name().unwrap_or_default();
+        let file_name = file_name.to_string_lossy().into_owned();
+        let mut free_name = file_name.clone();
+        let mut number = 1;
+        while included.contains_key(&free_name) {
+            number += 1;
+            free_name = format!("{number}-{file_name}");
+        }
+        included.insert(free_name.clone(), file_value(&content));
+        renamed.insert(name, free_name);
     }
     for name in file_names(table) {
         if let Some(new) = renamed.get(name) {
@@ -192,18 +189,22 @@ fn append<T: Clone + Into<Value>>(table: &mut Table, key: &str, values: &[T]) {
 /// Adds the programs of the command line to a scenario's table. If a node already has a program of
 /// the same name, the new name gets a number.
 pub fn add_programs(table: &mut Table, scenario: &Scenario, programs: &[Program]) {
-    let taken = scenario.programs.iter();
-    let mut taken: BTreeSet<_> = taken
-        .flat_map(|own| own.nodes.iter().map(|node| (*node, own.name.clone())))
-        .collect();
+    // The pairs of a node and a program's name that are in use.
+    let mut taken: BTreeSet<(NodeId, String)> = BTreeSet::new();
+    for own in &scenario.programs {
+        taken.extend(own.nodes.iter().map(|node| (*node, own.name.clone())));
+    }
     for program in programs {
-        let numbered = (2..).map(|number| format!("{}-{number}", program.name));
-        let mut names = [program.name.clone()].into_iter().chain(numbered);
-        let is_free = |name: &String| {
-            let is_taken = |node: &NodeId| taken.contains(&(*node, name.clone()));
-            !program.nodes.iter().any(is_taken)
+        let is_taken = |name: &str| {
+            let mut nodes = program.nodes.iter();
+            nodes.any(|node| taken.contains(&(*node, name.to_owned())))
         };
-        let name = names.find(is_free).unwrap_or_default();
+        let mut name = program.name.clone();
+        let mut number = 1;
+        while is_taken(&name) {
+            number += 1;
+            name = format!("{}-{number}", program.name);
+        }
         taken.extend(program.nodes.iter().map(|node| (*node, name.clone())));
         let nodes = if program.nodes == scenario.nodes() {
             "all".into()
@@ -247,8 +248,8 @@ pub(crate) fn command(words: &[OsString]) -> Value {
 fn file_names(table: &mut Table) -> Vec<&mut String> {
     let mut names = Vec::new();
     for (key, value) in table.iter_mut() {
-        // `words` are the keys that hold a file name, and `tables` are where those keys occur.
-        let (words, tables) = match (key.as_str(), value) {
+        // `file_keys` are the keys that hold a file name, and `tables` are where those keys occur.
+        let (file_keys, tables) = match (key.as_str(), value) {
             ("cluster", cluster) => (&["config", "hosts"][..], vec![cluster]),
             ("step" | "setup" | "before", Value::Array(steps)) => {
                 (&["reload"][..], steps.iter_mut().collect())
@@ -256,14 +257,17 @@ fn file_names(table: &mut Table) -> Vec<&mut String> {
             _ => continue,
         };
         for table in tables.into_iter().filter_map(Value::as_table_mut) {
-            names.extend(table.iter_mut().filter_map(|(key, value)| match value {
-                Value::String(name) if words.contains(&key.as_str()) => Some(name),
-                Value::Table(own) if key == "own_config" => match own.get_mut("file")? {
-                    Value::String(name) => Some(name),
-                    _ => None,
-                },
-                _ => None,
-            }));
+            for (key, value) in table.iter_mut() {
+                match value {
+                    Value::String(name) if file_keys.contains(&key.as_str()) => names.push(name),
+                    Value::Table(own_config) if key == "own_config" => {
+                        if let Some(Value::String(name)) = own_config.get_mut("file") {
+                            names.push(name);
+                        }
+                    }
+                    _ => {}
+                }
+            }
         }
     }
     names

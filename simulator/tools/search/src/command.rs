@@ -60,6 +60,7 @@ fn subject(command: &str) -> Option<&str> {
         let is_argument =
             word.starts_with(|it: char| it == '-' || it.is_ascii_digit()) || word.contains('=');
         match file_name(word) {
+            // Skip the directory too.
             "cd" => _ = words.next(),
             name if is_interpreter(name) => return words.find(|word| is_script(word)),
             name if is_wrapper(name) || is_argument => {}

@@ -82,6 +82,7 @@ impl Identity {
             Some(site) => parts.push(site),
             None => parts.extend(&self.effects),
         }
+        // End each part with a zero byte, so that the boundaries affect the hash too.
         let bytes = parts.into_iter().flat_map(|text| text.bytes().chain([0]));
         let hash = hash(bytes);
         // Take the words from the place of the crash or the message, or else from the kind of

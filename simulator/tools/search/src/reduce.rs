@@ -106,6 +106,7 @@ impl Shrinker<'_> {
             Shortcuts::OnTrial => self.run_and_try_shortcuts(histories),
             Shortcuts::Off | Shortcuts::On => self.run(histories),
         };
+        // The callback cannot return an error, so store it for `shrink_failure`.
         let first = result.map_err(|error| self.error = Some(error)).ok()?;
         self.candidates += first
             .as_ref()

@@ -353,6 +353,7 @@ impl Builder {
         let named: BTreeSet<&u32> = named.iter().flatten().collect();
         let others = self.nodes.keys().filter(|node| !named.contains(node));
         let others: Vec<u32> = others.copied().collect();
+        // A side is identified by its lowest node id. `u32::MAX` stands in if it has no node yet.
         let other_side = others.first().copied().unwrap_or(u32::MAX);
         sides.extend((!others.is_empty()).then_some(others));
         let text = format!("network partitioned: {}", groups(&sides));

@@ -77,6 +77,12 @@ impl NodeRow {
             is_novel: false,
         }
     }
+
+    /// Counts a repetition of the row's event at the time `at`.
+    fn repeat(&mut self, at: Duration) {
+        self.times += 1;
+        self.last = at;
+    }
 }
 
 /// Keeps a long sequence of one node's rows short enough to read: holds the first `N` rows, the
@@ -107,7 +113,8 @@ impl<const N: usize> HeadAndTail<N> {
     /// other numbers, is saved in `novel` instead.
     fn shorten(&mut self, kept: usize) {
         // The notice about omitted rows takes a row too, so it never replaces a single row.
-        if self.items.len() + usize::from(self.omitted.is_some()) > 2 * kept + 1 {
+        let rows_with_notice = self.items.len() + usize::from(self.omitted.is_some());
+        if rows_with_notice > 2 * kept + 1 {
             for mut item in self.items.drain(kept..self.items.len() - kept) {
                 if item.is_novel {
                     self.novel.push_back(item);
@@ -218,7 +225,7 @@ impl NodeActivity {
     /// repetitions.
     fn add_row(&mut self, first: Position, text: String) {
         match self.calls.items.iter_mut().find(|item| item.text == text) {
-            Some(same) => (same.times, same.last) = (same.times + 1, first.at),
+            Some(same) => same.repeat(first.at),
             None => self.calls.push(NodeRow::new(first, RowKind::Program, text)),
         }
     }
@@ -236,20 +243,27 @@ impl NodeActivity {
         if sent > received.get(&node).copied().unwrap_or(0) {
             parts.push(format!("sends {}", plural(sent, "message")));
         }
-        let senders = received
-            .iter()
-            .enumerate()
-            .map(|(place, (sender, number))| match place {
-                0 => format!("receives {} from node {sender}", plural(*number, "message")),
-                _ => format!("{number} from {sender}"),
+        let mut senders: Vec<String> = Vec::new();
+        for (sender, number) in received {
+            senders.push(if senders.is_empty() {
+                format!("receives {} from node {sender}", plural(number, "message"))
+            } else {
+                format!("{number} from {sender}")
             });
-        let senders: Vec<String> = senders.collect();
+        }
         parts.extend((!senders.is_empty()).then(|| senders.join(", ")));
         if !parts.is_empty() {
             self.calls
                 .push(NodeRow::new(last, RowKind::Messages, parts.join("; ")));
         }
     }
+}
+
+/// A line of output, with its sequence number in the log.
+#[derive(Debug, Default)]
+struct RecentLine {
+    number: u64,
+    text: String,
 }
 
 /// Collects what the programs of all nodes have done since the last change of the cluster.
@@ -262,13 +276,12 @@ pub(crate) struct Activity {
     /// The name of the first program that has printed a line. The lines of all other programs are
     /// prefixed with their program's name.
     first_program: Option<String>,
-    /// The last two different lines that programs have printed on any node, newest first, each with
-    /// its sequence number in the log.
+    /// The last two different lines that programs have printed on any node, newest first.
     ///
     /// A repeated line is normally only counted in the earlier timeline row, and is then not stored
     /// here. It needs its own row if other output has come in between, which these two lines
     /// reveal.
-    recent: [(u64, String); 2],
+    recent: [RecentLine; 2],
     novelty: NoveltyDetector,
     /// The programs' open connections to corosync, by node id and client number. The value is the
     /// time of the latest request, from which slow replies are recognized. Log events of
@@ -293,21 +306,22 @@ impl Activity {
     /// node's previous line.
     fn record_output(&mut self, node: u32, program: &str, line: &str) {
         let mut text = event_text::line(line);
-        if self.first_program.get_or_insert_with(|| program.to_owned()) != program {
+        let first_program = self.first_program.get_or_insert_with(|| program.to_owned());
+        if first_program != program {
             text = format!("{}: {text}", event_text::line(program));
         }
         let is_novel = self.novelty.add(node, &text);
         let node = self.nodes.entry(node).or_default();
         node.end_burst();
         // The latest line of any node whose text differs from this line's.
-        let other_line = self.recent.iter().find(|(_, other)| *other != text);
+        let other_line = self.recent.iter().find(|other| other.text != text);
         let previous = node.output.items.back_mut();
         match previous.filter(|previous| previous.text == text) {
             // A repetition is only counted if no other line has appeared since the row began. That
             // a node continues as before after another node has printed something new may be the
             // failure.
-            Some(same) if other_line.is_none_or(|(number, _)| *number < same.first.number) => {
-                (same.times, same.last) = (same.times + 1, self.now.at);
+            Some(same) if other_line.is_none_or(|other| other.number < same.first.number) => {
+                same.repeat(self.now.at);
                 return;
             }
             // Otherwise a repetition gets a new row.
@@ -315,10 +329,11 @@ impl Activity {
             None => {
                 // Move this line to the front of `recent`, and keep the latest different line
                 // second.
-                if self.recent[0].1 != text {
+                if self.recent[0].text != text {
                     self.recent.swap(0, 1);
                 }
-                self.recent[0] = (self.now.number, text.clone());
+                self.recent[0].number = self.now.number;
+                self.recent[0].text.clone_from(&text);
             }
         }
         node.output.push(NodeRow {
@@ -374,7 +389,8 @@ impl Activity {
                 ("disconnects", String::new())
             }
             LogEvent::Request { client, request } => {
-                *clients.get_mut(&(id, *client))? = now.at;
+                let last_request = clients.get_mut(&(id, *client))?;
+                *last_request = now.at;
                 if request == "cpg_mcast_joined" {
                     self.messages(id).sent += 1;
                     return None;
@@ -396,6 +412,7 @@ impl Activity {
                 client,
                 notification,
             } => {
+                // Skip the notifications of an unknown connection.
                 clients.get(&(id, *client))?;
                 match event_text::received(notification) {
                     Received::Message(sender) => {
@@ -421,10 +438,8 @@ impl Activity {
             }
             _ => return None,
         };
-        self.nodes
-            .entry(id)
-            .or_default()
-            .add_action(now, verb, &object);
+        let node = self.nodes.entry(id).or_default();
+        node.add_action(now, verb, &object);
         Some(())
     }
 
@@ -485,6 +500,7 @@ fn join_nodes(items: Vec<(u32, NodeRow)>) -> Vec<Row> {
     let mut last_of_node: HashMap<u32, usize> = HashMap::new();
     for (node, item) in items {
         let key = (item.kind, item.text.clone(), item.times);
+        // The node's last row must precede the shared one. `None` is less than any index.
         let same = last_of_text.get(&key).copied().filter(|same| {
             item.first.at - rows[*same].at < MOMENT && last_of_node.get(&node) < Some(same)
         });

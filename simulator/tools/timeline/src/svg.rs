@@ -80,6 +80,7 @@ pub fn draw(timeline: &Timeline) -> String {
     let text_left = LEFT + step * count as f64 + 10.0;
     let mut body = Canvas::default();
     body.text((MARGIN, 24.0), "title", &timeline.title);
+    // The rows come first, because their wrapped text decides the height of the boxes.
     let edges = draw_rows(&mut body, timeline, text_left, right);
     // Draw the columns of nodes. In a narrow column, the gap and the lifeline shrink too.
     let gap = GAP.min(step / 4.0);

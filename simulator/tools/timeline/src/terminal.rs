@@ -45,6 +45,9 @@ const fn symbol(state: NodeState) -> (char, &'static str, &'static str) {
     }
 }
 
+/// The ANSI SGR code for the text of failures.
+const RED: &str = "31";
+
 const LEGEND: &str = "program: ┃ runs, ┊ stopped, × ended";
 
 /// The ASCII replacement for each special character of the drawing.
@@ -63,29 +66,22 @@ const ASCII: [(char, &str); 10] = [
 
 /// Draws the timeline as lines of text that fit the terminal's width.
 pub fn draw(timeline: &Timeline, style: Style) -> Text {
-    // Choose the widest layout whose bars fit into half of the width, or no bars at all.
     let count = timeline.columns.len();
-    let fits = |(cell, gap): &(usize, usize)| (cell + gap) * count <= (style.width - TIME) / 2;
-    // A wide column gets one more character, for the line that shows when its programs run.
-    let has_programs = timeline.has_programs();
-    let widen = |(cell, gap): (usize, usize)| (cell + usize::from(has_programs && cell > 1), gap);
-    let (cell, gap) = CELL_LAYOUTS
-        .into_iter()
-        .map(widen)
-        .find(fits)
-        .unwrap_or((0, 0));
+    let (cell, gap) = choose_layout(timeline, style.width);
+    let has_programs = timeline.has_programs() && cell > 1;
     let mut drawing = Text::default();
+    // Each part of a line is a pair of a color and a text. The color "" means plain text.
     let mut add = |line| add_line(&mut drawing, line, style);
     add(vec![("", truncate(&timeline.title, style.width))]);
-    let has_programs = has_programs && cell > 1;
     if has_programs {
         add(vec![("", LEGEND.to_owned())]);
     }
     add(vec![]);
     let (mut title, headings) = timeline.headings(cell);
-    for line in header(&headings, cell, gap, style.width - TIME - 2) {
+    for line in draw_header(&headings, cell, gap, style.width - TIME - 2) {
         let line = format!("{title:>TIME$}  {line}");
         add(vec![("", line.trim_end().to_owned())]);
+        // Only the first line of the header has a caption.
         title = "";
     }
     // Draw the rows. A row shows its time only if that differs from the previous row's.
@@ -98,7 +94,7 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
         let indent = if row.kind.is_detail() { 3 } else { 1 };
         let left = TIME + 2 + (cell + gap) * count + indent;
         let color = if row.kind.is_failure() || row.kind == RowKind::NamedOutput {
-            "31"
+            RED
         } else {
             ""
         };
@@ -106,7 +102,7 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
         for text in wrap(&row.text(), style.width - left) {
             let mut line = vec![("", format!("{now:>TIME$}  "))];
             if cell > 0 {
-                line.extend(cells(row, before, (cell, gap), has_programs));
+                line.extend(draw_cells(row, before, (cell, gap), has_programs));
             }
             line.extend([("", " ".repeat(indent)), (color, text)]);
             add(line);
@@ -115,6 +111,18 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
         }
     }
     drawing
+}
+
+/// Returns the width of a column and the gap after it: the widest layout whose bars take at most
+/// half of `terminal_width` beside the times. Both are 0 if there is no room for bars.
+fn choose_layout(timeline: &Timeline, terminal_width: usize) -> (usize, usize) {
+    let has_programs = timeline.has_programs();
+    let room = (terminal_width - TIME) / 2;
+    let fits = |(cell, gap): &(usize, usize)| (cell + gap) * timeline.columns.len() <= room;
+    // A wide column gets one more character, for the line that shows when its programs run.
+    let widen = |(cell, gap): (usize, usize)| (cell + usize::from(has_programs && cell > 1), gap);
+    let mut layouts = CELL_LAYOUTS.into_iter().map(widen);
+    layouts.find(fits).unwrap_or((0, 0))
 }
 
 /// Adds a line that consists of pairs of a color and a text. Drops the colors and replaces the
@@ -136,7 +144,7 @@ fn add_line(drawing: &mut Text, mut line: Vec<(&'static str, String)>, style: St
 /// Draws the part of a `row` that shows the nodes' states, as pairs of a color and a text: a bar
 /// for each column, followed by a mark for the state of its programs. A bar has a label, such as
 /// `quorate`, only if its state differs from that in the row `before`.
-fn cells(
+fn draw_cells(
     row: &Row,
     before: Option<&Row>,
     (width, gap): (usize, usize),
@@ -181,7 +189,7 @@ fn cells(
 /// If a column is only one character wide, headings of up to two characters are written downwards.
 /// If any heading is longer, each heading gets its own line, and a vertical line leads down to its
 /// column.
-fn header(headings: &[String], cell: usize, gap: usize, width: usize) -> Vec<String> {
+fn draw_header(headings: &[String], cell: usize, gap: usize, width: usize) -> Vec<String> {
     let gap = " ".repeat(gap);
     if cell > 1 {
         let heading = |name: &String| format!("{:cell$}{gap}", truncate(name, cell));
@@ -190,10 +198,14 @@ fn header(headings: &[String], cell: usize, gap: usize, width: usize) -> Vec<Str
     // `cell` is 1 here, or 0 if there are no bars, which then gives no lines.
     let longest = headings.iter().map(String::len).max().unwrap_or(0) * cell;
     if longest <= 2 {
-        let character = |name: &String, line| name.chars().nth(line).unwrap_or(' ');
-        let column = |name, line| format!("{}{gap}", character(name, line));
-        let line = |line| headings.iter().map(|name| column(name, line)).collect();
-        return (0..longest).map(line).collect();
+        let mut lines = vec![String::new(); longest];
+        for (position, line) in lines.iter_mut().enumerate() {
+            for heading in headings {
+                line.push(heading.chars().nth(position).unwrap_or(' '));
+                line.push_str(&gap);
+            }
+        }
+        return lines;
     }
     let line = |(column, name): (usize, &String)| {
         truncate(&(format!("│{gap}").repeat(column) + name), width)

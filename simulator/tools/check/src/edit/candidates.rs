@@ -192,6 +192,7 @@ impl Proposals<'_> {
 
         if nodes.len() > SHORT_LIST {
             let mut kinds = BTreeSet::new();
+            // `insert` returns true only for the first node of each kind.
             nodes
                 .retain(|node| kinds.insert((config.votes(node), self.task.is_node_down(node.id))));
         }

@@ -217,6 +217,7 @@ fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), Operat
         cluster.operate(operation)?;
     }
     cluster.run_until_idle();
+    // Discard the outputs, but leave the log, which `operate_safely` reads.
     cluster.take_outputs();
     Ok(())
 }

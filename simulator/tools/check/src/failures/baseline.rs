@@ -48,6 +48,7 @@ fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), Operat
         }
     }
     cluster.run_until_idle();
+    // Discard the log and the outputs, so that copies of the cluster stay small.
     cluster.take_log();
     cluster.take_outputs();
     Ok(())
@@ -66,12 +67,15 @@ impl<'a> Baseline<'a> {
         if let Some(obstacle) = baseline.obstacle(down) {
             return Err(OperationError::NotSimulated(obstacle.to_owned()));
         }
+        // A quorum device that does not run anyway cannot fail.
         let mut down = down.to_vec();
         down.retain(|failure| *failure != SimulatedFailure::Device || baseline.device.is_some());
         // The nodes fail at once, which gives last_man_standing the least room to lower the quorum.
         let nodes = Vec::from_iter(down.iter().filter_map(SimulatedFailure::node));
-        let mut operations =
-            Vec::from_iter((!nodes.is_empty()).then_some(Operation::PowerOff(nodes)));
+        let mut operations = Vec::new();
+        if !nodes.is_empty() {
+            operations.push(Operation::PowerOff(nodes));
+        }
         let others = (0..down.len()).flat_map(|index| baseline.operations(&down, index));
         operations.extend(others.filter(|operation| !matches!(operation, Operation::PowerOff(_))));
         for operation in operations {
@@ -110,6 +114,7 @@ impl<'a> Baseline<'a> {
             setup.push(Operation::Up(started.iter().map(|node| node.id).collect()));
         }
         operate(&mut cluster, &setup)?;
+        // A node that runs without any working link is no member.
         let is_dead = |node, link: usize| addresses.dead_links.contains(&(node, link as u8));
         started.retain(|node| node.links().any(|(link, _)| !is_dead(node.id, link)));
         Ok(Baseline {
@@ -129,7 +134,8 @@ impl<'a> Baseline<'a> {
     /// starts again only on `nodes`.
     pub(super) fn has_quorum_after_start_of(&self, nodes: &[u32]) -> Result<bool, OperationError> {
         let mut cluster = self.cluster.clone();
-        operate(&mut cluster, &[Operation::Kill(ids(&self.rest(&[])))])?;
+        let all_members = ids(&self.rest(&[]));
+        operate(&mut cluster, &[Operation::Kill(all_members)])?;
         if self.server().is_some_and(|server| !nodes.contains(&server)) {
             operate(&mut cluster, &[Operation::QnetdDown])?;
         }
@@ -223,12 +229,13 @@ impl<'a> Baseline<'a> {
     /// Returns the simulator's operations, such as powering a node off, that bring about
     /// `failures[index]`. The failures before `index` are assumed to have happened already.
     fn operations(&self, failures: &[SimulatedFailure], index: usize) -> Vec<Operation> {
-        let (before, with) = (&failures[..index], &failures[..=index]);
+        let before = &failures[..index];
+        let after = &failures[..=index];
         let mut operations = match &failures[index] {
             SimulatedFailure::Node(node) => vec![Operation::PowerOff(vec![NodeId(*node)])],
             SimulatedFailure::Link(_) => {
                 let cuts = |&id: &u32| {
-                    let lost = &self.links(id, before) - &self.links(id, with);
+                    let lost = &self.links(id, before) - &self.links(id, after);
                     let node = NodeId(id);
                     lost.into_iter()
                         .map(move |link| Operation::LinkDown(Link { node, link }))
@@ -243,10 +250,10 @@ impl<'a> Baseline<'a> {
             // The server is stopped below, and a cut from the server is part of the partition.
             SimulatedFailure::Device | SimulatedFailure::CutFromServer(_) => Vec::new(),
         };
-        if self.loses_server(with) && !self.loses_server(before) {
+        if self.loses_server(after) && !self.loses_server(before) {
             operations.push(Operation::QnetdDown);
         }
-        if self.loses_server_link(with) && !self.loses_server_link(before) {
+        if self.loses_server_link(after) && !self.loses_server_link(before) {
             operations.extend(self.server().map(|server| self.partition(&[server], &[])));
         }
         operations
@@ -309,24 +316,10 @@ impl<'a> Baseline<'a> {
             Vec::from_iter((0..failures.len()).map(|index| self.operations(&failures, index)));
         let mut cluster = cluster.clone();
         operate(&mut cluster, &operations[from..].concat())?;
-        // Lists, for each part of the network, its running nodes with or without quorum.
-        let parts = |is_quorate| {
-            let is_selected =
-                |node: &NodeId| cluster.engine(*node).map(Engine::is_quorate) == Some(is_quorate);
-            let part = |group: Vec<NodeId>| {
-                Vec::from_iter(group.into_iter().filter(is_selected).map(|node| node.0))
-            };
-            cluster
-                .groups()
-                .into_iter()
-                .map(part)
-                .filter(|part| !part.is_empty())
-                .collect()
-        };
         let case = Case {
             at_once: from == 0 && failures.len() > 1,
-            quorate: parts(true),
-            inquorate: parts(false),
+            quorate: nodes_by_part(&cluster, true),
+            inquorate: nodes_by_part(&cluster, false),
             stall_ms: u64::try_from(self.stall(&failures).as_millis()).ok(),
             failures,
             operations,
@@ -354,24 +347,25 @@ impl<'a> Baseline<'a> {
         let timing = self.config.timing();
         let membership = timing.token + timing.consensus;
         let device = quorum_config(self.config.keys()).device;
-        let (Some(device), Some(_)) = (device, self.device) else {
+        // Only a device that runs can prolong the stall.
+        let Some(device) = device.filter(|_| self.device.is_some()) else {
             return membership;
         };
         let heartbeat = self.config.heartbeat();
         let misses_server = self.loses_server(failures)
             || has(|failure| matches!(failure, SimulatedFailure::CutFromServer(_)))
-            || self.server().is_some() && (splits || is_cut);
+            || (self.server().is_some() && (splits || is_cut));
         // The new membership also waits for the device's vote, but at most for `sync_timeout`. The
         // vote is delayed until the device has given up a lost server, or the server a lost node.
-        let decided = match (misses_server, loses_node) {
-            (true, _) => heartbeat.device_timeout(),
-            (false, true) => heartbeat.server_timeout(),
-            (false, false) => Duration::ZERO,
+        let vote_delay = if misses_server {
+            heartbeat.device_timeout()
+        } else if loses_node {
+            heartbeat.server_timeout()
+        } else {
+            Duration::ZERO
         };
-        decided.clamp(
-            membership,
-            membership + Duration::from_millis(device.sync_timeout.into()),
-        )
+        let sync_timeout = Duration::from_millis(device.sync_timeout.into());
+        vote_delay.clamp(membership, membership + sync_timeout)
     }
 
     /// Returns for how long the failure of a link stalls the cluster, or zero for other failures.
@@ -386,6 +380,19 @@ impl<'a> Baseline<'a> {
             _ => Duration::ZERO,
         }
     }
+}
+
+/// Lists, for each part of the network, the running nodes that have quorum if `is_quorate`, and
+/// otherwise those that lack it. Parts without such nodes are left out.
+fn nodes_by_part(cluster: &Cluster, is_quorate: bool) -> Vec<Vec<u32>> {
+    let mut parts = Vec::new();
+    for mut group in cluster.groups() {
+        group.retain(|node| cluster.engine(*node).map(Engine::is_quorate) == Some(is_quorate));
+        if !group.is_empty() {
+            parts.push(group.iter().map(|node| node.0).collect());
+        }
+    }
+    parts
 }
 
 fn ids(nodes: &[u32]) -> Vec<NodeId> {

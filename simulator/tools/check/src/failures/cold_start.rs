@@ -33,6 +33,7 @@ pub(super) fn simulate(
 ) -> Result<ColdStart, OperationError> {
     let nodes = heaviest_first(baseline);
     let mut orders = vec![nodes.clone(); 2];
+    // `false` sorts first, so the second order begins with the server's node.
     orders[1].sort_by_key(|node| Some(*node) != baseline.server());
     orders.dedup();
     let mut start = ColdStart {

@@ -136,6 +136,7 @@ pub(crate) fn simulate_failures(
         survives_links: 0,
         not_simulated: BTreeSet::new(),
         has_all_nodes: false,
+        // This holds until `admit` meets failures that cannot be simulated.
         has_all_links: true,
         has_all_splits: false,
         cases: Vec::new(),

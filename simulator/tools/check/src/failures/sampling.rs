@@ -39,16 +39,15 @@ fn tie_break_order(baseline: &Baseline<'_>) -> (Vec<u32>, usize) {
         "quorum.auto_tie_breaker_node",
         "quorum.device.net.tie_breaker",
     ];
-    let texts = Vec::from_iter(
-        keys.iter()
-            .filter_map(|key| baseline.config.keys().str(key)),
-    );
+    let settings = baseline.config.keys();
+    let texts = Vec::from_iter(keys.iter().filter_map(|key| settings.str(key)));
     let words = texts.iter().flat_map(|text| text.split([' ', '\t', ',']));
     let named = Vec::from_iter(words.filter_map(|word| word.parse::<u32>().ok()));
     let mut nodes = Vec::from_iter(baseline.members.keys().copied());
     if texts.contains(&"highest") {
         nodes.reverse();
     }
+    // The listed nodes go first, in their order. The sort is stable, so the others keep theirs.
     nodes.sort_by_key(|node| named.iter().position(|id| id == node).unwrap_or(usize::MAX));
     (nodes, named.len())
 }
@@ -97,7 +96,8 @@ pub(super) fn simulated_classes(baseline: &Baseline<'_>, classes: &[Vec<u32>]) -
         return classes.to_vec();
     }
     let nodes = heaviest_first(baseline);
-    let deciding = baseline.server().unwrap_or(tie_break_order(baseline).0[0]);
+    let (tie_winners, _) = tie_break_order(baseline);
+    let deciding = baseline.server().unwrap_or(tie_winners[0]);
     let chosen = [nodes[0], nodes[1], nodes[nodes.len() - 1], deciding];
     let is_chosen = |class: &&Vec<u32>| chosen.iter().any(|node| class.contains(node));
     classes.iter().filter(is_chosen).cloned().collect()
@@ -107,33 +107,36 @@ pub(super) fn simulated_classes(baseline: &Baseline<'_>, classes: &[Vec<u32>]) -
 /// `None` if there are too many to simulate. `classes` are groups of interchangeable nodes, so
 /// splits that take equally many nodes from each group are listed once.
 pub(super) fn all_splits(classes: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
-    let mut sizes = classes.iter().map(|class| class.len() + 1);
-    let count = sizes.try_fold(1, usize::checked_mul)?;
-    if count > MAX_SPLITS && classes.concat().len() > MAX_EXHAUSTIVE {
+    // A side can take from each class any number of nodes, from none to all.
+    let mut choices = classes.iter().map(|class| class.len() + 1);
+    let side_count = choices.try_fold(1, usize::checked_mul)?;
+    if side_count > MAX_SPLITS && classes.concat().len() > MAX_EXHAUSTIVE {
         return None;
     }
-    // Enumerate all ways to take a number of nodes from each class.
-    let mut counts = vec![vec![]];
+    // List all sides, each as the numbers of nodes that it takes from the classes.
+    let mut sides: Vec<Vec<usize>> = vec![Vec::new()];
     for class in classes {
-        let longer = |count: &Vec<usize>| {
-            let count = count.clone();
-            (0..=class.len()).map(move |more| [&count[..], &[more]].concat())
-        };
-        counts = counts.iter().flat_map(longer).collect();
+        let mut longer_sides = Vec::new();
+        for side in &sides {
+            longer_sides.extend((0..=class.len()).map(|taken| [&side[..], &[taken]].concat()));
+        }
+        sides = longer_sides;
     }
-    let rest = |counts: &[usize]| {
-        let counts = counts.iter().zip(classes);
-        Vec::from_iter(counts.map(|(count, class)| class.len() - count))
-    };
-    // Keep each split from one of its sides only, and drop the split with an empty side.
-    counts.retain(|count| *count >= rest(count) && rest(count).iter().any(|count| *count > 0));
-    let part = |counts: &Vec<usize>| {
-        let counts = counts.iter().zip(classes);
-        let mut part = Vec::from_iter(counts.flat_map(|(count, class)| class[..*count].to_vec()));
-        part.sort_unstable();
-        part
-    };
-    Some(counts.iter().map(part).collect())
+    let mut splits = Vec::new();
+    for side in sides {
+        let mut nodes: Vec<u32> = Vec::new();
+        let mut other_side: Vec<usize> = Vec::new();
+        for (class, &taken) in classes.iter().zip(&side) {
+            nodes.extend_from_slice(&class[..taken]);
+            other_side.push(class.len() - taken);
+        }
+        // Keep each split from one of its sides only, and drop the split with an empty side.
+        if side >= other_side && other_side.iter().any(|count| *count > 0) {
+            nodes.sort_unstable();
+            splits.push(nodes);
+        }
+    }
+    Some(splits)
 }
 
 /// Chooses a few network splits to simulate in a cluster that is too large for trying all, and
@@ -144,15 +147,13 @@ pub(super) fn all_splits(classes: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
 pub(super) fn some_splits(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
     let nodes = heaviest_first(baseline);
     let votes = Vec::from_iter(nodes.iter().map(|node| baseline.members[node]));
-    let half = Vec::from_iter(
-        closest_to_half(&votes)
-            .into_iter()
-            .map(|index| nodes[index]),
-    );
-    let less = &half[..half.len().saturating_sub(1)];
-    let mut parts =
-        Vec::from([&half[..], less, &nodes[..1], &nodes[nodes.len() - 1..]].map(<[u32]>::to_vec));
-    parts.retain(|part| (1..nodes.len()).contains(&part.len()));
+    let half_indexes = closest_to_half(&votes);
+    let half = Vec::from_iter(half_indexes.into_iter().map(|index| nodes[index]));
+    let half_minus_one = half[..half.len().saturating_sub(1)].to_vec();
+    let heaviest = nodes[..1].to_vec();
+    let lightest = nodes[nodes.len() - 1..].to_vec();
+    let mut parts = vec![half, half_minus_one, heaviest, lightest];
+    parts.retain(|part| !part.is_empty() && part.len() < nodes.len());
     parts.iter_mut().for_each(|part| part.sort_unstable());
     parts.sort();
     parts.dedup();

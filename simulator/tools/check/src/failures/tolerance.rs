@@ -141,6 +141,7 @@ fn lose(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Case, OperationError> 
 fn limit_by_all_sets(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, OperationError> {
     let mut limit = Limit::default();
     while limit.fatal.is_none() && limit.nodes + 1 < nodes.len() {
+        // Each set of nodes is a bit mask. Take the sets with one node more than the limit.
         let sets =
             (0..1_u32 << nodes.len()).filter(|set| set.count_ones() as usize == limit.nodes + 1);
         let case = |set| lose(baseline, &subset(nodes, set));

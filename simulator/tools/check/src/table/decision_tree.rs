@@ -83,20 +83,18 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
         return vec![(Vec::new(), cases)];
     }
     // A rule may name a node only if the loss of each class of nodes was simulated.
-    let mut unique = Vec::new();
+    let mut nameable = Vec::new();
     if failures.has_all_nodes {
-        unique = nameable_nodes(failures);
+        nameable = nameable_nodes(failures);
     }
-    let unique = unique.into_iter();
-    let properties = unique
-        .clone()
-        .map(Property::Has)
-        .chain([Property::Votes, Property::Nodes]);
-    let properties = properties
-        .chain((0..MAX_LINKS).map(Property::HasLink))
-        .chain(unique.map(Property::BeginsWith));
-    let divisions = properties.map(|property| group_by(failures, property, &cases));
-    let undecided = |groups: &[(Rule, Vec<&Case>)]| {
+    // Of properties that divide equally well, the first in this list wins.
+    let mut properties = Vec::from_iter(nameable.iter().copied().map(Property::Has));
+    properties.extend([Property::Votes, Property::Nodes]);
+    properties.extend((0..MAX_LINKS).map(Property::HasLink));
+    properties.extend(nameable.iter().copied().map(Property::BeginsWith));
+    let group_cases = |property| group_by(failures, property, &cases);
+    let divisions = properties.into_iter().map(group_cases);
+    let count_undecided = |groups: &[(Rule, Vec<&Case>)]| {
         let mixed = groups
             .iter()
             .filter(|(_, cases)| !has_one_outcome(failures, cases));
@@ -105,9 +103,10 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
     // Prefer the division that decides the most cases, and then the one with the fewest groups.
     let best = divisions
         .filter(|groups| groups.len() > 1)
-        .min_by_key(|groups| (undecided(groups), groups.len()));
+        .min_by_key(|groups| (count_undecided(groups), groups.len()));
     // If no property tells the cases apart, each case becomes a group of its own.
     let Some(best) = best else {
+        // `Identity` has no values, so its range is never used.
         let rule = Rule {
             property: Property::Identity,
             range: (0, 0),
@@ -116,11 +115,14 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
         return cases.into_iter().map(alone).collect();
     };
     // Divide each group further, and put its rule before the rules of its subgroups.
-    let inner = |(rule, cases)| {
-        let groups = divide(failures, cases).into_iter();
-        groups.map(move |(rules, cases)| ([vec![rule], rules].concat(), cases))
-    };
-    best.into_iter().flat_map(inner).collect()
+    let mut groups = Vec::new();
+    for (rule, cases) in best {
+        for (mut rules, subgroup) in divide(failures, cases) {
+            rules.insert(0, rule);
+            groups.push((rules, subgroup));
+        }
+    }
+    groups
 }
 
 /// Divides simulated failures into groups by their value of `property`, such as the number of lost
@@ -167,33 +169,25 @@ fn group_by<'a>(
 /// that select the row's cases. For example, `2 nodes` becomes `2 nodes including pve1`.
 pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<'_>) -> String {
     let mut label = label.to_owned();
-    let mut phrases = Vec::new();
-    // Collect the nodes that the rules require among the failed nodes (1), and those that they
-    // exclude (0).
-    let named = |value| {
-        let node = |rule: &Rule| match rule.property {
-            Property::Has(node) if rule.range.0 == value => Some(node),
-            _ => None,
-        };
-        Vec::from_iter(rules.iter().filter_map(node))
-    };
-    let (with, without) = (named(1), named(0));
+    let mut phrases: Vec<String> = Vec::new();
+    let with = nodes_by_presence(rules, true);
+    let without = nodes_by_presence(rules, false);
     let side = split(failures, cases[0]).map(|split| match split.kind {
         FailureKind::Uneven(_) => "the smaller side",
         _ => "the other side",
     });
     let list = |nodes: &[u32], conjunction| names(failures, nodes, conjunction);
-    let first = lost(cases[0]);
+    let first_lost = lost(cases[0]);
+    let node_count = plural(first_lost.len(), "node");
     let is_unique = |node: &u32| failures.classes.contains(&vec![*node]);
+    let loses_no_others = |case: &&Case| lost(case).iter().all(|node| first_lost.contains(node));
     // If the rules leave only one set of lost nodes, the label names these nodes directly.
     let is_one_set = side.is_none()
         && !(with.is_empty() && without.is_empty())
-        && first.iter().all(is_unique)
-        && cases
-            .iter()
-            .all(|case| lost(case).iter().all(|node| first.contains(node)));
+        && first_lost.iter().all(is_unique)
+        && cases.iter().all(loses_no_others);
     if is_one_set {
-        label = label.replace(&plural(first.len(), "node"), &list(&first, "and"));
+        label = label.replace(&node_count, &list(&first_lost, "and"));
     } else {
         let (has, lacks) = if side.is_some() {
             ("with", "without")
@@ -203,39 +197,53 @@ pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<
         phrases.extend((!with.is_empty()).then(|| format!("{has} {}", list(&with, "and"))));
         phrases.extend((!without.is_empty()).then(|| format!("{lacks} {}", list(&without, "or"))));
     }
-    // Add a phrase for each rule that is not about the presence of a node.
-    for Rule { property, range } in rules {
-        let (low, high) = range;
-        let amount = |of| {
-            if low == high {
-                plural(low, of)
-            } else {
-                format!("{low} to {high} {of}s")
-            }
-        };
-        let not = if *low == 0 { "not " } else { "" };
-        phrases.push(match property {
-            Property::Has(_) => continue,
-            Property::Votes => format!("with {}", amount("vote")),
-            Property::Nodes => format!("of {}", amount("node")),
-            Property::HasLink(link) => format!("{not}link {link}"),
-            Property::BeginsWith(node) => format!("{not}{} first", name(failures, *node)),
-            Property::Identity => {
-                format!("namely {}", list(&failed_nodes(failures, cases[0]), "and"))
-            }
-        });
+    let word = |rule: &Rule| word_rule(failures, rule, cases[0]);
+    phrases.extend(rules.iter().filter_map(word));
+    if phrases.is_empty() {
+        return label;
     }
     // Attach the phrases to the side of a split, to the number of nodes, or else in parentheses.
-    match (side, phrases.join(", ")) {
-        _ if phrases.is_empty() => label,
-        (Some(side), phrases) => format!("{label}, {side} {phrases}"),
-        (None, phrases) => {
-            let nodes = plural(first.len(), "node");
-            if label.contains(&nodes) && !phrases.contains("link ") {
-                label.replace(&nodes, &format!("{nodes} {phrases}"))
-            } else {
-                format!("{label} ({phrases})")
-            }
-        }
+    let phrases = phrases.join(", ");
+    if let Some(side) = side {
+        format!("{label}, {side} {phrases}")
+    } else if label.contains(&node_count) && !phrases.contains("link ") {
+        label.replace(&node_count, &format!("{node_count} {phrases}"))
+    } else {
+        format!("{label} ({phrases})")
     }
+}
+
+/// Returns the nodes that `rules` require among the failed nodes if `is_present`, and otherwise the
+/// nodes that they exclude.
+fn nodes_by_presence(rules: &[Rule], is_present: bool) -> Vec<u32> {
+    let node = |rule: &Rule| match rule.property {
+        Property::Has(node) if rule.range.0 == u64::from(is_present) => Some(node),
+        _ => None,
+    };
+    rules.iter().filter_map(node).collect()
+}
+
+/// Puts a rule into words, such as `with 2 to 3 votes`. `example` is a case that the rule selects.
+/// Returns `None` for a rule about the presence of a node, because such rules are worded together.
+fn word_rule(failures: &Failures, rule: &Rule, example: &Case) -> Option<String> {
+    let (low, high) = rule.range;
+    let amount = |of| {
+        if low == high {
+            plural(low, of)
+        } else {
+            format!("{low} to {high} {of}s")
+        }
+    };
+    let not = if low == 0 { "not " } else { "" };
+    Some(match rule.property {
+        Property::Has(_) => return None,
+        Property::Votes => format!("with {}", amount("vote")),
+        Property::Nodes => format!("of {}", amount("node")),
+        Property::HasLink(link) => format!("{not}link {link}"),
+        Property::BeginsWith(node) => format!("{not}{} first", name(failures, node)),
+        Property::Identity => {
+            let nodes = failed_nodes(failures, example);
+            format!("namely {}", names(failures, &nodes, "and"))
+        }
+    })
 }

@@ -142,6 +142,7 @@ pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
     {
         sides.reverse();
     }
+    // Choose the variant here, and give it the favored side below.
     let kind = if order.is_eq() {
         FailureKind::Halves
     } else {

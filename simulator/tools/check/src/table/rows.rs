@@ -120,6 +120,7 @@ impl Table<'_> {
             _ => labels(self, kinds).join(" and "),
         };
         if !self.order_matters(&cases) {
+            // Put simultaneous failures first, because a row's first case is its example.
             cases.sort_by_key(|case| !case.at_once);
             return self.add_rows(&label, cases);
         }
@@ -174,6 +175,7 @@ impl Table<'_> {
         });
         for group in divide(self.failures, cases) {
             let (rules, cases) = &group;
+            // Only a label that begins with a count, such as `1 node`, can follow "any".
             let is_any = is_complete && rules.is_empty() && label.starts_with(['1', '2']);
             let any = if is_any { "any " } else { "" };
             self.add_row(

@@ -193,6 +193,7 @@ impl<'a> Summary<'a> {
                 names(self.failures, ids, "and")
             )
         };
+        // With five or more different numbers of votes, state only their range.
         let shares = match Vec::from_iter(by_votes.keys())[..] {
             [] | [_] => None,
             [least, _, _, _, .., most] => Some(format!("a node has {least} to {most} votes")),

@@ -27,19 +27,20 @@ pub(super) fn procedure(
     }
     // `node` is the target of the change of votes, and only the `others` may fail.
     let mut others = state.nodes_in(DaemonState::Up);
-    let node = take(rng, &mut others)?;
+    let node = take_random(rng, &mut others)?;
     let total = state.nodes.len() as u32;
     let expect = |votes| Operation::SetExpected(ExpectedVotes { node, votes });
-    let give = |votes| {
+    let set_votes = |votes| {
         Operation::SetVotes(Votes {
             node,
             votes,
             on: None,
         })
     };
+    // Draws a failure of up to `count` of the other nodes.
     let fail = |rng: &mut Rng, count| {
         let mut left = others.clone();
-        let mut victims = Vec::from_iter((0..count).map_while(|_| take(rng, &mut left)));
+        let mut victims = Vec::from_iter((0..count).map_while(|_| take_random(rng, &mut left)));
         victims.sort_unstable();
         failure(kinds, victims, state)
     };
@@ -47,32 +48,40 @@ pub(super) fn procedure(
     // Forcing quorum risks a split brain, so it is ruled out if votes must stay safe.
     let may_override = state.votes.is_none();
     // One procedure in four is a single change to a random number of votes.
-    let steps = match (kind, rng.below(4_u32)) {
-        (StepKind::SetVotes, 0) => {
-            let on = Some(take(rng, &mut state.nodes_in(DaemonState::Up))?);
-            let votes = rng.below(4);
-            vec![Some(Operation::SetVotes(Votes { on, node, votes }))]
-        }
+    let variant = rng.below(4_u32);
+    let is_single_change = variant == 0;
+    // A step is `None` if it is a node failure that is not possible.
+    let steps = if kind == StepKind::SetVotes && is_single_change {
+        let on = Some(take_random(rng, &mut state.nodes_in(DaemonState::Up))?);
+        let votes = rng.below(4);
+        vec![Some(Operation::SetVotes(Votes { on, node, votes }))]
+    } else if kind == StepKind::SetVotes {
         // Take the node's vote away, fail a minority, and give the node one vote again.
-        (StepKind::SetVotes, _) => vec![Some(give(0)), fail(rng, minority), Some(give(1))],
-        (_, 0) => vec![Some(expect(1 + rng.below(2 * total)))],
+        let loss = fail(rng, minority);
+        vec![Some(set_votes(0)), loss, Some(set_votes(1))]
+    } else if is_single_change {
+        let votes = 1 + rng.below(2 * total);
+        vec![Some(expect(votes))]
+    } else if variant == 1 && may_override {
         // Imitate an administrator who forces quorum on the last surviving node, as with Proxmox's
         // `pvecm expected 1`.
-        (_, 1) if may_override => vec![failure(kinds, others.clone(), state), Some(expect(1))],
+        vec![failure(kinds, others.clone(), state), Some(expect(1))]
+    } else {
         // Raise the expected votes until quorum needs a vote from every node, fail one node, and
         // lower them again.
-        _ => vec![
-            Some(expect(2 * total - 1)),
-            fail(rng, 1),
-            Some(expect(total)),
-        ],
+        let loss = fail(rng, 1);
+        vec![Some(expect(2 * total - 1)), loss, Some(expect(total))]
     };
     Some(steps.into_iter().flatten().collect())
 }
 
 /// Removes a random node from `nodes`, and returns that node.
-fn take(rng: &mut Rng, nodes: &mut Vec<NodeId>) -> Option<NodeId> {
-    (!nodes.is_empty()).then(|| nodes.remove(rng.below(nodes.len())))
+fn take_random(rng: &mut Rng, nodes: &mut Vec<NodeId>) -> Option<NodeId> {
+    if nodes.is_empty() {
+        return None;
+    }
+    let index = rng.below(nodes.len());
+    Some(nodes.remove(index))
 }
 
 /// Returns an operation that kills, powers off or isolates `victims`, if `kinds` allows any of

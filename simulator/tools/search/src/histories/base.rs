@@ -97,6 +97,7 @@ impl BaseScenario {
             may_kill: false,
             is_complete: false,
         };
+        // `value` inserts this default unless the scenario has the key.
         base.value("expect", "exit_code", 0.into());
         // A quorum device can briefly leave both sides of a split quorate, which is no bug of the
         // programs.

@@ -106,6 +106,7 @@ impl Aims {
         // Allow more draws than candidates, because a drawn failure may be impossible.
         let candidates = (0..4 * CANDIDATES).filter_map(draw).take(CANDIDATES);
         let (aim, point, operation) =
+            // An aim that was never tried has the count `None`, which is less than any number.
             candidates.min_by_key(|(aim, ..)| self.0.get(aim).copied())?;
         *self.0.entry(aim).or_default() += 1;
 
@@ -114,6 +115,7 @@ impl Aims {
         let rest = history.steps.split_off(point.steps);
         let when = trigger(point, &mut random.rng)?;
         history.steps.push(Step::new(0, when, Some(operation)));
+        // Drop the later steps (30 percent), keep them (30 percent), or draw up to 6 new ones.
         match random.rng.below(100_usize) {
             // End at the inserted failure, so that no later step cures the damage before it shows.
             0..30 => {}

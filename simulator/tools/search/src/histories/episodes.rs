@@ -112,7 +112,7 @@ struct Episodes<'a, 'b> {
     /// messages. `None` if the step causes none.
     round: Option<Round>,
     /// The kind of the most recently generated failure.
-    last: Option<StepKind>,
+    last_failure: Option<StepKind>,
     /// The node that the latest generated failure or repair has affected, or the first one if it
     /// has affected several. After a repair, this tells which node is rejoining the cluster.
     victim: Option<NodeId>,
@@ -139,7 +139,7 @@ pub(super) fn add_episodes<'a>(
         state,
         repairs: Vec::new(),
         round,
-        last: None,
+        last_failure: None,
         victim: None,
     }
     .fill();
@@ -181,7 +181,7 @@ impl Episodes<'_, '_> {
     /// causing one. `is_ending` says that the scenario is nearly out of steps. All earlier failures
     /// are then repaired first, so that only the final failure stays in effect.
     fn repair_percent(&self, is_ending: bool) -> usize {
-        match self.last {
+        match self.last_failure {
             _ if self.repairs.is_empty() || self.random.has_plan() => 0,
             _ if is_ending => 100,
             _ if !self.state.has_majority() => REPAIR_WITHOUT_MAJORITY_PERCENT,
@@ -296,21 +296,21 @@ impl Episodes<'_, '_> {
         // Seeds 0, 2, 4 and 6 get the four kinds in order, and so on.
         let seed = self.history.seed;
         let kind = KINDS[(seed / 2 % 4) as usize];
-        let is_due =
-            seed % 2 == 0 && self.generator.kinds().contains(&kind) && !self.random.has_plan();
-        let (true, Some(round), Some(&node)) =
-            (is_due, self.round, self.state.largest_group().first())
-        else {
+        if seed % 2 != 0 || !self.generator.kinds().contains(&kind) || self.random.has_plan() {
+            return false;
+        }
+        let Some(round) = self.round else {
+            return false;
+        };
+        let Some(&node) = self.state.largest_group().first() else {
             return false;
         };
         let Some((kind, operation)) = self.random.aimed_failure(Some(kind), node, &self.state)
         else {
             return false;
         };
-        let when = self
-            .generator
-            .timing(&mut self.random.rng)
-            .before_first_message(kind, node, round.since);
+        let timing = self.generator.timing(&mut self.random.rng);
+        let when = timing.before_first_message(kind, node, round.since);
         self.add(when, operation);
         true
     }
@@ -321,7 +321,10 @@ impl Episodes<'_, '_> {
     /// If a node is rejoining, the failure sometimes hits all of its peers. `is_last` marks the
     /// scenario's final step, and rules that choice out.
     fn fail_in_round(&mut self, is_last: bool) -> bool {
-        let (Some(round), false) = (self.round, self.random.has_plan()) else {
+        if self.random.has_plan() {
+            return false;
+        }
+        let Some(round) = self.round else {
             return false;
         };
         let random = &mut *self.random;
@@ -333,38 +336,39 @@ impl Episodes<'_, '_> {
             // Begin at once, so that the refusals meet the calls by which the returning programs
             // subscribe, and the state transfer of whichever node sends it.
             if let Some((kind, operation)) = random.refusals(&self.state) {
-                self.last = Some(kind);
+                self.last_failure = Some(kind);
                 self.add(Some(When::After(Duration::ZERO)), operation);
                 return true;
             }
         }
-        if let (Some(node), true) = (
-            round.returning,
-            !is_last && random.rng.one_in(LOSS_OF_PEERS_ONE_IN),
-        ) {
+        let loses_peers = !is_last && random.rng.one_in(LOSS_OF_PEERS_ONE_IN);
+        if let Some(node) = round.returning.filter(|_| loses_peers) {
             // Fail all peers, so that the returning node must take over before it has their state.
             if let Some((kind, operation)) = random.loss_of_peers(node, &self.state) {
                 self.add_in_round(round, node, kind, operation);
                 return true;
             }
         }
-        let node = match (random.rng.below(100_u32), round.returning) {
-            // Programs commonly make the node with the lowest id their coordinator.
-            (0..50, _) => lowest,
-            (50..80, Some(returning)) => returning,
+        // Half of the failures hit the lowest id, which programs commonly make their coordinator.
+        // A further 30 percent hit the returning node, if there is one.
+        let percentile = random.rng.below(100_u32);
+        let node = match round.returning {
+            _ if percentile < 50 => lowest,
+            Some(returning) if percentile < 80 => returning,
             _ => random.rng.pick(&members),
         };
         // A node that has just recovered often fails again in the same way.
         let relapses = Some(node) == round.returning && random.rng.chance(RELAPSE_PERCENT);
-        // Only the first draw repeats the previous kind, because `take` clears it.
-        let mut again = if relapses { self.last } else { None };
-        let mut drawn =
-            (0..ATTEMPTS).filter_map(|_| random.aimed_failure(again.take(), node, &self.state));
-        let Some((kind, operation)) = drawn.next() else {
-            return false;
-        };
-        self.add_in_round(round, node, kind, operation);
-        true
+        let mut wanted_kind = if relapses { self.last_failure } else { None };
+        for _ in 0..ATTEMPTS {
+            if let Some((kind, operation)) = random.aimed_failure(wanted_kind, node, &self.state) {
+                self.add_in_round(round, node, kind, operation);
+                return true;
+            }
+            // Only the first attempt repeats the previous kind.
+            wanted_kind = None;
+        }
+        false
     }
 
     /// Appends the failure `operation` to the generated scenario, timed to strike at a library call
@@ -372,11 +376,9 @@ impl Episodes<'_, '_> {
     /// test react to the previous step.
     fn add_in_round(&mut self, round: Round, node: NodeId, kind: StepKind, operation: Operation) {
         let rng = &mut self.random.rng;
-        let when = self
-            .generator
-            .timing(rng)
-            .in_round(rng, kind, node, round.since);
-        self.last = Some(kind);
+        let timing = self.generator.timing(rng);
+        let when = timing.in_round(rng, kind, node, round.since);
+        self.last_failure = Some(kind);
         self.add(Some(when), operation);
     }
 
@@ -384,19 +386,18 @@ impl Episodes<'_, '_> {
     /// message of the programs. Appends nothing if the chosen failure is impossible in the
     /// cluster's state.
     fn fail(&mut self) {
-        let Some((kind, operation)) = self.random.next_failure(self.last, &self.state) else {
+        let drawn = self.random.next_failure(self.last_failure, &self.state);
+        let Some((kind, operation)) = drawn else {
             return;
         };
         let is_unnoticed = self
             .round
             .is_some_and(|round| round.returning.is_none() && round.since.is_some());
-        let when = match self.random.rng.below(100_u32) {
-            // Fail before the cluster has detected the previous failure, so that both failures
-            // cause a single membership change.
-            0..40 if is_unnoticed => Some(When::After(Duration::ZERO)),
-            _ => None,
-        };
-        self.last = kind;
+        // In 40 percent of the cases, fail before the cluster has detected the previous failure, so
+        // that both failures cause a single membership change.
+        let follows_at_once = self.random.rng.below(100_u32) < 40;
+        let when = (follows_at_once && is_unnoticed).then_some(When::After(Duration::ZERO));
+        self.last_failure = kind;
         self.add(when, operation);
     }
 
@@ -415,16 +416,18 @@ impl Episodes<'_, '_> {
             0
         };
         let mut repair = self.repairs.remove(at);
-        if self.repairs.len() > 1 || rng.one_in(JOINT_REPAIR_ONE_IN) {
+        let is_joint = self.repairs.len() > 1 || rng.one_in(JOINT_REPAIR_ONE_IN);
+        if is_joint {
             // Repair several nodes in one step, because separate repairs would use up the step
             // limit.
             let key = repair.key();
-            let alike = self
-                .repairs
-                .iter()
-                .filter(|it| it.key() == key && !rng.one_in(OMIT_FROM_REPAIR_ONE_IN));
             if let Some(nodes) = repair.nodes_mut() {
-                nodes.extend(alike.flat_map(victims));
+                for alike in self.repairs.iter().filter(|other| other.key() == key) {
+                    let is_omitted = rng.one_in(OMIT_FROM_REPAIR_ONE_IN);
+                    if !is_omitted {
+                        nodes.extend(victims(alike));
+                    }
+                }
                 nodes.sort_unstable();
             }
         }

@@ -54,6 +54,7 @@ pub(super) fn draw(rng: &mut Rng, services: &[Service]) -> String {
 /// test are known to use. Any other service may be chosen too, because programs may need further
 /// services after a failure.
 pub(super) fn draw_refusal(rng: &mut Rng, services: &[Service]) -> String {
+    // Two draws in five refuse requests, and the others refuse connections.
     match rng.below(5_u32) {
         0 => BUSY.to_owned(),
         1 => format!("{BUSY}{FOR_LONG}"),

@@ -36,6 +36,7 @@ impl Generator {
         // Limit the seed to 63 bits, because TOML integers are signed.
         history.seed = seed & i64::MAX as u64;
         // Delay threads in only half of the histories, because some bugs need programs to be fast.
+        // The inverted seed makes this draw independent of the draws for the steps.
         history.stalls = self.is_repeatable() && Rng::new(!seed).one_in(STALLS_ONE_IN);
         // Delay child processes only if SIGSTOP steps are enabled: a program that need not survive
         // a stopped process need not survive a slow process either.
@@ -43,7 +44,8 @@ impl Generator {
             && self.kinds.contains(&StepKind::Sigstop)
             && self.base.table.get("stalls") != Some(&false.into());
         let mut random = RandomSteps::new(self, seed);
-        if self.is_repeatable() && random.rng.chance(EPISODES_PERCENT) {
+        let has_episodes = self.is_repeatable() && random.rng.chance(EPISODES_PERCENT);
+        if has_episodes {
             add_episodes(self, &mut history, &mut random);
         } else {
             let count = 1 + random.rng.below(self.steps.max(1));
@@ -92,9 +94,9 @@ impl Generator {
     pub(super) fn finish(&self, history: History, random: &mut RandomSteps<'_>) -> History {
         let mut history = history.made_valid();
         history.steps.truncate(self.steps);
-        if !self.scenario().properties.progress.is_empty()
-            && random.rng.chance(END_WITHOUT_MINORITY_PERCENT)
-        {
+        let tests_progress = !self.scenario().properties.progress.is_empty();
+        let ends_on_failure = tests_progress && random.rng.chance(END_WITHOUT_MINORITY_PERCENT);
+        if ends_on_failure {
             self.end_without_minority(&mut history, random);
         }
         let cuts_power = |step: &Step| matches!(step.operation, Some(Operation::PowerOff(_)));
@@ -130,14 +132,16 @@ impl Generator {
         let Some(last) = history.steps.last_mut() else {
             return;
         };
-        if let (Some(Operation::Signal(sent)), true) =
-            (&last.operation, random.rng.chance(FINAL_POWER_CUT_PERCENT))
-        {
-            let cut = Operation::PowerOff(vec![sent.node]);
-            state.carry_out(&cut);
-            if self.kinds.contains(&StepKind::PowerOff) && state.has_majority() {
-                last.operation = Some(cut);
+        let prefers_power_cut = random.rng.chance(FINAL_POWER_CUT_PERCENT);
+        let cut = match &last.operation {
+            Some(Operation::Signal(sent)) if prefers_power_cut => {
+                Operation::PowerOff(vec![sent.node])
             }
+            _ => return,
+        };
+        state.carry_out(&cut);
+        if self.kinds.contains(&StepKind::PowerOff) && state.has_majority() {
+            last.operation = Some(cut);
         }
     }
 }

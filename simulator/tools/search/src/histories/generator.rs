@@ -37,6 +37,7 @@ impl Generator {
     #[must_use]
     pub fn new(mut base: BaseScenario, kinds: &[StepKind], steps: usize) -> Self {
         if !base.has_safe_votes && kinds.iter().any(|kind| kind.changes_votes()) {
+            // `value` inserts this default unless the scenario has the key.
             base.value("expect", "violations", "any".into());
         }
         if base.scenario().relies_on_fencing {

@@ -88,8 +88,8 @@ impl History {
     /// Returns whether the search has enabled delays of threads or child processes that the user's
     /// scenario does not ask for.
     pub(crate) fn has_added_delays(&self) -> bool {
-        let is_open = |key| !self.base.table.contains_key(key);
-        (self.stalls && is_open("stalls")) || (self.slow_children && is_open("slow_children"))
+        let is_unset = |key| !self.base.table.contains_key(key);
+        (self.stalls && is_unset("stalls")) || (self.slow_children && is_unset("slow_children"))
     }
 
     /// Returns whether the scenario schedules programs deterministically, from a seed.
@@ -159,11 +159,11 @@ impl History {
     /// Returns whether power cuts in this history discard writes that were not synced to disk.
     #[must_use]
     pub fn loses_writes(&self) -> bool {
-        let mut own = self.base.scenario().setup.iter();
-        let by_itself = own.any(|operation| matches!(operation, Operation::LoseWrites(_)));
-        self.losses
-            .as_ref()
-            .map_or(by_itself, |losses| *losses != Losses::All(false))
+        if let Some(losses) = &self.losses {
+            return *losses != Losses::All(false);
+        }
+        let mut setup = self.base.scenario().setup.iter();
+        setup.any(|operation| matches!(operation, Operation::LoseWrites(_)))
     }
 
     /// Returns the history without the random steps that the state of the nodes makes impossible,
@@ -173,9 +173,9 @@ impl History {
         let mut state = self.base.state();
         // Track the time since a node began a clean shutdown. Assume that the base scenario's last
         // step began a shutdown.
-        let own = self.base.scenario().steps.last();
-        let mut stopping = own.map(|_| Duration::ZERO);
-        let mut was_device = false;
+        let has_own_steps = !self.base.scenario().steps.is_empty();
+        let mut stopping = has_own_steps.then_some(Duration::ZERO);
+        let mut follows_device = false;
         self.steps.retain_mut(|step| {
             let possible = step.operation.as_ref().and_then(|op| state.possible(op));
             let Some(operation) = possible else {
@@ -206,15 +206,13 @@ impl History {
                     operation,
                     Operation::Qdevice(_) | Operation::QnetdDown | Operation::QnetdUp
                 );
-            let follows_device = std::mem::replace(&mut was_device, is_device);
-            if stopping.is_some_and(|since| since < STOPPING)
-                || matches!(operation, Operation::Reload(_))
-                || is_device
-                || follows_device
-            {
+            let is_reload = matches!(operation, Operation::Reload(_));
+            let overlaps_shutdown = stopping.is_some_and(|since| since < STOPPING);
+            if overlaps_shutdown || is_reload || is_device || follows_device {
                 step.when = When::Idle;
                 stopping = None;
             }
+            follows_device = is_device;
             if matches!(operation, Operation::Leave(_)) {
                 stopping = Some(Duration::ZERO);
             }
@@ -232,7 +230,7 @@ impl History {
             .filter_map(switch)
             .map(|(name, _)| name)
             .collect();
-        let tables: Vec<_> = used
+        let fault_tables: Vec<_> = used
             .into_iter()
             .flat_map(|name| faults::tables(name))
             .collect();
@@ -248,14 +246,14 @@ impl History {
                 state.carry_out(operation);
             }
             let is_up = |node| state.nodes.get(node) == Some(&DaemonState::Up);
-            let checks = check.is_some_and(|check| check.always && is_up(&check.node));
-            if let (Some(command), true) = (&command, checks) {
+            let runs_check = check.is_some_and(|check| check.always && is_up(&check.node));
+            if let Some(command) = command.as_ref().filter(|_| runs_check) {
                 text += &format!("check = {command}\n");
             }
             steps.push(text);
         }
         steps.extend(command.map(|command| format!("[[step]]\ncheck = {command}\n")));
-        self.scenario_with(&tables.join("\n"), &steps.join("\n"))
+        self.scenario_with(&fault_tables.join("\n"), &steps.join("\n"))
     }
 
     /// Returns the text of a scenario file: the user's scenario, plus the generated TOML in
@@ -280,7 +278,9 @@ impl History {
             base.table.entry("slow_children").or_insert(true.into());
         }
         let reloads = |step: &Step| matches!(step.operation, Some(Operation::Reload(_)));
-        if let (Some((_, text)), true) = (&self.base.added_node, self.steps.iter().any(reloads)) {
+        let has_reload = self.steps.iter().any(reloads);
+        if let Some((_, text)) = self.base.added_node.as_ref().filter(|_| has_reload) {
+            // `value` inserts the corosync.conf that a generated reload needs.
             base.value("files", ADDED_NODE, text.as_str().into());
         }
         // Take `[expect]` out, so that it can be written after the steps.
@@ -328,7 +328,8 @@ impl History {
         let state = self.state_after(self.len());
         let heals = !scenario.programs.is_empty() && scenario.properties.progress.is_empty();
         let mut repairs = state.repairs(&scenario.programs, heals);
-        if let (Some(check), false) = (check, heals) {
+        // Unless all nodes start anyway, start the one that runs the check command.
+        if let Some(check) = check.filter(|_| !heals) {
             repairs.extend(state.possible(&Operation::PowerOn(vec![check.node])));
             repairs.extend(state.possible(&Operation::Up(vec![check.node])));
             repairs.dedup();

@@ -257,9 +257,12 @@ impl<'a> RandomSteps<'a> {
             .filter(|kind| kind.aimed_weight() > 0.0)
             .or_else(|| weighted(&mut self.rng, &kinds))?;
         // For this one draw, make `operation` choose `node` and never a repair.
-        (self.target, self.keeps_target, self.is_aimed) = (Some(node), true, true);
+        self.target = Some(node);
+        self.keeps_target = true;
+        self.is_aimed = true;
         let operation = self.operation(kind, state);
-        (self.keeps_target, self.is_aimed) = (false, false);
+        self.keeps_target = false;
+        self.is_aimed = false;
         Some((kind, state.possible(&operation?)?))
     }
 
@@ -318,7 +321,6 @@ impl<'a> RandomSteps<'a> {
     /// possible minority, taken from the nodes of the current majority. Returns `None` if the
     /// search may not partition the network.
     pub(super) fn other_majority(&mut self, state: &PredictedState) -> Option<Operation> {
-        // Cut off the largest possible minority, taken from the nodes of the current majority.
         let mut leaving = state.largest_group();
         while 2 * leaving.len() >= state.nodes.len() {
             leaving.remove(self.rng.below(leaving.len()));
@@ -336,11 +338,13 @@ impl<'a> RandomSteps<'a> {
     fn weighted_kind(&mut self, kinds: &[StepKind]) -> Option<StepKind> {
         let total: u64 = kinds.iter().map(|kind| kind.weight()).sum();
         let mut left = self.rng.below(total);
-        kinds.iter().copied().find(|kind| {
-            let found = left < kind.weight();
-            left = left.saturating_sub(kind.weight());
-            found
-        })
+        for &kind in kinds {
+            if left < kind.weight() {
+                return Some(kind);
+            }
+            left -= kind.weight();
+        }
+        None
     }
 
     /// Randomly chooses which of `kinds` one generated scenario may use, so that different
@@ -357,12 +361,14 @@ impl<'a> RandomSteps<'a> {
             *kind == StepKind::Up || failures.is_empty() || self.rng.one_in(MILD_FAULT_ONE_IN)
         });
         // Favour disk and clock faults: they are off by default, so the user has asked for them.
+        // Each is chosen with a chance of 2 in `count + 2`.
         let asked = kinds.iter().filter(|kind| kind.concerns_machine());
         let count = asked.clone().count() as u64;
         chosen.extend(asked.filter(|_| self.rng.below(count + 2) < 2));
         failures.retain(|kind| !matches!(kind, StepKind::DiskError | StepKind::ClockStep));
         // Add a random number of distinct kinds of failure.
-        for _ in 0..self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, ALL_FAILURES]) {
+        let failure_count = self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, ALL_FAILURES]);
+        for _ in 0..failure_count {
             failures.retain(|kind| !chosen.contains(kind));
             chosen.extend(self.weighted_kind(&failures));
         }
@@ -380,14 +386,14 @@ impl<'a> RandomSteps<'a> {
             return Some(StepKind::RingSeq);
         }
         // A clock jump matters most at the start, and while a node has no contact with its peers.
-        let is_aimed = previous.is_none_or(|kind| {
+        let suits_clock_step = previous.is_none_or(|kind| {
             matches!(
                 kind,
                 StepKind::Pause | StepKind::Sigstop | StepKind::Partition
             )
         });
         if self.is_seeded
-            && is_aimed
+            && suits_clock_step
             && kinds.contains(&StepKind::ClockStep)
             && self.rng.one_in(CLOCK_STEP_ONE_IN)
         {
@@ -410,8 +416,11 @@ impl<'a> RandomSteps<'a> {
         let kind = self.weighted_kind(kinds)?;
         // Usually reject a mild fault that follows another. The caller then draws again.
         let repeats = kind.is_mild_fault() && previous.is_some_and(StepKind::is_mild_fault);
-        (!(self.is_seeded && repeats) || self.rng.one_in(REPEATED_MILD_FAULT_ONE_IN))
-            .then_some(kind)
+        if self.is_seeded && repeats {
+            let is_kept = self.rng.one_in(REPEATED_MILD_FAULT_ONE_IN);
+            return is_kept.then_some(kind);
+        }
+        Some(kind)
     }
 
     /// Randomly chooses which of `nodes` a step is applied to. If programs are scheduled
@@ -434,9 +443,10 @@ impl<'a> RandomSteps<'a> {
     }
 
     /// Draws the targets of a step from `nodes`: usually one node, sometimes several or all.
-    fn targets(&mut self, nodes: &[NodeId]) -> Option<Vec<NodeId>> {
+    fn draw_targets(&mut self, nodes: &[NodeId]) -> Option<Vec<NodeId>> {
         let first = self.node(nodes)?;
-        // The chance with which each further node joins the first.
+        // The chance with which each further node joins the first. Two draws in eight may add
+        // nodes, and with a seeded schedule one of these two adds all.
         let percent = match self.rng.below(8_usize) {
             _ if self.is_aimed => 0,
             0 if self.is_seeded => 100,
@@ -449,14 +459,14 @@ impl<'a> RandomSteps<'a> {
     }
 
     /// Decides at random whether the next step repairs `failed` nodes or causes another failure.
-    fn repairs(&mut self, failed: &[NodeId]) -> bool {
+    fn draws_repair(&mut self, failed: &[NodeId]) -> bool {
         !failed.is_empty() && !self.is_aimed && !self.rng.one_in(FURTHER_FAILURE_ONE_IN)
     }
 
     /// Randomly chooses how long a temporary fault, such as flow control or a disk error, lasts.
     /// Within `aimed_failure`, which needs a lasting failure, only the two longest durations are
     /// used.
-    fn duration(&mut self) -> Duration {
+    fn draw_duration(&mut self) -> Duration {
         let first = if self.is_aimed { 2 } else { 0 };
         Duration::from_millis(self.rng.pick(&DURATIONS[first..]))
     }
@@ -469,14 +479,14 @@ impl<'a> RandomSteps<'a> {
         let paused = state.nodes_in(DaemonState::Paused);
         let [off, frozen, ended] = [&state.powered_off, &state.frozen, &state.ended]
             .map(|nodes| Vec::from_iter(nodes.iter().copied()));
-        // The guards draw random numbers: `self.repairs` decides whether the step undoes an earlier
+        // The guards draw random numbers: `draws_repair` decides whether the step undoes an earlier
         // failure. Otherwise a later arm for the same kind causes a new failure.
         Some(match kind {
-            StepKind::Up => Operation::Up(self.targets(&state.nodes_in(DaemonState::Down))?),
-            StepKind::Kill => Operation::Kill(self.targets(&up)?),
+            StepKind::Up => Operation::Up(self.draw_targets(&state.nodes_in(DaemonState::Down))?),
+            StepKind::Kill => Operation::Kill(self.draw_targets(&up)?),
             StepKind::Leave => Operation::Leave(vec![self.node(&up)?]),
             StepKind::Restart => Operation::Restart(vec![self.node(&up)?]),
-            StepKind::Pause if self.repairs(&paused) => {
+            StepKind::Pause if self.draws_repair(&paused) => {
                 Operation::Resume(vec![self.node(&paused)?])
             }
             StepKind::Pause => Operation::Pause(vec![self.node(&up)?]),
@@ -484,80 +494,56 @@ impl<'a> RandomSteps<'a> {
                 state.separation(vec![self.node(&state.all())?])?
             }
             StepKind::Partition | StepKind::Cut
-                if state.is_partitioned() && self.repairs(&state.all()) =>
+                if state.is_partitioned() && self.draws_repair(&state.all()) =>
             {
                 Operation::Heal
             }
-            StepKind::Partition => self.partition(&state.all())?,
-            StepKind::Cut => self.cut(state.all())?,
+            StepKind::Partition => self.draw_partition(&state.all())?,
+            StepKind::Cut => self.draw_cut(state.all())?,
             _ if kind.requires_programs() && self.programs.is_empty() => return None,
-            StepKind::PowerOff | StepKind::LoseWrites if self.repairs(&off) => {
-                Operation::PowerOn(self.targets(&off)?)
+            StepKind::PowerOff | StepKind::LoseWrites if self.draws_repair(&off) => {
+                Operation::PowerOn(self.draw_targets(&off)?)
             }
-            // Sometimes cut the power of all nodes, because a replicated service recovers data that
-            // only a few nodes have lost.
-            StepKind::PowerOff | StepKind::LoseWrites
-                if self.rng.one_in(if self.is_aimed {
-                    AIMED_FULL_POWER_CUT_ONE_IN
-                } else {
-                    FULL_POWER_CUT_ONE_IN
-                }) =>
-            {
-                Operation::PowerOff(state.powered())
-            }
-            StepKind::PowerOff | StepKind::LoseWrites => {
-                Operation::PowerOff(self.targets(&state.powered())?)
-            }
+            StepKind::PowerOff | StepKind::LoseWrites => self.draw_power_cut(state)?,
             StepKind::DiskError => Operation::DiskError(DiskError {
                 node: self.node(&state.powered())?,
                 error: self.rng.pick(&[Errno::NoSpace, Errno::Io]),
-                time: self.duration(),
+                time: self.draw_duration(),
             }),
             StepKind::ClockStep => Operation::ClockStep(ClockStep {
                 node: self.node(&state.powered())?,
                 by: Offset {
+                    // The second factor chooses the direction, and converts from milliseconds.
                     micros: self.rng.pick(&CLOCK_STEPS) * self.rng.pick(&[-1000, 1000]),
                 },
             }),
             StepKind::Sigkill => self.end_or_start(Signal::Kill, state, &ended)?,
             StepKind::Sigterm => self.end_or_start(Signal::Term, state, &ended)?,
-            StepKind::Sigstop if self.repairs(&frozen) => resume_programs(self.node(&frozen)?),
-            StepKind::Sigstop => self.signal(Signal::Stop, state)?,
+            StepKind::Sigstop if self.draws_repair(&frozen) => resume_programs(self.node(&frozen)?),
+            StepKind::Sigstop => self.draw_signal(Signal::Stop, state)?,
             StepKind::FlowControl if !self.meets_flow_control() => return None,
             StepKind::FlowControl => Operation::FlowControl(FlowControl {
-                node: self.targets(&up)?,
-                time: self.duration(),
+                node: self.draw_targets(&up)?,
+                time: self.draw_duration(),
             }),
-            StepKind::LateReader => {
-                let mut held = state
-                    .damage
-                    .faults
-                    .iter()
-                    .filter(|name| faults::as_late_reader(name).is_some());
-                match held.next() {
-                    Some(name) if !self.is_aimed && self.rng.chance(RELEASE_EVENTS_PERCENT) => {
-                        Operation::FaultOff(name.clone())
-                    }
-                    _ => Operation::FaultOn(faults::late_reader(
-                        self.pick(self.services)?,
-                        self.node(&up)?,
-                    )),
-                }
+            StepKind::LateReader => self.draw_late_reader(state)?,
+            // Raise the ring number only once in a history.
+            StepKind::RingSeq if self.has_raised_ring => return None,
+            StepKind::RingSeq => {
+                self.has_raised_ring = true;
+                let node = self.pick(&up)?;
+                // Each new membership raises the ring number by 4.
+                let memberships_until_overflow = 1 + self.rng.below(4_u64);
+                let seq = (1 << 32) - 4 * memberships_until_overflow;
+                Operation::RingSeq(RingSeq { node, seq })
             }
-            // Raise the ring number only once in a history. The guard also sets the flag.
-            StepKind::RingSeq if std::mem::replace(&mut self.has_raised_ring, true) => return None,
-            // Each new membership raises the ring number by 4, so 2^32 is 1 to 4 memberships away.
-            StepKind::RingSeq => Operation::RingSeq(RingSeq {
-                node: self.pick(&up)?,
-                seq: (1 << 32) - 4 * (1 + self.rng.below(4_u64)),
-            }),
             // These kinds are sequences. Return the first operation, and queue the others.
             StepKind::SetVotes | StepKind::SetExpected | StepKind::Reload => {
                 self.planned =
                     administration::procedure(&mut self.rng, kind, self.all_kinds, state)?.into();
                 self.planned.pop_front()?
             }
-            StepKind::Qdevice => self.device(state)?,
+            StepKind::Qdevice => self.draw_device(state)?,
             StepKind::Fault => match faults::draw(&mut self.rng, self.services) {
                 name if state.damage.faults.contains(&name) => Operation::FaultOff(name),
                 name => Operation::FaultOn(name),
@@ -565,15 +551,43 @@ impl<'a> RandomSteps<'a> {
         })
     }
 
+    /// Draws a power cut of some or all nodes.
+    fn draw_power_cut(&mut self, state: &PredictedState) -> Option<Operation> {
+        let full_cut_one_in = if self.is_aimed {
+            AIMED_FULL_POWER_CUT_ONE_IN
+        } else {
+            FULL_POWER_CUT_ONE_IN
+        };
+        if self.rng.one_in(full_cut_one_in) {
+            return Some(Operation::PowerOff(state.powered()));
+        }
+        self.draw_targets(&state.powered()).map(Operation::PowerOff)
+    }
+
+    /// Draws an operation that withholds a service's events from a node's programs, or that
+    /// releases the events which an earlier step has withheld.
+    fn draw_late_reader(&mut self, state: &PredictedState) -> Option<Operation> {
+        let mut active = state.damage.faults.iter();
+        let held = active.find(|name| faults::as_late_reader(name).is_some());
+        let releases = held.is_some() && !self.is_aimed && self.rng.chance(RELEASE_EVENTS_PERCENT);
+        if releases {
+            return held.cloned().map(Operation::FaultOff);
+        }
+        let service = self.pick(self.services)?;
+        let node = self.node(&state.nodes_in(DaemonState::Up))?;
+        Some(Operation::FaultOn(faults::late_reader(service, node)))
+    }
+
     /// Draws a failure or a recovery of corosync-qnetd or of a node's quorum device.
-    fn device(&mut self, state: &PredictedState) -> Option<Operation> {
+    fn draw_device(&mut self, state: &PredictedState) -> Option<Operation> {
         let up = state.nodes_in(DaemonState::Up);
         let hung = Vec::from_iter(state.damage.hung_devices.iter().copied());
         let (node, action) = match self.rng.below(5_u32) {
-            _ if state.damage.is_qnetd_down && self.repairs(&state.all()) => {
+            _ if state.damage.is_qnetd_down && self.draws_repair(&state.all()) => {
                 return Some(Operation::QnetdUp);
             }
-            _ if self.repairs(&hung) => (self.node(&hung)?, DeviceAction::Hang(false)),
+            _ if self.draws_repair(&hung) => (self.node(&hung)?, DeviceAction::Hang(false)),
+            // Of five failures, two stop corosync-qnetd, one stops a device, and two hang a device.
             0 | 1 => return Some(Operation::QnetdDown),
             2 => (self.node(&up)?, DeviceAction::Stop),
             _ => (self.node(&up)?, DeviceAction::Hang(true)),
@@ -584,7 +598,7 @@ impl<'a> RandomSteps<'a> {
     /// Returns a random operation that drops the network traffic between one node of `others` and
     /// the rest of them, in one or both directions. On real daemons, it may separate the node from
     /// only one peer. Returns `None` if there are fewer than two nodes.
-    fn cut(&mut self, mut others: Vec<NodeId>) -> Option<Operation> {
+    fn draw_cut(&mut self, mut others: Vec<NodeId>) -> Option<Operation> {
         let node = self.node(&others)?;
         others.retain(|other| *other != node);
         let one = self.pick(&others)?;
@@ -621,16 +635,17 @@ impl<'a> RandomSteps<'a> {
         if !ended.is_empty() && !self.is_aimed && self.rng.chance(START_PROGRAM_PERCENT) {
             return self.node(&ended).map(start_programs);
         }
-        self.signal(signal, state)
+        self.draw_signal(signal, state)
     }
 
     /// Returns an operation that sends `signal` to a random program on a random node that has
     /// power. Programs marked as `client` only drive the test, and are never chosen.
-    fn signal(&mut self, signal: Signal, state: &PredictedState) -> Option<Operation> {
+    fn draw_signal(&mut self, signal: Signal, state: &PredictedState) -> Option<Operation> {
         let node = self.node(&state.powered())?;
         let programs = programs_on(self.programs, node);
         let servers = programs.filter(|program| !program.is_client);
         let name = self.pick(&Vec::from_iter(servers.map(|program| &program.name)))?;
+        // The step needs the program's name only if the node has several programs.
         let program = (programs_on(self.programs, node).count() > 1).then(|| name.clone());
         Some(Operation::Signal(Signalling {
             node,
@@ -641,7 +656,7 @@ impl<'a> RandomSteps<'a> {
 
     /// Distributes the nodes over two or three random groups. Returns `None` if all nodes land in
     /// one group.
-    fn partition(&mut self, all: &[NodeId]) -> Option<Operation> {
+    fn draw_partition(&mut self, all: &[NodeId]) -> Option<Operation> {
         let count = 2 + usize::from(self.rng.one_in(THREE_GROUPS_ONE_IN));
         let mut groups = vec![Vec::new(); count];
         for &node in all {
@@ -657,9 +672,11 @@ impl<'a> RandomSteps<'a> {
 pub(super) fn weighted<T: Copy>(rng: &mut Rng, items: &[(T, f64)]) -> Option<T> {
     let total: f64 = items.iter().map(|(_, weight)| weight).sum();
     let mut left = total * f64::from(rng.below(u32::MAX)) / f64::from(u32::MAX);
-    let found = items.iter().find(|(_, weight)| {
+    for &(item, weight) in items {
         left -= weight;
-        left < 0.0
-    });
-    found.map(|(item, _)| *item)
+        if left < 0.0 {
+            return Some(item);
+        }
+    }
+    None
 }

@@ -75,6 +75,7 @@ fn simpler_times(when: &When) -> Vec<When> {
     let by_clock = |or_after| [waits[0]].into_iter().chain(or_after).map(When::After);
     let mut all = vec![When::Idle];
     match when {
+        // These timings get no replacement, not even the wait for an idle cluster.
         When::Idle | When::At(_) => all.clear(),
         When::After(wait) => all.extend(
             waits
@@ -162,6 +163,7 @@ fn simpler_operations(operation: &Operation, may_kill: bool) -> Vec<Operation> {
         _ => {}
     }
     // If the operation lists several nodes, leave out each node in turn.
+    // The copy is needed only because `nodes_mut` borrows mutably.
     let count = operation.clone().nodes_mut().map_or(0, |nodes| nodes.len());
     for left_out in (0..count).filter(|_| count > 1) {
         let mut fewer = operation.clone();

@@ -126,6 +126,7 @@ impl PredictedState {
     /// Returns whether the cluster has lost at least one node, and would still have a connected
     /// majority after losing another.
     pub(super) fn is_below_tolerance(&self) -> bool {
+        // The range goes from one node more than a bare majority to all nodes but one.
         (self.nodes.len() / 2 + 2..self.nodes.len()).contains(&self.largest_group().len())
     }
 
@@ -140,6 +141,7 @@ impl PredictedState {
         others.retain(|node| !nodes.contains(node));
         let mut groups = vec![nodes, others];
         groups.sort();
+        // An empty side sorts first.
         (!groups[0].is_empty()).then_some(Operation::Partition(groups))
     }
 
@@ -282,6 +284,7 @@ impl PredictedState {
         let mut operation = operation.clone();
         let possible = match operation.nodes_mut() {
             Some(nodes) => {
+                // `seen` drops a node that is listed twice.
                 let mut seen = BTreeSet::new();
                 nodes.retain(|node| is_ready(node) && seen.insert(*node));
                 !nodes.is_empty()

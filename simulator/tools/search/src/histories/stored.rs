@@ -65,6 +65,7 @@ impl Generator {
         table
             .get_mut("step")?
             .as_array_mut()?
+            // If the number is unknown, all steps count as generated.
             .truncate(stored.own_steps().unwrap_or(0));
         // Remove the generated faults, because writing the history adds the faults that it needs.
         if let Some(Value::Array(mut all)) = table.remove("fault") {

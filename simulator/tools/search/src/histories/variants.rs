@@ -65,10 +65,12 @@ impl History {
         if let Some(Value::Table(cluster)) = table.get_mut("cluster") {
             cluster.insert("seed".to_owned(), (seed as i64 & i64::MAX).into());
         }
-        if self.is_seeded() && rng.one_in(ADD_STALLS_ONE_IN) && stalls == Stalls::AddedToHalf {
+        // Draw regardless of `stalls`, so that a seed gives the same timings in both modes.
+        let draws_stalls = self.is_seeded() && rng.one_in(ADD_STALLS_ONE_IN);
+        if draws_stalls && stalls == Stalls::AddedToHalf {
             table.entry("stalls").or_insert(true.into());
         }
-        let mut keys = Vec::from_iter(tables(&mut table, "step"));
+        let mut step_tables = Vec::from_iter(tables(&mut table, "step"));
         // Keep one parsed step per `[[step]]` table. A table with an operation and a check parses
         // as two steps, and the first carries the timing.
         let mut steps = scenario.steps.clone();
@@ -76,30 +78,31 @@ impl History {
         // Move no step if the scenario expects certain events to be received, because another
         // timing could change those events.
         let first_movable = if scenario.received.is_empty() {
-            keys.iter()
-                .rposition(|step| is_timed(step))
-                .map_or(0, |last| last + 1)
+            let last_timed = step_tables.iter().rposition(|step| is_timed(step));
+            last_timed.map_or(0, |last| last + 1)
         } else {
-            keys.len()
+            step_tables.len()
         };
-        let movable = first_movable..keys.len();
+        let movable = first_movable..step_tables.len();
         // Sometimes shift the timing of every movable step a little.
         if rng.one_in(SHIFT_TIMES_ONE_IN) {
             for index in movable.clone() {
-                set_time(keys[index], &nearby(&steps[index].when, &mut rng));
+                set_time(step_tables[index], &nearby(&steps[index].when, &mut rng));
             }
         }
-        if scenario.schedule == Schedule::SeededWithStalls
-            && !movable.is_empty()
-            && !rng.one_in(NO_STALL_WAIT_ONE_IN)
-        {
-            // Prefer to retime a late step, because late steps are closer to the test's failure.
-            let index = first_movable + rng.below(movable.len()).max(rng.below(movable.len()));
+        let has_stalls = scenario.schedule == Schedule::SeededWithStalls;
+        let awaits_stall = has_stalls && !movable.is_empty() && !rng.one_in(NO_STALL_WAIT_ONE_IN);
+        if awaits_stall {
+            // Retime the later of two random steps, because it is closer to the test's failure.
+            let one = rng.below(movable.len());
+            let other = rng.below(movable.len());
+            let index = first_movable + usize::max(one, other);
             let has_check = ["check", "connected"]
                 .iter()
-                .any(|key| keys[index].contains_key(*key));
-            if let (Some(when), false) = (during_stall(&steps[..=index], &mut rng), has_check) {
-                set_time(keys[index], &when);
+                .any(|key| step_tables[index].contains_key(*key));
+            let stall_wait = during_stall(&steps[..=index], &mut rng);
+            if let Some(when) = stall_wait.filter(|_| !has_check) {
+                set_time(step_tables[index], &when);
             }
         }
         Self::complete(&table, self.own_steps())
@@ -128,13 +131,15 @@ fn during_stall(steps: &[Step], rng: &mut Rng) -> Option<When> {
     use Operation::{Leave, Qdevice, QnetdDown, QnetdUp, Reload, Restart};
     let (step, earlier) = steps.split_last()?;
     let previous = earlier.last().and_then(|step| step.operation.as_ref());
-    if matches!(
+    let previous_must_settle = matches!(
         previous,
         Some(Leave(_) | Restart(_) | Qdevice(_) | QnetdDown | QnetdUp)
-    ) || matches!(
+    );
+    let needs_idle_cluster = matches!(
         step.operation,
         Some(Reload(_) | Qdevice(_) | QnetdDown | QnetdUp)
-    ) {
+    );
+    if previous_must_settle || needs_idle_cluster {
         return None;
     }
     Some(When::Event(EventTrigger {
@@ -153,8 +158,9 @@ fn nearby(when: &When, rng: &mut Rng) -> When {
     match &mut when {
         When::After(wait) => {
             let shift = rng.pick(&SHIFTS);
-            let shifted = (*wait + Duration::from_micros(rng.below(2 * shift.as_micros() as u64)))
-                .saturating_sub(shift);
+            // Adding up to twice `shift`, and subtracting it once, moves the delay either way.
+            let added = Duration::from_micros(rng.below(2 * shift.as_micros() as u64));
+            let shifted = (*wait + added).saturating_sub(shift);
             // Keep enough delay for a clean shutdown that the previous step may have begun.
             *wait = if *wait >= STOPPING {
                 shifted.max(STOPPING)

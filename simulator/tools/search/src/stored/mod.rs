@@ -382,6 +382,7 @@ impl Merge<'_> {
                             .push(Remark::Present("setting of stalls and slow_children"));
                     }
                 }
+                // Either present key replaces both stored keys.
                 "setup" | "before" => self
                     .table
                     .retain(|key, _| !matches!(key, "setup" | "before")),

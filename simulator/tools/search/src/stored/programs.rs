@@ -76,7 +76,7 @@ impl ProgramTable {
         if table.contains_key("main") {
             let mut keys = section(table, "main");
             all.push(Self {
-                name: command::name(&line(&keys["command"]))
+                name: command::name(&command_line(&keys["command"]))
                     .unwrap_or("main")
                     .to_owned(),
                 nodes: keys.remove("node"),
@@ -88,7 +88,7 @@ impl ProgramTable {
     }
 
     fn command(&self) -> String {
-        line(&self.keys["command"])
+        command_line(&self.keys["command"])
     }
 
     /// Returns whether a boolean key of the program, such as `client`, is set to true.
@@ -127,7 +127,7 @@ impl ProgramTable {
 }
 
 /// Joins the value of a key `command`, which is a string or a list of words, into one line.
-fn line(command: &Value) -> String {
+fn command_line(command: &Value) -> String {
     match command {
         Value::Array(words) => Vec::from_iter(words.iter().filter_map(Value::as_str)).join(" "),
         other => other.as_str().unwrap_or_default().to_owned(),
@@ -157,14 +157,12 @@ impl GivenPrograms {
         // If the program after `--` is none of the scenario's `[[program]]` tables, `--node`
         // chooses its nodes. Without that option, a program other than `[main]` inherits the nodes
         // of the program that it replaces.
-        if let Some(index) = given
-            .typed
-            .filter(|index| *index >= scenario.programs.len())
-        {
+        let scenario_count = scenario.programs.len();
+        if let Some(index) = given.typed.filter(|index| *index >= scenario_count) {
             let program = &mut given.all[index];
-            match (typed.node, program.is_main) {
-                (Some(node), true) => program.nodes = Some(node.0.into()),
-                (None, false) => program.nodes = None,
+            match typed.node {
+                Some(node) if program.is_main => program.nodes = Some(node.0.into()),
+                None if !program.is_main => program.nodes = None,
                 _ => {}
             }
         }
@@ -197,7 +195,8 @@ pub fn replaced_programs(
     base_scenario::set_main(&mut table, find.main.as_ref());
     let stored = ProgramTable::list(&table, find);
     let all = Vec::from_iter(0..stored.len());
-    let mut chosen = choose(&stored, &all, &line(&base_scenario::command(words)), name)?;
+    let typed = command_line(&base_scenario::command(words));
+    let mut chosen = choose_replaced(&stored, &all, &typed, name)?;
     chosen.retain(|index| !stored[*index].is_main);
     Ok(chosen)
 }
@@ -205,28 +204,31 @@ pub fn replaced_programs(
 /// Chooses which programs of a saved scenario are replaced by `typed`, the command after `--`.
 /// `candidates` and the result are indices into `stored`, and `name` is the value of `--replace`.
 /// Fails if no program fits, or if several different programs fit equally well.
-fn choose(
+fn choose_replaced(
     stored: &[ProgramTable],
     candidates: &[usize],
     typed: &str,
     name: Option<&str>,
 ) -> Result<Vec<usize>, AdoptError> {
-    let those = |test: &dyn Fn(&ProgramTable) -> bool| {
+    if candidates.is_empty() {
+        return Ok(Vec::new());
+    }
+    let select = |test: &dyn Fn(&ProgramTable) -> bool| {
         Vec::from_iter(candidates.iter().copied().filter(|it| test(&stored[*it])))
     };
     let is_version = |it: &ProgramTable| command::are_versions(&it.command(), typed);
     // The first of these selections that is not empty decides.
     let preferences = match name {
-        _ if candidates.is_empty() => return Ok(Vec::new()),
-        Some(name) => vec![those(&|it| it.name == name)],
+        Some(name) => vec![select(&|it| it.name == name)],
         None => vec![
-            those(&|it| is_version(it) && (it.has("replaceable") || it.is_main)),
-            those(&is_version),
-            those(&|it| it.has("replaceable")),
-            those(&|it| it.is_main),
-            those(&|it| !it.has("client")),
+            select(&|it| is_version(it) && (it.has("replaceable") || it.is_main)),
+            select(&is_version),
+            select(&|it| it.has("replaceable")),
+            select(&|it| it.is_main),
+            select(&|it| !it.has("client")),
         ],
     };
+    // Several tables count as one program if they have the same command, or are replaceable.
     let is_one_program = |chosen: &Vec<usize>| {
         let is_same = |it: &ProgramTable| {
             it.has("replaceable") || it.command() == stored[chosen[0]].command()
@@ -268,7 +270,8 @@ impl Merge<'_> {
                 new.name.clone_from(&old.name);
             }
             // If one program replaces several, each copy keeps its stored name and nodes.
-            if successors.iter().filter(|it| *it == successor).count() > 1 {
+            let replaced_count = successors.iter().filter(|it| *it == successor).count();
+            if replaced_count > 1 {
                 new.name.clone_from(&old.name);
                 new.nodes = None;
             }
@@ -341,7 +344,8 @@ impl Merge<'_> {
             if free.is_empty() && !stored.is_empty() && typed.nodes.is_none() {
                 return Err(AdoptError::Unclear(names(stored)));
             }
-            for old in choose(stored, &free, &typed.command(), given.replaces.as_deref())? {
+            let name = given.replaces.as_deref();
+            for old in choose_replaced(stored, &free, &typed.command(), name)? {
                 successors[old] = Some(index);
             }
         }
@@ -349,8 +353,9 @@ impl Merge<'_> {
         // A matching client program alone does not make this a find of the present service, because
         // two services can share a client.
         let mut pairs = stored.iter().zip(&successors);
-        let is_related = successors.iter().all(Option::is_some)
-            || pairs.any(|(old, new)| new.is_some() && (!old.has("client") || *new == given.typed));
+        let has_telling_match =
+            pairs.any(|(old, new)| new.is_some() && (!old.has("client") || *new == given.typed));
+        let is_related = has_telling_match || successors.iter().all(Option::is_some);
         let only_adds = given.is_empty() || (!self.given.is_scenario && given.typed.is_none());
         if !is_related && !only_adds {
             return Err(AdoptError::OtherPrograms(names(stored)));
@@ -380,20 +385,15 @@ impl Merge<'_> {
     fn write_programs(&mut self, merged: Vec<ProgramTable>) {
         self.table.remove("main");
         let mut programs = Vec::new();
-        for ProgramTable {
-            name,
-            mut keys,
-            nodes,
-            is_main,
-        } in merged
-        {
-            if is_main {
+        for program in merged {
+            let mut keys = program.keys;
+            if program.is_main {
                 keys.retain(|key, _| key == "command");
-                keys.extend(nodes.map(|node| ("node".to_owned(), node)));
+                keys.extend(program.nodes.map(|node| ("node".to_owned(), node)));
                 self.table.insert("main".to_owned(), keys.into());
             } else {
-                keys.insert("name".to_owned(), name.into());
-                keys.extend(nodes.map(|nodes| ("nodes".to_owned(), nodes)));
+                keys.insert("name".to_owned(), program.name.into());
+                keys.extend(program.nodes.map(|nodes| ("nodes".to_owned(), nodes)));
                 programs.push(keys);
             }
         }

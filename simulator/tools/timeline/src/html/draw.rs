@@ -82,6 +82,7 @@ impl Page {
     /// are folded under a summary that counts them.
     fn fold(&self, lines: &[PageLine]) -> String {
         let html = String::from_iter(lines.iter().map(|line| self.line(line)));
+        // The pattern matches only two or more lines.
         let [_, .., last] = lines else {
             return html;
         };
