@@ -158,6 +158,7 @@ impl ClusterArguments {
     /// Turns on, in `compat`, the defects of corosync that `--compat` names.
     pub(crate) fn add_compat(&self, compat: &mut Compat) -> anyhow::Result<()> {
         for word in &self.compat {
+            // This is the function of `quorate_scenario`, not this method.
             add_compat(compat, word)
                 .with_context(|| format!("--compat {word}: {}", ScenarioErrorKind::Compat))?;
         }

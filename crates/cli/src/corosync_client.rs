@@ -171,6 +171,7 @@ pub(crate) struct QuorumState {
 pub(crate) fn query(votequorum: &VoteQuorum) -> Result<QuorumState, Error> {
     let mut before = Membership::query(votequorum)?;
     for _ in 0..MAX_ATTEMPTS {
+        // In this request, node 0 means the local node.
         let local = votequorum.info(0)?;
         // Leave out node 0, which stands for the quorum device in the list.
         let known = before.nodes.iter().filter(|(id, _)| *id != 0);
@@ -181,6 +182,7 @@ pub(crate) fn query(votequorum: &VoteQuorum) -> Result<QuorumState, Error> {
                 state,
                 votes: info.votes,
                 expected: info.expected_votes,
+                // The remaining bits describe this node's quorum device.
                 device: info.flags.0 & !OWN_FLAGS,
             })
         });

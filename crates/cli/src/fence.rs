@@ -12,7 +12,7 @@ use anyhow::{Context as _, anyhow};
 use clap::ValueEnum as _;
 use quorate_engine::NodeId;
 use quorate_scenario::Operation;
-use quorate_scenario::message::Request;
+use quorate_scenario::message::{NodeStatus, Request};
 
 use crate::control::{ClusterSelection, NO_EVENTS};
 use crate::exit::{CommandError, Exit};
@@ -131,39 +131,36 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     };
     let action = arguments.action.or(input.action).unwrap_or(Action::Reboot);
     let delay = arguments.delay.or(input.delay).unwrap_or(0);
+    // Two actions need no cluster, and two begin with the delay.
     match action {
         Action::Metadata => return Ok(output::print(METADATA).map(|()| Exit::Success)?),
         Action::ValidateAll => return Ok(Exit::Success),
         Action::Off | Action::Reboot => std::thread::sleep(Duration::from_secs(delay.into())),
         _ => {}
     }
+
     let mut client = arguments.cluster.connect()?;
     let nodes = client.status(NO_EVENTS)?.nodes;
-    // Look the node up only on demand, because `list` and `monitor` need no node.
-    let node = || {
-        let plug = arguments.plug.clone().or(input.plug);
-        let plug =
-            plug.context("the action requires a node: --plug, or plug= on standard input")?;
-        // A fencer passes the node's name, which may be a number. So names take precedence over
-        // ids.
-        let named = nodes.iter().find(|node| node.name == plug);
-        let node = named.or_else(|| nodes.iter().find(|node| plug.parse() == Ok(node.id)));
-        node.with_context(|| format!("node {plug} is not in the cluster"))
-    };
-    let mut ask = |operation: fn(Vec<NodeId>) -> Operation, node: u32| {
-        client
-            .ask(&Request::from(&operation(vec![NodeId(node)])))
-            .map(drop)
-    };
+    let plug = arguments.plug.as_deref().or(input.plug.as_deref());
     match action {
-        Action::Off => ask(Operation::PowerOff, node()?.id)?,
-        Action::On => match node()? {
-            node if node.powered_off => ask(Operation::PowerOn, node.id)?,
-            _ => {}
-        },
-        Action::Reboot => _ = client.ask(&Request::Reboot { node: node()?.id })?,
+        Action::Off => {
+            let node = find_node(&nodes, plug)?;
+            let power_off = Operation::PowerOff(vec![NodeId(node.id)]);
+            client.ask(&Request::from(&power_off))?;
+        }
+        Action::On => {
+            let node = find_node(&nodes, plug)?;
+            if node.powered_off {
+                let power_on = Operation::PowerOn(vec![NodeId(node.id)]);
+                client.ask(&Request::from(&power_on))?;
+            }
+        }
+        Action::Reboot => {
+            let node = find_node(&nodes, plug)?;
+            client.ask(&Request::Reboot { node: node.id })?;
+        }
         Action::Status => {
-            let (text, exit) = if node()?.powered_off {
+            let (text, exit) = if find_node(&nodes, plug)?.powered_off {
                 ("Status: OFF\n", Exit::PoweredOff)
             } else {
                 ("Status: ON\n", Exit::Success)
@@ -175,9 +172,19 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
             let lines = nodes.iter().map(|node| format!("{}\n", node.name));
             output::print(lines.collect::<String>())?;
         }
+        // For `monitor`, it is enough that the cluster has answered. The others have returned.
         Action::Monitor | Action::Metadata | Action::ValidateAll => {}
     }
     Ok(Exit::Success)
+}
+
+/// Returns the node whose name or id is the value of the parameter `plug`.
+fn find_node<'a>(nodes: &'a [NodeStatus], plug: Option<&str>) -> anyhow::Result<&'a NodeStatus> {
+    let plug = plug.context("the action requires a node: --plug, or plug= on standard input")?;
+    // A fencer passes the node's name, which may be a number. So names take precedence over ids.
+    let named = nodes.iter().find(|node| node.name == plug);
+    let node = named.or_else(|| nodes.iter().find(|node| plug.parse() == Ok(node.id)));
+    node.with_context(|| format!("node {plug} is not in the cluster"))
 }
 
 /// Parses the `NAME=VALUE` lines that a fencer such as Pacemaker writes to standard input, as
@@ -193,7 +200,9 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
 /// default action, which is to reboot.
 fn parse(input: &str) -> anyhow::Result<Input> {
     let mut values = BTreeMap::new();
-    for (number, line) in (1..).zip(input.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+    // Skip a byte order mark.
+    let lines = input.trim_start_matches('\u{feff}').lines();
+    for (number, line) in (1..).zip(lines.map(str::trim)) {
         if line.is_empty() || line.starts_with('#') {
             continue;
         }

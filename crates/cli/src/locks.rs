@@ -66,6 +66,7 @@ impl LockGroup {
     pub(crate) fn observe(options: &Options) -> anyhow::Result<Self> {
         // Postpone Ctrl-Z, because a stopped process in the group can make registrations wait.
         let mask = SigSet::from(Signal::SIGTSTP).thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
+        // This is the function of `quorate_ncs`, not this method.
         let observation = observe(options);
         mask.thread_set_mask()?;
         let observation = observation.map_err(|error| anyhow!(connection_error(&error)))?;

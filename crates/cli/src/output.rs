@@ -135,6 +135,7 @@ pub(crate) struct Terminal;
 
 impl Console for Terminal {
     fn report(&self, message: &str) {
+        // This is the free function above, not this method.
         report(message);
     }
 

@@ -63,6 +63,7 @@ impl Report {
         for line in wrap(&escape(text).replace(" -", "\0-"), WIDTH - indent.len()) {
             let line = line.replace('\0', " ");
             self.line(&[
+                // Only the first line shows the mark. Later lines get spaces instead.
                 (color, std::mem::replace(&mut mark, indent.clone())),
                 ("", line),
             ]);
@@ -276,6 +277,7 @@ impl Report {
         // Wrap each cell, and then print one line of every cell at a time until all are used up.
         let mut columns =
             [0, 1, 2, 3].map(|column| wrap(cells[column], COLUMNS[column]).into_iter());
+        // The first column's continuation lines are indented by one space.
         let mut indent = "";
         loop {
             let line = columns.each_mut().map(Iterator::next);

@@ -184,6 +184,7 @@ fn quoted(value: &OsStr) -> Vec<u8> {
         .as_encoded_bytes()
         .split(|byte| *byte == b'\'')
         .collect();
+    // A quote within the value becomes `'\''`: close the string, add a quote, and reopen it.
     [b"'", &parts.join(&b"'\\''"[..])[..], b"'"].concat()
 }
 

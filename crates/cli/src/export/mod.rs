@@ -73,6 +73,7 @@ fn libraries() -> Result<Vec<Entry>, CommandError> {
     let mut entries = Vec::new();
     for (file, bytes) in embedded::libraries() {
         entries.push(Entry::new("lib", file, Content::Executable(bytes.to_vec())));
+        // Only a library with a full version in its name gets links.
         if let [name, "so", major, _, _] = Vec::from_iter(file.split('.'))[..] {
             for link in [format!("{name}.so.{major}"), format!("{name}.so")] {
                 entries.push(Entry::new("lib", &link, Content::Link(file)));

@@ -4,7 +4,7 @@
 //! act at the same virtual time, real time decides their order, and the events can differ.
 //!
 //! The first different event often lies far from its cause. So the scheduler also records
-//! *activities*: when each program connects, waits and continues. [`cause`] tries these
+//! *activities*: when each program connects, waits and continues. [`guess_cause`] tries these
 //! explanations, in this order:
 //!
 //! * A program has used real time, or has escaped the seeded order of threads.
@@ -38,57 +38,69 @@ pub(super) struct Trace {
 /// Compares the events of two runs. If they differ, returns two messages: the first different
 /// event, and its probable cause.
 pub(super) fn difference(mut runs: [Trace; 2]) -> Option<(String, String)> {
-    let events = |run: usize, at: usize| runs[run].events.get(at);
-    let longest = runs.iter().map(|run| run.events.len()).max()?;
-    let differs = (0..longest).find(|&at| events(0, at) != events(1, at))?;
-    let both = [events(0, differs), events(1, differs)];
-    let at = both.iter().flatten().map(|event| event.0).min()?;
-    let [first, second] = both.map(|event| event.map_or("nothing", |event| &event.1).to_owned());
-    let number = differs + 1;
-    let cause = cause(&mut runs, at);
+    let [first, second] = &runs;
+    let index = index_of_difference(&first.events, &second.events)?;
+    // If one run has ended early, only the other has an event at this index.
+    let events = [first.events.get(index), second.events.get(index)];
+    let time = events.iter().flatten().map(|(time, _)| *time).min()?;
+    let [first, second] = events.map(|event| match event {
+        Some((_, json)) => json.clone(),
+        None => "nothing".to_owned(),
+    });
+    let number = index + 1;
+    let cause = guess_cause(&mut runs, time);
     Some((format!("event {number}: {first} and {second}"), cause))
 }
 
+/// Returns the first index at which two lists differ, or at which only one of them has an item.
+fn index_of_difference<T: PartialEq>(first: &[T], second: &[T]) -> Option<usize> {
+    let longest = first.len().max(second.len());
+    (0..longest).find(|&index| first.get(index) != second.get(index))
+}
+
 /// Returns the most probable reason why the events of two runs differ at the virtual time `at`.
-fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
-    let mut real_time = runs.iter().flat_map(|run| &run.notices);
-    if let Some(WallClockNotice { program, what }) = real_time.next() {
+fn guess_cause(runs: &mut [Trace; 2], at: Duration) -> String {
+    let mut notices = runs.iter().flat_map(|run| &run.notices);
+    if let Some(WallClockNotice { program, what }) = notices.next() {
         return format!("{program} {what}");
     }
-    if let Some(turn) = first_different_turn(runs) {
-        return turn;
+    if let Some(wake_up) = describe_different_wake_up(runs) {
+        return wake_up;
     }
+
     // Sort the activities, so that their order within one virtual moment does not count as a
     // difference.
     runs.iter_mut().for_each(|run| run.activities.sort());
     let [first, second] = &*runs;
-    let longest = first.activities.len().max(second.activities.len());
-    // Find the earliest activity that only one run has. It can be the cause only if it is not later
-    // than the different event.
-    let differs = (0..longest).find(|&n| first.activities.get(n) != second.activities.get(n));
-    let differing = differs.and_then(|n| {
-        let both = [first.activities.get(n), second.activities.get(n)];
-        both.into_iter().flatten().min()
-    });
-    if let Some(activity) = differing.filter(|activity| activity.at <= at) {
+    // An activity can be the cause only if it is not later than the different event.
+    let unmatched = earliest_unmatched(&first.activities, &second.activities);
+    if let Some(activity) = unmatched.filter(|activity| activity.at <= at) {
         let what = describe_activity(activity);
         let Activity { program, at, .. } = activity;
         return format!(
             "at {at:?}, {program} {what} in one run only; it depends on a program or thread that runs at the same time"
         );
     }
+
     // Only connecting programs can race, because waiting programs are woken one after another.
-    let is_active =
-        |activity: &&Activity| activity.at == at && activity.kind == ActivityKind::Connects;
-    let active = first.activities.iter().filter(is_active);
-    let active: BTreeSet<&str> = active.map(|activity| activity.program.as_str()).collect();
-    match active.len() {
-        0 | 1 => "programs or threads that run at the same time, or random numbers".to_owned(),
-        _ => {
-            let names: Vec<_> = active.into_iter().collect();
-            format!("{} run at the same time", names.join(" and "))
+    let mut connecting = BTreeSet::new();
+    for activity in &first.activities {
+        if activity.at == at && activity.kind == ActivityKind::Connects {
+            connecting.insert(activity.program.as_str());
         }
     }
+    if connecting.len() < 2 {
+        return "programs or threads that run at the same time, or random numbers".to_owned();
+    }
+    let names = Vec::from_iter(connecting);
+    format!("{} run at the same time", names.join(" and "))
+}
+
+/// Returns the earliest activity that only one of two sorted lists has.
+fn earliest_unmatched<'a>(first: &'a [Activity], second: &'a [Activity]) -> Option<&'a Activity> {
+    let index = index_of_difference(first, second)?;
+    let candidates = [first.get(index), second.get(index)];
+    candidates.into_iter().flatten().min()
 }
 
 fn describe_activity(activity: &Activity) -> String {
@@ -102,31 +114,27 @@ fn describe_activity(activity: &Activity) -> String {
 /// Describes the first point at which the two runs of `--check-determinism` have woken the
 /// programs' threads differently, or returns `None` if there is none. Wake-ups are recorded only if
 /// the simulator runs the threads one at a time, in an order that it derives from the random seed.
-fn first_different_turn(runs: &[Trace; 2]) -> Option<String> {
-    let is_turn = |activity: &&Activity| matches!(activity.kind, ActivityKind::Continues(_));
-    let [first, second] = runs
-        .each_ref()
-        .map(|run| Vec::from_iter(run.activities.iter().filter(is_turn)));
-    let differs = (0..first.len().max(second.len())).find(|&n| first.get(n) != second.get(n))?;
-    let describe = |turn: Option<&&Activity>| {
-        turn.map_or("none".to_owned(), |turn| {
-            format!(
-                "at {:?}, {} {}",
-                turn.at,
-                turn.program,
-                describe_activity(turn)
-            )
-        })
+fn describe_different_wake_up(runs: &[Trace; 2]) -> Option<String> {
+    let is_wake_up = |activity: &&Activity| matches!(activity.kind, ActivityKind::Continues(_));
+    let first = Vec::from_iter(runs[0].activities.iter().filter(is_wake_up));
+    let second = Vec::from_iter(runs[1].activities.iter().filter(is_wake_up));
+    let index = index_of_difference(&first, &second)?;
+    let describe = |wake_up: Option<&&Activity>| {
+        let Some(wake_up) = wake_up else {
+            return "none".to_owned();
+        };
+        let what = describe_activity(wake_up);
+        format!("at {:?}, {} {}", wake_up.at, wake_up.program, what)
     };
-    let before = differs
+    let last_equal = index
         .checked_sub(1)
-        .map(|n| format!("; the last equal one: {}", describe(first.get(n))));
+        .map(|before| format!("; the last equal one: {}", describe(first.get(before))));
     Some(format!(
         "wake-up {} is the first that differs: {}; in the second run: {}{}",
-        differs + 1,
-        describe(first.get(differs)),
-        describe(second.get(differs)),
-        before.unwrap_or_default()
+        index + 1,
+        describe(first.get(index)),
+        describe(second.get(index)),
+        last_equal.unwrap_or_default()
     ))
 }
 

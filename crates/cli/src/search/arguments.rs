@@ -169,6 +169,7 @@ impl Arguments {
     pub(super) fn ensure_writable(&self) -> anyhow::Result<()> {
         for (option, file) in [("--output", &self.output), ("--junit", &self.junit)] {
             if let Some(file) = file {
+                // This is the function of `files`, not this method.
                 ensure_writable(file).with_context(|| format!("{option} {}", file.display()))?;
             }
         }

@@ -26,7 +26,7 @@ use plan::Work;
 use printer::Printer;
 use quorate_programs::sweep::Sweeper;
 use quorate_search::runner::{HistoryRunner, Interrupt};
-use quorate_search::{Campaign, Find, Search, SearchError, synopsis_of};
+use quorate_search::{Campaign, Find, Options, Search, SearchError, synopsis_of};
 
 use crate::exit::{CommandError, Exit};
 use crate::files;
@@ -83,38 +83,25 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     );
     let printer = Printer { arguments, options };
     let mut search = Search::new(campaign, options, &runner, &printer);
-    let result = match plan.work {
-        Work::Explore(generator) => search.run(generator),
-        Work::Retry(adopted) => {
-            crate::find_overrides::show(&adopted.remarks);
-            let result = search.retry(&adopted.history, arguments.runs.map(|runs| runs as usize));
-            if search.passed.is_some() {
-                printer::show_steps(&synopsis_of(adopted.history.base_scenario()));
-            }
-            result
+    let error = match run_work(&mut search, plan.work, arguments.runs) {
+        Ok(()) => None,
+        Err(SearchError::Broken(cause)) => Some(CommandError::internal(cause)),
+        Err(cause @ SearchError::Usage(_)) => Some(CommandError::usage(cause)),
+        Err(reason @ (SearchError::Interrupted | SearchError::Cancelled)) => {
+            report(reason);
+            None
         }
     };
+
     // Write the results even if the search has ended with an error or was interrupted.
-    let mut error = None;
-    match result {
-        Err(SearchError::Broken(cause)) => error = Some(CommandError::internal(cause)),
-        Err(cause @ SearchError::Usage(_)) => error = Some(CommandError::usage(cause)),
-        Err(reason @ (SearchError::Interrupted | SearchError::Cancelled)) => report(reason),
-        Ok(()) => {}
-    }
-    // List the finds. A stored find was already reported when it was tried, so repeat its line only
-    // if the output of new histories has come in between.
-    let is_shown = |find: &&Find| options.explores() || !find_status::was_tried(find);
-    search
-        .finds()
-        .iter()
-        .filter(is_shown)
-        .map(find_status::line)
-        .for_each(report);
+    report_finds(search.finds(), options);
     let error_text = error.as_ref().map(|error| describe(&error.cause));
     let written = results::write_results(arguments, options, &search, error_text.as_deref());
     // An error of the search itself takes precedence over an error in writing its results.
-    error.map_or(written.map_err(CommandError::internal), Err)?;
+    if let Some(error) = error {
+        return Err(error);
+    }
+    written.map_err(CommandError::internal)?;
     Ok(match interrupt.take_status() {
         _ if search.has_failure() => Exit::Expectation,
         Some(status) => Exit::Program(status),
@@ -123,4 +110,30 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         None if !ignored.is_empty() && !options.explores() => Exit::Expectation,
         None => Exit::Success,
     })
+}
+
+/// Runs the random histories, or with `--retry` the one failing scenario. `runs` is the value of
+/// `--runs`.
+fn run_work(search: &mut Search<'_>, work: Work, runs: Option<u64>) -> Result<(), SearchError> {
+    match work {
+        Work::Explore(generator) => search.run(generator),
+        Work::Retry(adopted) => {
+            crate::find_overrides::show(&adopted.remarks);
+            let result = search.retry(&adopted.history, runs.map(|runs| runs as usize));
+            if search.passed.is_some() {
+                printer::show_steps(&synopsis_of(adopted.history.base_scenario()));
+            }
+            result
+        }
+    }
+}
+
+/// Lists the finds at the end of a search. A stored find was already reported when it was tried, so
+/// its line is repeated only if the output of new histories has come in between.
+fn report_finds(finds: &[Find], options: &Options) {
+    for find in finds {
+        if options.explores() || !find_status::was_tried(find) {
+            report(find_status::line(find));
+        }
+    }
 }

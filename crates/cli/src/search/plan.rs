@@ -320,6 +320,7 @@ fn as_scenario_programs(placement: Placement, scenario: &Scenario) -> (Option<Ma
     match list {
         _ if words.is_empty() => {}
         None if is_alone || scenario.main.is_some() => {
+            // The first node is the default, and is therefore left out.
             let node = (scenario.nodes().first() != Some(&node)).then_some(node);
             main = Some(Main { words, node });
         }

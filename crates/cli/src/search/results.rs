@@ -10,7 +10,7 @@
 //! case.
 
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
@@ -63,26 +63,16 @@ pub(super) fn write_results(
     search: &Search<'_>,
     error_text: Option<&str>,
 ) -> anyhow::Result<()> {
-    // Write the failing scenario first, and keep an error in `written` until the other outputs are
-    // done. `text` takes the file's name, because the scenario says how to replay it.
-    let file = arguments.output.as_deref().filter(|file| !is_stdio(file));
-    let text = |file| Some(find_text::of_failure(options, search.found.as_ref()?, file));
-    let scenario = text(file);
-    let written = match (&scenario, file) {
-        (None, _) => Ok(()),
-        (Some(scenario), None) => {
-            output::report(
-                "the find follows; --output FILE saves it, and 'quorate run --scenario FILE' replays that",
-            );
-            output::print(scenario)
-        }
-        (Some(scenario), Some(file)) => write(file, scenario)
-            .map(|()| output::report(find_text::replay_hint(options, file)))
-            .or_else(|error| {
-                output::print(text(None).unwrap_or_default())?;
-                Err(anyhow!("{error:#}; the scenario was printed instead"))
-            }),
-    };
+    // Write the failing scenario first. An error is returned only after the other outputs are done.
+    let mut scenario = String::new();
+    let mut scenario_result = Ok(());
+    if let Some(found) = &search.found {
+        // The text depends on the file's name, because it says how to replay the scenario.
+        let file = arguments.output.as_deref().filter(|file| !is_stdio(file));
+        scenario = find_text::of_failure(options, found, file);
+        scenario_result = write_scenario(options, found, &scenario, file);
+    }
+
     let explored = search.explored.as_ref();
     let has_tested_nothing = explored.is_some_and(Explored::has_tested_nothing);
     let error_text = error_text.or(has_tested_nothing.then_some(NOTHING_TESTED));
@@ -92,52 +82,69 @@ pub(super) fn write_results(
             passed(retried.variants)
         ));
     }
-    let output = search.found.as_ref().map(FailedRun::full_output);
+
     // Describe the search like a run, whose verdict yields both the warnings and the JUnit report.
+    let run_output = search.found.as_ref().map(FailedRun::full_output);
+    let coverage_table = explored.map(|explored| coverage::text(explored, output::width()));
     let report = Verdict {
         name: "quorate search".to_owned(),
         seed: options.seed,
-        checks: checks(arguments, options, search, error_text),
+        checks: test_cases(arguments, options, search, error_text),
         output: format!(
             "{}\n{}{}",
-            scenario.unwrap_or_default(),
-            output.unwrap_or_default(),
-            explored.map_or(String::new(), |explored| coverage::text(
-                explored,
-                output::width()
-            ))
+            scenario,
+            run_output.unwrap_or_default(),
+            coverage_table.unwrap_or_default()
         ),
         ..Verdict::default()
     };
-    let too_short = short_timeout(search.long_runs());
+    let too_short = timeout_warning(search.long_runs());
     let warnings = Vec::from_iter(report.warnings().chain(too_short));
     warnings.iter().for_each(output::warn);
+
     // Write the HTML overview and the JUnit report, and return the first error of all three
     // outputs.
-    let notes = error_text
-        .map(str::to_owned)
-        .into_iter()
-        .chain(warnings)
-        .collect();
-    let page = html_overview::write(
-        arguments,
-        options,
-        search.finds(),
-        &html_overview::Stage::Ended { explored, notes },
-    );
-    if let Ok(Some(file)) = &page {
+    let mut notes = Vec::from_iter(error_text.map(str::to_owned));
+    notes.extend(warnings);
+    let stage = html_overview::Stage::Ended { explored, notes };
+    let overview_result = html_overview::write(arguments, options, search.finds(), &stage);
+    if let Ok(Some(file)) = &overview_result {
         output::report(format_args!("open {} for an overview", file.display()));
     }
-    let junit = arguments.junit.as_ref();
-    written.and(page).and(junit.map_or(Ok(()), |file| {
-        write(file, &crate::tap_junit::junit(&report))
-    }))
+    let junit_result = match &arguments.junit {
+        Some(file) => write(file, &crate::tap_junit::junit(&report)),
+        None => Ok(()),
+    };
+    scenario_result.and(overview_result).and(junit_result)
+}
+
+/// Writes `scenario`, the text of the failed run `found`, to `file`. Prints the scenario instead if
+/// there is no file, or if the file cannot be written. The latter is still an error.
+fn write_scenario(
+    options: &Options,
+    found: &FailedRun,
+    scenario: &str,
+    file: Option<&Path>,
+) -> anyhow::Result<()> {
+    let Some(file) = file else {
+        output::report(
+            "the find follows; --output FILE saves it, and 'quorate run --scenario FILE' replays that",
+        );
+        return output::print(scenario);
+    };
+    if let Err(error) = write(file, scenario) {
+        // Print a version that does not refer to the file.
+        output::print(find_text::of_failure(options, found, None))?;
+        return Err(anyhow!("{error:#}; the scenario was printed instead"));
+    }
+    output::report(find_text::replay_hint(options, file));
+    Ok(())
 }
 
 /// Returns the test cases of a search's JUnit report: one for the runs as a whole, one for each
 /// find (stored failing scenario), and a skipped case for everything that the search has not
 /// examined. `error_text` describes an error that has ended the search early.
-fn checks(
+fn test_cases(
     arguments: &Arguments,
     options: &Options,
     search: &Search<'_>,
@@ -153,6 +160,7 @@ fn checks(
     let runs = retries
         .or(explored.map(|explored| explored.runs))
         .unwrap_or(0);
+
     let mut checks = Vec::new();
     // The case for the runs as a whole is left out if only finds have failed, because these have
     // their own cases.
@@ -170,24 +178,26 @@ fn checks(
         ));
     }
     // `--runs 0` with an empty directory of finds has examined nothing at all.
-    if let (Some(finds), [], false) = (&arguments.finds, search.finds(), options.explores()) {
-        let reason = format!("{} contains none", finds.display());
-        checks.push(Check::skipped("stored finds", Duration::ZERO, reason));
+    if let Some(directory) = &arguments.finds {
+        if search.finds().is_empty() && !options.explores() {
+            let reason = format!("{} contains none", directory.display());
+            checks.push(Check::skipped("stored finds", Duration::ZERO, reason));
+        }
     }
-    checks.extend(search.finds().iter().map(check_of));
+    checks.extend(search.finds().iter().map(test_case_of_find));
     checks.extend(search.finds().iter().flat_map(rewritten_properties));
     if let Some(retried) = &search.passed {
         let skipped = |what| Check::skipped(what, Duration::ZERO, "with the stored seed");
         checks.extend(retried.skipped.iter().map(skipped));
     }
     if search.found.is_none() {
-        checks.extend(explored.into_iter().flat_map(unexamined));
+        checks.extend(explored.into_iter().flat_map(skipped_test_cases));
     }
     checks
 }
 
 /// Returns a warning if some runs have passed only because they got more time than `--timeout`.
-fn short_timeout(runs: LongRuns) -> Option<String> {
+fn timeout_warning(runs: LongRuns) -> Option<String> {
     (runs.count > 0).then(|| {
         format!(
             "--timeout is too short for this machine: {} passed only with more time, up to {:.1?}",
@@ -200,7 +210,7 @@ fn short_timeout(runs: LongRuns) -> Option<String> {
 /// Returns the test case that represents a find (a stored failing scenario) in the JUnit report.
 /// The case fails if the find has failed or could not run, and is skipped if the search has ended
 /// before examining it fully.
-fn check_of(find: &Find) -> Check {
+fn test_case_of_find(find: &Find) -> Check {
     let name = find.directory.display().to_string();
     let failure = match &find.status {
         FindStatus::Untried => {
@@ -238,7 +248,7 @@ fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
 /// Returns a skipped JUnit test case for each check that some runs of the search had to leave out,
 /// so that the report shows what was not verified. Each case's message says in how many runs that
 /// happened.
-fn unexamined(explored: &Explored) -> Vec<Check> {
+fn skipped_test_cases(explored: &Explored) -> Vec<Check> {
     let runs = plural(explored.runs, "run");
     let skipped = explored.skipped.iter();
     skipped
@@ -261,14 +271,13 @@ pub(super) fn keep_slow(arguments: &Arguments, options: &Options, origin: &str, 
     let beside = beside.unwrap_or_else(|| std::env::temp_dir().join("quorate"));
     let stem = beside.file_stem().unwrap_or_default().to_string_lossy();
     // Take the first name that is free: `STEM-slow-SEED.toml`, `STEM-slow-SEED-2.toml`, and so on.
-    let numbers = [String::new()]
-        .into_iter()
-        .chain((2..).map(|number| format!("-{number}")));
-    let mut files =
-        numbers.map(|number| beside.with_file_name(format!("{stem}-slow-{seed}{number}.toml")));
-    let file: PathBuf = files
-        .find(|file| file.symlink_metadata().is_err())
-        .unwrap_or_default();
+    let path_for = |number: &str| beside.with_file_name(format!("{stem}-slow-{seed}{number}.toml"));
+    let mut file = path_for("");
+    let mut number = 2;
+    while file.symlink_metadata().is_ok() {
+        file = path_for(&format!("-{number}"));
+        number += 1;
+    }
     let text = find_text::text(options, history, &why, None, Some(&file));
     match create(&file, false).and_then(|mut new| new.write_all(text.as_bytes())) {
         Ok(()) => output::warn(format_args!("{why}; it is in {}", file.display())),

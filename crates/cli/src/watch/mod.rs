@@ -86,20 +86,12 @@ impl Source {
     /// displays. If the query fails, marks the page as outdated and returns the error.
     fn update(&mut self, page: &mut Page) -> anyhow::Result<()> {
         let updated = match self {
-            Source::Served(cluster, client) => {
-                // Reuse the connection or open a new one, and drop it after an error, so that the
-                // next update reconnects.
-                let connect = || cluster.connect().map(Box::new);
-                let connected = client.take().map_or_else(connect, Ok);
-                let status = connected.and_then(|open| client.insert(open).status(ALL_EVENTS));
-                let status = status.inspect_err(|_| *client = None);
-                status
-                    .map(|status| *page = status_page::page(&status))
-                    .map_err(anyhow::Error::from)
-            }
+            Source::Served(cluster, client) => update_from_served(cluster, client, page),
             Source::Corosync(options, connections) => {
                 update_from_corosync(options, connections, page).map_err(|error| {
-                    if connections.take().is_some() {
+                    // Drop the connections, so that the next update reconnects.
+                    let was_connected = connections.take().is_some();
+                    if was_connected {
                         add_event(page, &format!("disconnected from corosync: {error}"));
                     }
                     anyhow!(connection_error(&error))
@@ -108,6 +100,23 @@ impl Source {
         };
         updated.inspect_err(|error| page.mark_outdated(&crate::output::describe(error)))
     }
+}
+
+/// Connects to a test cluster if necessary, and replaces the page with the cluster's state. An
+/// error leaves `connection` empty, so that the next update reconnects.
+fn update_from_served(
+    cluster: &ClusterSelection,
+    connection: &mut Option<Box<Client>>,
+    page: &mut Page,
+) -> anyhow::Result<()> {
+    let mut client = match connection.take() {
+        Some(client) => client,
+        None => Box::new(cluster.connect()?),
+    };
+    let status = client.status(ALL_EVENTS)?;
+    *connection = Some(client);
+    *page = status_page::page(&status);
+    Ok(())
 }
 
 /// Connects to corosync if necessary, adds its new events to the page, and replaces the rest of the

@@ -4,6 +4,13 @@
 //! an ordinary user has only one user id and one group id, so such a switch would fail. The node's
 //! files therefore make these accounts aliases of root, with the id 0.
 
+// The positions of the fields in a line of passwd(5) or group(5). Both begin with the name.
+const NAME: usize = 0;
+const PASSWD_GROUP_ID: usize = 3;
+const PASSWD_HOME: usize = 5;
+const PASSWD_SHELL: usize = 6;
+const GROUP_ID: usize = 2;
+
 /// Returns the texts of a node's `/etc/passwd` and `/etc/group`: the host's texts, with each of the
 /// `accounts` as an alias of root.
 ///
@@ -12,43 +19,42 @@
 pub(crate) fn as_root(passwd: &str, group: &str, accounts: &[String]) -> [String; 2] {
     let (mut users, mut groups) = (Vec::new(), Vec::new());
     for account in accounts {
-        let (user, given) = account.split_once(':').unwrap_or((account, ""));
-        // The fields of passwd(5) are name, password, user id, group id, comment, home and shell.
-        // Those of group(5) are name, password, group id and members. `known` is the user's entry
-        // on the host, and `own` is the entry of that user's primary group.
-        let known = entry(passwd, 0, user).unwrap_or_default();
-        let own = known.get(3).and_then(|id| entry(group, 2, id));
-        let name = match given {
-            "" => own.map_or(user, |fields| fields[0]),
+        let (user, given_group) = account.split_once(':').unwrap_or((account, ""));
+        // The entry has no fields if the host does not know the user.
+        let host_entry = find_entry(passwd, NAME, user).unwrap_or_default();
+        let primary_id = host_entry.get(PASSWD_GROUP_ID);
+        let primary_group = primary_id.and_then(|id| find_entry(group, GROUP_ID, id));
+        let name = match given_group {
+            "" => primary_group.map_or(user, |fields| fields[NAME]),
             given => given,
         };
-        let home = known.get(5).unwrap_or(&"/");
-        let shell = known.get(6).unwrap_or(&"/bin/sh");
+        let home = host_entry.get(PASSWD_HOME).unwrap_or(&"/");
+        let shell = host_entry.get(PASSWD_SHELL).unwrap_or(&"/bin/sh");
         users.push((user, format!("{user}:x:0:0::{home}:{shell}")));
         groups.push((name, format!("{name}:x:0:")));
     }
-    [replaced(passwd, &users), replaced(group, &groups)]
+    [replace_lines(passwd, &users), replace_lines(group, &groups)]
 }
 
 /// Returns the fields of the first line of a passwd or group file whose field number `field` is
 /// `value`.
-fn entry<'a>(file: &'a str, field: usize, value: &str) -> Option<Vec<&'a str>> {
+fn find_entry<'a>(file: &'a str, field: usize, value: &str) -> Option<Vec<&'a str>> {
     let mut entries = file.lines().map(|line| Vec::from_iter(line.split(':')));
     entries.find(|fields| fields.get(field) == Some(&value))
 }
 
 /// Returns a passwd or group file in which the `new` lines, each given with its name, replace the
-/// lines of the same names. The new lines come last, so that a lookup of the id 0 still finds the
-/// name root.
-fn replaced(file: &str, new: &[(&str, String)]) -> String {
-    let new = new.iter().filter(|(name, _)| *name != "root");
+/// lines of the same names. The line of root is never replaced, and the new lines come last, so
+/// that a lookup of the id 0 still finds the name root.
+fn replace_lines(file: &str, new: &[(&str, String)]) -> String {
+    let aliases = Vec::from_iter(new.iter().filter(|(name, _)| *name != "root"));
     let is_kept = |line: &&str| {
         let name = line.split(':').next();
-        new.clone().all(|(new, _)| name != Some(new))
+        aliases.iter().all(|(alias, _)| name != Some(*alias))
     };
-    let lines = file.lines().filter(is_kept);
-    let lines = lines.chain(new.clone().map(|(_, line)| line.as_str()));
-    lines.flat_map(|line| [line, "\n"]).collect()
+    let kept = file.lines().filter(is_kept);
+    let added = aliases.iter().map(|(_, line)| line.as_str());
+    kept.chain(added).flat_map(|line| [line, "\n"]).collect()
 }
 
 #[cfg(test)]

@@ -63,6 +63,7 @@ impl Child {
     ///
     /// If other code has reaped the process.
     pub fn wait(&mut self) -> io::Result<ExitStatus> {
+        // A blocking wait always yields a status, so the default is never used.
         self.reap(true).map(Option::unwrap_or_default)
     }
 

@@ -65,22 +65,23 @@ pub(crate) fn config(keys: &Keys) -> String {
     let has_valid_tls = keys
         .str(TLS)
         .is_none_or(|tls| ["on", "yes", "1", "required"].contains(&tls));
-    let mut own = Vec::from(SETTINGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    let mut overrides = Vec::from(SETTINGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
     if keys.str("quorum.device.model") == Some("net") && has_valid_tls {
-        own.push((TLS.to_owned(), "off".to_owned()));
+        overrides.push((TLS.to_owned(), "off".to_owned()));
     }
     // Replace all of the user's heuristics by one command, which tests for the marker file.
     if keys.iter().any(|(key, _)| key.starts_with(HEURISTICS)) {
-        own.push((
+        overrides.push((
             format!("{HEURISTICS}step"),
             format!("/usr/bin/env test ! -e {HEURISTICS_FAIL}"),
         ));
     }
-    // Copy the user's other keys, except those of `LEFT_OUT` and those that `own` overrides.
+    // Copy the user's other keys, except those of `LEFT_OUT` and those in `overrides`.
     let is_kept = |key: &str| {
-        let is_wanted = key == "logging.debug" || key.starts_with("uidgid.config.");
-        (is_wanted || !LEFT_OUT.iter().any(|start| key.starts_with(start)))
-            && own.iter().all(|(own, _)| own != key)
+        let is_left_out = LEFT_OUT.iter().any(|start| key.starts_with(start));
+        let is_exception = key == "logging.debug" || key.starts_with("uidgid.config.");
+        let is_overridden = overrides.iter().any(|(other, _)| other == key);
+        (!is_left_out || is_exception) && !is_overridden
     };
     let kept = keys.iter().filter(|(key, _)| is_kept(key));
     // Remove the `%interface` from link-local addresses.
@@ -91,7 +92,7 @@ pub(crate) fn config(keys: &Keys) -> String {
             _ => (key.to_owned(), text),
         }
     });
-    file_text(kept.chain(own.clone()))
+    file_text(kept.chain(overrides.clone()))
 }
 
 /// Returns the text of a node's `/etc/hosts`. Each host name of corosync.conf gets the address that
@@ -105,22 +106,19 @@ pub(crate) fn hosts(config: &ClusterConfig) -> String {
             let key = format!("nodelist.node.{}.ring{link}_addr", node.position);
             names.extend(config.keys().str(&key).map(|name| (address, name)));
         }
-        names.extend(
-            node.links()
-                .next()
-                .map(|(_, address)| (address, node.name.as_str())),
-        );
+        if let Some((_, address)) = node.links().next() {
+            names.push((address, node.name.as_str()));
+        }
     }
     names.extend(server(config).map(|server| (server.address, server.name)));
     let mut text = "127.0.0.1 localhost\n".to_owned();
-    // Write each name once, and skip those that are numeric addresses. `insert` returns false for a
-    // name that was seen before.
+    // Write each name once, and skip those that are numeric addresses.
     let mut seen = std::collections::BTreeSet::new();
-    for (address, name) in names
-        .into_iter()
-        .filter(|(_, name)| literal_address(name).is_none() && seen.insert(*name))
-    {
-        text += &format!("{address} {name}\n");
+    for (address, name) in names {
+        let is_new = seen.insert(name);
+        if is_new && literal_address(name).is_none() {
+            text += &format!("{address} {name}\n");
+        }
     }
     text
 }
@@ -187,24 +185,14 @@ pub(crate) fn server(config: &ClusterConfig) -> Option<Server<'_>> {
     let name = keys.str("quorum.device.net.host")?;
     // The server's name may be that of a node, or have a known address. Otherwise make an address
     // up.
-    let named = config.nodes().iter().find_map(|node| {
-        let mut links = node.links();
-        let is_named = |link| {
-            node.name == name
-                || keys.str(&format!("nodelist.node.{}.ring{link}_addr", node.position))
-                    == Some(name)
-        };
-        links
-            .find(|(link, _)| is_named(*link))
-            .map(|(_, address)| address)
-    });
-    let address = named
+    let made_up = if addresses(config).all(|address| address.is_ipv6()) {
+        SERVER_ADDRESS_V6
+    } else {
+        SERVER_ADDRESS
+    };
+    let address = address_of_node(config, name)
         .or_else(|| config.machine().listed_address(name))
-        .unwrap_or(if addresses(config).all(|address| address.is_ipv6()) {
-            SERVER_ADDRESS_V6
-        } else {
-            SERVER_ADDRESS
-        });
+        .unwrap_or(made_up);
     let node = config
         .nodes()
         .iter()
@@ -214,6 +202,20 @@ pub(crate) fn server(config: &ClusterConfig) -> Option<Server<'_>> {
         address,
         node: node.map(|node| node.id),
     })
+}
+
+/// Returns the address of the first link that corosync.conf gives by this host name, or whose node
+/// has this name.
+fn address_of_node(config: &ClusterConfig, name: &str) -> Option<IpAddr> {
+    for node in config.nodes() {
+        for (link, address) in node.links() {
+            let key = format!("nodelist.node.{}.ring{link}_addr", node.position);
+            if node.name == name || config.keys().str(&key) == Some(name) {
+                return Some(address);
+            }
+        }
+    }
+    None
 }
 
 #[cfg(test)]

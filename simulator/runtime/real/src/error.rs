@@ -76,6 +76,7 @@ fn remedy(stage: Stage, errno: Errno, read: impl Fn(&str) -> Option<String>) -> 
         "kernel.apparmor_restrict_unprivileged_userns",
         "kernel.unprivileged_userns_clone",
     );
+    // The mode 2 is `SECCOMP_MODE_FILTER`.
     let has_filter = read("/proc/self/status").is_some_and(|text| text.contains("Seccomp:\t2"));
     // The first matching arm wins. A setting that is known to apply precedes the general guesses.
     Some(match (stage, errno) {

@@ -32,6 +32,7 @@ pub fn spawn_gated(
 ) -> io::Result<Pid> {
     const SHELL: &CStr = c"/bin/sh";
     let words = pointers(words);
+    // Prepare `/bin/sh PROGRAM ARGUMENTS...` now, because the child must not allocate.
     let shell_words = [&[SHELL.as_ptr(), program.as_ptr()], &words[1..]].concat();
     let variables = pointers(variables);
     let (mut own_end, mut childs_end) = UnixStream::pair()?;

@@ -22,7 +22,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::{CStr, CString};
-use std::fs;
+use std::fs::{self, DirEntry};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -65,37 +65,46 @@ impl Mount {
         let (Self::Memory(path) | Self::Bind { path, .. } | Self::Keep(path)) = self;
         path
     }
+
+    fn is_keep(&self) -> bool {
+        matches!(self, Self::Keep(_))
+    }
 }
 
 /// Returns the system calls that build a node's file system with these mounts, and make it the
 /// root.
 pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
-    // First plan the requested mounts, in `own`. `mounted` lists those that are planned so far, and
-    // `rebuilt` collects the host's directories that lack a mount point.
+    // First plan the requested mounts. `mounted` lists those that are planned so far, and `rebuilt`
+    // collects the host's directories that lack a mount point.
     let mut mounted: Vec<(PathBuf, &Mount)> = Vec::new();
     let mut rebuilt = BTreeSet::new();
-    let mut own = Calls::default();
+    let mut requested = Calls::default();
     let mut mounts = Vec::from_iter(mounts.iter().map(|mount| (resolve(mount.path()), mount)));
-    // Sorting puts each directory before the paths below it.
-    mounts.sort_by_key(|(path, mount)| (path.clone(), matches!(mount, Mount::Keep(_))));
+    // Sorting puts each directory before the paths below it, and a `Keep` after the other mounts at
+    // the same path.
+    mounts.sort_by_key(|(path, mount)| (path.clone(), mount.is_keep()));
     for (path, mount) in mounts {
         // Find the innermost earlier mount that contains this path.
-        let mut above = mounted.iter().rev();
-        let above = above.find(|(other, _)| path.starts_with(other));
-        // `base` is the directory below which the mount point must be created. A `Keep` is needed
-        // only if a mount above its path hides the host's file.
-        let base = match (above, mount) {
-            (None | Some((_, Mount::Keep(_))), Mount::Keep(_)) => continue,
-            (Some((other, _)), Mount::Keep(_)) if *other == path => continue,
+        let enclosing = mounted.iter().rfind(|(outer, _)| path.starts_with(outer));
+        // A `Keep` is needed only if a mount above its path hides the host's file.
+        let is_hidden =
+            enclosing.is_some_and(|(outer, outer_mount)| !outer_mount.is_keep() && *outer != path);
+        if mount.is_keep() && !is_hidden {
+            continue;
+        }
+        // `base` is the directory below which the mount point must be created.
+        let base = match enclosing {
             // Below a `Keep`, a new mount point would be created in the host's own directory.
-            (Some((other, Mount::Keep(_))), _) if !path.exists() => {
-                let why = format!("it must exist, because {} is shared", other.display());
+            Some((outer, Mount::Keep(_))) if !path.exists() => {
+                let why = format!("it must exist, because {} is shared", outer.display());
                 return Err(Error::new(path.display(), why));
             }
-            (Some((other, _)), _) => other.as_path(),
-            (None, _) => {
+            Some((outer, _)) => outer.as_path(),
+            None => {
                 let existing = existing_ancestor(&path);
-                rebuilt.extend((existing != path).then(|| existing.to_owned()));
+                if existing != path {
+                    rebuilt.insert(existing.to_owned());
+                }
                 existing
             }
         };
@@ -104,10 +113,11 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
             Mount::Bind { source, .. } => Some(source),
             Mount::Keep(_) => Some(&path),
         };
-        own.mount_point(base, &path, source.is_none_or(|source| source.is_dir()))?;
+        let is_directory = source.is_none_or(|source| source.is_dir());
+        requested.mount_point(base, &path, is_directory)?;
         match source {
-            Some(source) => own.bind(source, &path)?,
-            None => own.memory(&path)?,
+            Some(source) => requested.bind(source, &path)?,
+            None => requested.memory(&path)?,
         }
         mounted.push((path, mount));
     }
@@ -125,16 +135,8 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
     }
     let flags = MS_NOSUID | MS_NODEV | MS_NOEXEC;
     calls.mount("proc".as_ref(), "/proc".as_ref(), c"proc", flags, c"")?;
-    // Hide the watchdog devices and the other files that could reset the host.
-    let devices = fs::read_dir("/dev").into_iter().flatten().flatten();
-    let watchdogs = devices.filter(|entry| entry.file_name().as_bytes().starts_with(b"watchdog"));
-    let masked = watchdogs.map(|entry| entry.path());
-    for file in masked.chain(MASKED.map(PathBuf::from)) {
-        if file.exists() && !file.is_dir() {
-            calls.bind("/dev/null".as_ref(), &resolve(&file))?;
-        }
-    }
-    calls.0.append(&mut own.0);
+    calls.mask_reset_files()?;
+    calls.0.append(&mut requested.0);
     calls.0.push(Call::ChangeRoot(c_string(NEW_ROOT.as_ref())?));
     Ok(calls.0)
 }
@@ -200,6 +202,21 @@ impl Calls {
         let is_public = path.metadata().is_ok_and(|meta| meta.mode() & 0o002 != 0);
         let options = if is_public { c"mode=1777" } else { c"mode=755" };
         self.mount("tmpfs".as_ref(), path, c"tmpfs", 0, options)
+    }
+
+    /// Appends the system calls that put `/dev/null` in the place of the watchdog devices, and of
+    /// the other files that could reset the host.
+    fn mask_reset_files(&mut self) -> Result<(), Error> {
+        // Skip what cannot be read, be it `/dev` itself or one of its entries.
+        let devices = fs::read_dir("/dev").into_iter().flatten().flatten();
+        let is_watchdog = |entry: &DirEntry| entry.file_name().as_bytes().starts_with(b"watchdog");
+        let watchdogs = devices.filter(is_watchdog).map(|entry| entry.path());
+        for file in watchdogs.chain(MASKED.map(PathBuf::from)) {
+            if file.exists() && !file.is_dir() {
+                self.bind("/dev/null".as_ref(), &resolve(&file))?;
+            }
+        }
+        Ok(())
     }
 
     /// Plans the creation of the mount point `path`, as a directory or an empty file, and of its

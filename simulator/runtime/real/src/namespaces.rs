@@ -141,6 +141,7 @@ impl Namespaces {
     pub fn spawn(&self, command: Command) -> io::Result<Child> {
         let child = self.opened.spawn(command)?;
         let mut children = self.children.lock();
+        // Reap and forget the processes that have ended, so that the list stays short.
         children.retain_mut(|child| matches!(child.try_wait(), Ok(None)));
         children.push(child.clone());
         Ok(child)

@@ -160,6 +160,7 @@ impl Node {
         let log = fs::read(self.log_file(name)).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
         let is_error = |line: &&str| {
+            // "rror" matches both "Error" and "error".
             [" error ", " crit ", "rror", "Exiting", "Assertion"]
                 .iter()
                 .any(|word| line.contains(word))
@@ -340,6 +341,7 @@ impl Node {
         // the files of a connection. libqb names these files
         // `qb-SERVER-CLIENT-…/qb-request-SERVICE-header`, or with the socket transport
         // `qb-SERVER-CLIENT-…/qb-control-SERVICE`.
+        // If corosync is gone, the path has the id 0, which no process has, and the read fails.
         let maps = fs::read_to_string(root.join(format!("proc/{}/maps", corosync.unwrap_or(0))));
         let maps = maps.unwrap_or_default();
         let client = |line: &str| {
@@ -372,6 +374,7 @@ fn terminate(mut child: Child) {
 
     let deadline = Instant::now() + GRACE_PERIOD;
     if let Ok(None) = child.try_wait() {
+        // A suspended daemon handles SIGTERM only after SIGCONT.
         for signal in [Signal::SIGTERM, Signal::SIGCONT] {
             let _ = child.signal(signal);
         }

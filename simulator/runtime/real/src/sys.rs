@@ -83,6 +83,7 @@ impl Call {
                 Self::Directory(path) => libc::mkdir(path.as_ptr(), 0o755),
                 Self::File(path) => libc::mknod(path.as_ptr(), libc::S_IFREG | 0o644, 0),
                 Self::Symlink { content, path } => libc::symlink(content.as_ptr(), path.as_ptr()),
+                // Each call returns 0 or -1, so `|` gives -1 if either has failed.
                 Self::ChangeRoot(path) => libc::chroot(path.as_ptr()) | libc::chdir(c"/".as_ptr()),
                 Self::Hostname(name) => libc::sethostname(name.as_ptr(), name.count_bytes()),
                 Self::LoopbackUp => loopback_up(),
@@ -162,17 +163,14 @@ fn first_process(calls: &[Call], control: RawFd) -> ! {
         // With SIGCHLD ignored, the kernel reaps the orphans that this process inherits.
         libc::signal(libc::SIGCHLD, libc::SIG_IGN);
         libc::prctl(libc::PR_SET_NAME, c"quorate-init".as_ptr());
-        // Close all other descriptors. A copy of the owner's end of a control socket would hide the
-        // owner's death.
+        // Move `control` to descriptor 0, and close all others. A copy of the owner's end of a
+        // control socket would hide the owner's death.
         libc::dup2(control, 0);
         close_from(1);
         if libc::read(0, (&raw mut byte).cast(), 1) == 1 {
             libc::umask(0);
-            // The iterator is lazy, so `find_map` makes the calls in order and stops at the first
-            // failure.
-            let mut results = (0..).zip(calls).map(|(at, call)| (at, call.make()));
-            let failure = results.find_map(|(at, result)| Some([at, result.err()? as u32]));
-            let answer: [u32; 2] = failure.unwrap_or_default();
+            let answer = make_calls(calls);
+            // Close the socket that `loopback_up` has left open.
             close_from(1);
             libc::write(0, answer.as_ptr().cast(), size_of_val(&answer));
             // Echo each byte, until the owner closes the socket or dies.
@@ -188,6 +186,16 @@ fn first_process(calls: &[Call], control: RawFd) -> ! {
         }
         libc::_exit(0)
     }
+}
+
+/// Makes the calls in order until one fails. Returns that call's index and errno, or else zeros.
+fn make_calls(calls: &[Call]) -> [u32; 2] {
+    for (index, call) in (0..).zip(calls) {
+        if let Err(errno) = call.make() {
+            return [index, errno as u32];
+        }
+    }
+    [0, 0]
 }
 
 /// Closes all descriptors with the number `first` or higher.
@@ -270,67 +278,65 @@ pub(crate) fn as_daemon(command: &mut Command) {
 /// namespaces and opens the socket. The child shares this process's table of descriptors, where the
 /// socket remains.
 pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::Result<OwnedFd> {
-    const PACKET_VNET_HDR: c_int = 15;
-    const BUFFER: c_int = 4 << 20;
-    let protocol = (libc::ETH_P_ALL as u16).to_be();
     // Reserve a descriptor number, which the child replaces with the socket.
     let socket = OwnedFd::from(File::open("/dev/null")?);
-    let open = || -> Result<(), Errno> {
-        for namespace in namespaces {
-            setns(namespace, CloneFlags::empty())?;
-        }
-        // SAFETY: `new` is a descriptor that was just opened and has no other owner. All zeros are
-        // a valid `sockaddr_ll`, and each pointer refers to a local variable of the given size.
-        unsafe {
-            let new = libc::socket(libc::AF_PACKET, libc::SOCK_RAW | libc::SOCK_CLOEXEC, 0);
-            let new = OwnedFd::from_raw_fd(Errno::result(new)?);
-            let options = [
-                (libc::SOL_PACKET, PACKET_VNET_HDR, 1),
-                (libc::SOL_SOCKET, libc::SO_RCVBUF, BUFFER),
-            ];
-            for (level, name, value) in options {
-                let value: c_int = value;
-                Errno::result(libc::setsockopt(
-                    new.as_raw_fd(),
-                    level,
-                    name,
-                    (&raw const value).cast(),
-                    4,
-                ))?;
-            }
-            let mut address: libc::sockaddr_ll = std::mem::zeroed();
-            (address.sll_family, address.sll_protocol) = (libc::AF_PACKET as u16, protocol);
-            address.sll_ifindex = interface;
-            let length = size_of_val(&address) as libc::socklen_t;
-            Errno::result(libc::bind(
-                new.as_raw_fd(),
-                (&raw const address).cast(),
-                length,
-            ))?;
-            // Put the socket in the place of the reserved descriptor, where the parent finds it.
-            Errno::result(libc::dup3(
-                new.as_raw_fd(),
-                socket.as_raw_fd(),
-                libc::O_CLOEXEC,
-            ))
-            .map(drop)
-        }
-    };
-    // SAFETY: the child runs `open`, which only makes system calls, and then exits.
-    let child = match unsafe { fork_with(CloneFlags::CLONE_FILES) }? {
+    // SAFETY: the child runs `open_packet_socket`, which only makes system calls, and then exits.
+    let forked = unsafe { fork_with(CloneFlags::CLONE_FILES) }?;
+    if forked == 0 {
+        let status = match open_packet_socket(namespaces, interface, &socket) {
+            Ok(()) => 0,
+            Err(errno) => errno as c_int,
+        };
         // SAFETY: `_exit` ends only the child, and skips the destructors that would close shared
         // descriptors.
-        0 => unsafe { libc::_exit(open().map_or_else(|errno| errno as c_int, |()| 0)) },
-        id => Pid::from_raw(id),
-    };
+        unsafe { libc::_exit(status) };
+    }
     // The exit status of the child is 0, or the errno of the call that has failed.
-    match wait(child, true)?.unwrap_or_default() {
+    match wait(Pid::from_raw(forked), true)?.unwrap_or_default() {
         0 => Ok(socket),
         status => Err(io::Error::other(format!(
             "a packet socket: {}",
             Errno::from_raw(libc::WEXITSTATUS(status))
         ))),
     }
+}
+
+/// Runs in the child of `packet_socket`. Enters the `namespaces`, opens a packet socket on the
+/// `interface`, and puts it in the place of the descriptor `reserved`, where the parent finds it.
+fn open_packet_socket(
+    namespaces: &[Arc<File>],
+    interface: c_int,
+    reserved: &OwnedFd,
+) -> Result<(), Errno> {
+    const PACKET_VNET_HDR: c_int = 15;
+    const RECEIVE_BUFFER: c_int = 4 << 20;
+    for namespace in namespaces {
+        setns(namespace, CloneFlags::empty())?;
+    }
+    // SAFETY: `fd` is a descriptor that was just opened and has no other owner. All zeros are a
+    // valid `sockaddr_ll`, and each pointer refers to a local variable of the given size.
+    unsafe {
+        let fd = libc::socket(libc::AF_PACKET, libc::SOCK_RAW | libc::SOCK_CLOEXEC, 0);
+        // This closes `fd` on every return.
+        let _socket = OwnedFd::from_raw_fd(Errno::result(fd)?);
+        let options: [(c_int, c_int, c_int); 2] = [
+            (libc::SOL_PACKET, PACKET_VNET_HDR, 1),
+            (libc::SOL_SOCKET, libc::SO_RCVBUF, RECEIVE_BUFFER),
+        ];
+        for (level, name, value) in options {
+            let length = size_of::<c_int>() as libc::socklen_t;
+            let result = libc::setsockopt(fd, level, name, (&raw const value).cast(), length);
+            Errno::result(result)?;
+        }
+        let mut address: libc::sockaddr_ll = std::mem::zeroed();
+        address.sll_family = libc::AF_PACKET as u16;
+        address.sll_protocol = (libc::ETH_P_ALL as u16).to_be();
+        address.sll_ifindex = interface;
+        let length = size_of_val(&address) as libc::socklen_t;
+        Errno::result(libc::bind(fd, (&raw const address).cast(), length))?;
+        Errno::result(libc::dup3(fd, reserved.as_raw_fd(), libc::O_CLOEXEC))?;
+    }
+    Ok(())
 }
 
 /// Reaps a child and returns its wait status. If `blocks` is false and the child still runs,
@@ -340,9 +346,12 @@ pub(crate) fn wait(child: Pid, blocks: bool) -> Result<Option<c_int>, Errno> {
     let flags = if blocks { 0 } else { libc::WNOHANG };
     loop {
         // SAFETY: the pointer refers to the local variable `status`, to which the call may write.
-        match Errno::result(unsafe { libc::waitpid(child.as_raw(), &raw mut status, flags) }) {
+        let reaped = unsafe { libc::waitpid(child.as_raw(), &raw mut status, flags) };
+        match Errno::result(reaped) {
             Err(Errno::EINTR) => {}
-            result => return result.map(|id| (id != 0).then_some(status)),
+            Err(errno) => return Err(errno),
+            Ok(0) => return Ok(None),
+            Ok(_) => return Ok(Some(status)),
         }
     }
 }

@@ -28,7 +28,7 @@ use std::time::Duration;
 use quorate_conf::ClusterConfig;
 use quorate_proto::CsError;
 use quorate_scenario::log::{LogEvent, Record};
-use quorate_scenario::message::{Connection, ErrorKind, NodeStatus, Refusal};
+use quorate_scenario::message::{Connection, ErrorKind, NodeStatus, Refusal, RingId};
 use quorate_scenario::{
     DaemonState, NodeId, Nodes, Operation, ProgramAction, Scenario, Situation, Target,
 };
@@ -164,29 +164,43 @@ impl RealCluster {
         }
         let status = &observation.status;
         let ring = format!("{:x}.{:x}", status.ring.node, status.ring.seq);
-        if status.ring.seq != 0 && self.rings.insert(ring.clone()) {
+        // The sequence number 0 means that the node has no ring yet.
+        if status.ring.seq != 0 && !self.rings.contains(&ring) {
+            self.rings.insert(ring.clone());
             let members = status.members.clone();
             self.record(None, LogEvent::Ring { ring, members });
         }
-        // Log a node's quorum only once the node has synchronized, and only if the ring or the
-        // votes have changed.
-        let quorum = |observation: &Observation| {
-            let status = &observation.status;
-            let event = LogEvent::Quorum {
-                quorate: status.quorate,
-                members: status.members.len(),
-                votes: status.total_votes,
-                expected: status.highest_expected,
-                quorum: status.quorum,
-            };
-            observation.is_synchronized.then_some((status.ring, event))
-        };
-        // The filter drops an event that is equal to that of the previous observation, in the same
-        // ring.
-        if let Some((_, event)) = quorum(&observation)
-            .filter(|new| before.as_ref().and_then(quorum).as_ref() != Some(new))
-        {
+        // Log a node's quorum only if the ring or the votes have changed.
+        let previous = before.as_ref().and_then(quorum_event);
+        let changed = quorum_event(&observation).filter(|new| previous.as_ref() != Some(new));
+        if let Some((_, event)) = changed {
             self.record(Some(id), event);
+        }
+        Ok(())
+    }
+
+    /// Logs the exit of a node's corosync or corosync-qdevice since the last poll.
+    fn record_exits(&mut self, id: NodeId) -> io::Result<()> {
+        let node = self.node(id)?;
+        // A corosync that exits without ever having answered has failed to start. An exit is
+        // expected only after the step `leave`.
+        let has_run = node.observed.is_some();
+        let was_leaving = node.state == DaemonState::Leaving;
+        if node.take_exit()?.is_some() {
+            let reason = node.last_errors("corosync");
+            self.stability.changed(self.now);
+            if has_run && !was_leaving {
+                self.warn(id, format!("corosync has exited: {reason}"));
+            }
+            let event = if has_run || was_leaving {
+                LogEvent::Stopped
+            } else {
+                LogEvent::StartFailed { reason }
+            };
+            self.record(Some(id), event);
+        } else if node.take_qdevice_exit() && !was_leaving {
+            let reason = node.last_errors("corosync-qdevice");
+            self.warn(id, format!("corosync-qdevice has exited: {reason}"));
         }
         Ok(())
     }
@@ -355,6 +369,20 @@ impl RealCluster {
     }
 }
 
+/// Returns the log event for the quorum that a node has reported, along with the ring in which it
+/// holds. Returns `None` while the node is still synchronizing.
+fn quorum_event(observation: &Observation) -> Option<(RingId, LogEvent)> {
+    let status = &observation.status;
+    let event = LogEvent::Quorum {
+        quorate: status.quorate,
+        members: status.members.len(),
+        votes: status.total_votes,
+        expected: status.highest_expected,
+        quorum: status.quorum,
+    };
+    observation.is_synchronized.then_some((status.ring, event))
+}
+
 impl RealCluster {
     /// Advances the cluster's time to `now`, and logs what the daemons have done since the last
     /// call: changes of rings and quorum, and exits.
@@ -368,27 +396,7 @@ impl RealCluster {
             for observation in self.node(id)?.observe()? {
                 self.record_observation(id, observation)?;
             }
-            let node = self.node(id)?;
-            // A corosync that exits without ever having answered has failed to start. An exit is
-            // expected only after the step `leave`.
-            let has_run = node.observed.is_some();
-            let was_leaving = node.state == DaemonState::Leaving;
-            if node.take_exit()?.is_some() {
-                let reason = node.last_errors("corosync");
-                self.stability.changed(now);
-                if has_run && !was_leaving {
-                    self.warn(id, format!("corosync has exited: {reason}"));
-                }
-                let event = if has_run || was_leaving {
-                    LogEvent::Stopped
-                } else {
-                    LogEvent::StartFailed { reason }
-                };
-                self.record(Some(id), event);
-            } else if node.take_qdevice_exit() && !was_leaving {
-                let reason = node.last_errors("corosync-qdevice");
-                self.warn(id, format!("corosync-qdevice has exited: {reason}"));
-            }
+            self.record_exits(id)?;
         }
         self.check_health();
         Ok(())
@@ -544,6 +552,7 @@ impl Nodes for RealCluster {
     }
 
     fn situation(&self) -> Situation {
+        // A node that is leaving already counts as down.
         let state = |id| match self.daemon_state(id)? {
             DaemonState::Leaving => Some((id, DaemonState::Down)),
             state => Some((id, state)),

@@ -146,6 +146,7 @@ impl RealCluster {
     fn set_heuristics(&mut self, result: &Heuristics) -> io::Result<()> {
         let machine = self.node(result.node)?.machine.borrow();
         let file = machine.disk.stored(config_files::HEURISTICS_FAIL.as_ref());
+        // Create the file in any case, so that removing it cannot fail because it is missing.
         std::fs::write(&file, "")?;
         if result.pass {
             std::fs::remove_file(&file)?;

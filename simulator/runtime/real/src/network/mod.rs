@@ -252,6 +252,7 @@ fn forward(switch: &Mutex<Switch>, mut changed: UnixStream) {
             }
         }
         // The last descriptor is `changed`. Discard its bytes, which only served to end the wait.
+        // The end of the stream means that the `Network` was dropped.
         if readable.last() == Some(&true) && matches!(changed.read(&mut [0; 64]), Ok(0) | Err(_)) {
             return;
         }

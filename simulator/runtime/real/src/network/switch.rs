@@ -118,6 +118,7 @@ impl Port {
                 // Two addresses are in the same network if their first `prefix` bits are equal.
                 (own.to_bits() ^ wanted.to_bits()).leading_zeros() >= self.prefix.into()
             }
+            // IPv6 networks always have a prefix of 64 bits, which is four segments.
             (IpAddr::V6(own), IpAddr::V6(wanted)) => own.segments()[..4] == wanted.segments()[..4],
             _ => false,
         });
