@@ -23,9 +23,9 @@ pub const MARKED_MESSAGE_SIZE: u32 = (1 << 20) - 8;
 /// from a scenario's faults.
 pub const PROBE_MESSAGE_SIZE: u32 = (64 << 10) - 8;
 
-/// A message from a client library to the library that the simulator preloads into programs: see
-/// `waits/poll.rs` there. The value is passed to `poll` as the address of an empty array, which the
-/// kernel ignores.
+/// Tells a simulated cluster that a client library is sleeping or polling, so that virtual time can
+/// pass. The value is passed to `poll` as the address of an empty array, which the kernel ignores.
+/// In a test, `simulator/runtime/preload/src/waits/poll.rs` intercepts that call.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Hint {

@@ -27,7 +27,9 @@ use std::time::{Duration, Instant};
 /// The time without progress after which the state is requested from another member.
 const RETRY_TRANSFER_AFTER: Duration = Duration::from_secs(1);
 
-/// How long a side without a majority waits for stopped processes of other sides.
+/// After a partition has healed, processes on nodes without a majority wait this long for the other
+/// nodes' processes to say whether they had quorum meanwhile. A process that SIGSTOP has frozen
+/// says nothing, and those that wait for it are then evicted.
 const WAIT_FOR_PEERS: Duration = Duration::from_secs(1);
 
 /// Interval for repeating messages and surveys that corosync has refused for the moment.

@@ -53,7 +53,8 @@ pub(crate) struct NcsReports {
 }
 
 impl NcsReports {
-    /// Creates the FIFO in the cluster's directory, and opens it without blocking.
+    /// Creates the FIFO in the cluster's directory to which libncssdk writes a line for each call
+    /// and callback of a program, and opens it without blocking.
     pub(crate) fn create(cluster: &Path) -> io::Result<Self> {
         let path = cluster.join(FIFO);
         mkfifoat(CWD, &path, Mode::RUSR | Mode::WUSR)?;

@@ -41,7 +41,8 @@ const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 /// the same bug.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Likeness {
-    /// The same thing must fail, such as the same property. Its message may differ.
+    /// A shortened history still shows the bug if the same invariant, expectation or program fails
+    /// in it as in the original. The message may differ.
     Failure,
     /// The same thing must fail, with the same message apart from words that vary between runs, and
     /// with any crash at the same place.
