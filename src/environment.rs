@@ -13,48 +13,28 @@ use crate::error::Failure;
 use crate::handles::try_box;
 use once_cell::race::OnceRef;
 use quorate_client::{Endpoint, Options, process};
+use std::borrow::Cow;
 use std::ffi::{CStr, OsString};
-use std::ops::Deref;
 use std::os::unix::ffi::OsStringExt;
 
 /// The options that the process's first connection has read from the environment, kept for later
 /// connections. This is no `OnceBox`, which would abort if allocation fails.
 static CACHED_OPTIONS: OnceRef<'static, Options> = OnceRef::new();
 
-/// The settings for a new connection to the daemon, such as its timeout: either borrowed from the
-/// process's cache, or owned.
-pub(crate) enum CowOptions {
-    /// Options that were read from the environment once, and are kept for the life of the process.
-    Cached(&'static Options),
-    /// Options that were read from the environment anew, for one connection.
-    Fresh(Options),
-}
-
-impl Deref for CowOptions {
-    type Target = Options;
-
-    fn deref(&self) -> &Options {
-        match self {
-            Self::Cached(options) => options,
-            Self::Fresh(options) => options,
-        }
-    }
-}
-
 /// Returns the options for a new connection.
 ///
 /// Only the process's first connection reads the environment, because a later read could race with
 /// another thread's `setenv`. The exception is a process whose first connection was to a simulated
 /// node: each of its connections reads the environment, so that a test can switch to another node.
-pub(crate) fn options() -> Result<CowOptions, Failure> {
+pub(crate) fn options() -> Result<Cow<'static, Options>, Failure> {
     match CACHED_OPTIONS.get() {
         // `RunDir` means that the first connection was to a simulated node.
-        Some(old) if matches!(old.endpoint, Endpoint::RunDir(_)) => Ok(CowOptions::Fresh(read()?)),
-        Some(cached) => Ok(CowOptions::Cached(cached)),
+        Some(old) if matches!(old.endpoint, Endpoint::RunDir(_)) => Ok(Cow::Owned(read()?)),
+        Some(cached) => Ok(Cow::Borrowed(cached)),
         None => {
             let options = Box::leak(try_box(read()?)?);
             // Leaks a copy if two threads make the first connection at once.
-            Ok(CowOptions::Cached(CACHED_OPTIONS.get_or_init(|| options)))
+            Ok(Cow::Borrowed(CACHED_OPTIONS.get_or_init(|| options)))
         }
     }
 }

@@ -66,17 +66,13 @@ impl<T> PerProcess<T> {
     }
 
     /// Returns this process's value. A forked child's first call creates the value.
-    pub(crate) fn get(&'static self) -> Result<&'static T, Failure> {
-        Ok(&self.entry()?.value)
-    }
-
     #[inline]
-    fn entry(&'static self) -> Result<&'static Entry<T>, Failure> {
+    pub(crate) fn get(&'static self) -> Result<&'static T, Failure> {
         let generation = process::generation();
         if self.first.belongs_to(generation) {
-            return Ok(&self.first);
+            return Ok(&self.first.value);
         }
-        self.of_child(generation)
+        Ok(&self.of_child(generation)?.value)
     }
 
     /// Returns the entry of a forked child, which `generation` (its depth in the tree of forks)

@@ -324,10 +324,8 @@ impl<L: Link> Cfg<L> {
         if reason.len() > REASON_MAX {
             return Err(Error::Argument(REASON_TOO_LONG));
         }
-        self.status(
-            KillNode::new(node.into().0, reason).as_bytes(),
-            reply_id::KILL_NODE,
-        )
+        let request = KillNode::new(node.into().0, reason);
+        self.status(request.as_bytes(), reply_id::KILL_NODE)
     }
 
     /// Makes all nodes read their corosync.conf again, and returns when they have done so.

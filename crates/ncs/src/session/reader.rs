@@ -98,10 +98,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             self.end_membership(&mut core, refusal);
             core.reporter.send(|| ReportKind::Idle);
             options = core.next_options.take().unwrap_or(options);
-            let is_requested = |registration| registration == Registration::Requested;
             let mut handles = core.handles.values();
             // The thread ends unless a registration waits for a new membership.
-            if !handles.any(|handle| is_requested(handle.registration)) {
+            if !handles.any(|handle| handle.registration == Registration::Requested) {
                 let reader = core.threads.reader.take();
                 core.retire(reader);
                 return;
