@@ -11,8 +11,8 @@ use quorate_engine::NodeId;
 
 use crate::SimDaemons;
 use crate::services::cmap::statistics::{
-    ConnectionStatistics, Statistics, TotemStatistics, add_connection, add_knet, add_link,
-    add_scheduling_misses, add_totals, add_totem,
+    Statistics, TotemStatistics, add_connection, add_knet, add_link, add_scheduling_misses,
+    add_totals, add_totem, connection_prefix,
 };
 
 /// How often corosync scans the map `stats` for changes of the values that clients track.
@@ -93,18 +93,11 @@ impl SimDaemons {
         let mut active = 0;
         for connection in self.connections.values().filter(|other| other.node == node) {
             active += 1;
-            let connection = ConnectionStatistics {
-                service: connection.service,
-                process: connection.process,
-                number: connection.number,
-                requests: connection.requests,
-                events: connection.events,
-            };
             // Read the program's name from /proc only once for each connection.
-            let name = format!("{}.procname", connection.prefix());
+            let name = format!("{}.procname", connection_prefix(connection));
             let known = services.cmap.statistics.get(name.as_bytes()).cloned();
             let name = known.unwrap_or_else(|| program_name(connection.process));
-            add_connection(&mut keys, &connection, name);
+            add_connection(&mut keys, connection, name);
         }
         add_totals(&mut keys, active, services.closed_connections);
         keys

@@ -32,7 +32,7 @@ const SHORTEST_TRAFFIC: Duration = Duration::from_millis(50);
 const LONGEST_TRAFFIC: Duration = Duration::from_secs(1);
 
 /// Tracks the virtual time that programs get to react to the last change of the cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Settling {
     /// The virtual time that programs get to react to a change of the cluster, such as a partition.
     /// It is the scenario's `settle`, or more while they may have to fence a node.
@@ -57,11 +57,7 @@ impl Settling {
     pub(crate) fn new(time: Duration) -> Self {
         Self {
             time,
-            changed_at: Duration::ZERO,
-            held_for: Duration::ZERO,
-            held_until: Duration::ZERO,
-            traffic_since: None,
-            delayed_until: Duration::ZERO,
+            ..Self::default()
         }
     }
 

@@ -42,12 +42,6 @@ impl Child {
         kill(self.id, signal)
     }
 
-    /// Returns the process id that the child has in its own PID namespace, or `None` if the child
-    /// is gone.
-    pub(crate) fn inner_id(&self) -> Option<u32> {
-        id_on_node(self.id())
-    }
-
     /// Returns the child's exit status if the child has ended, without blocking.
     ///
     /// # Errors

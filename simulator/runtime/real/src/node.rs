@@ -21,7 +21,7 @@ use quorate_scenario::message::Connection;
 use quorate_scenario::{DaemonState, NodeId};
 
 use crate::agent::{Observation, Observations};
-use crate::child::Child;
+use crate::child::{Child, id_on_node};
 use crate::config_files;
 use crate::executables::{Corosync, find_program};
 use crate::machine::Machine;
@@ -336,7 +336,7 @@ impl Node {
             self.qdevice.as_ref(),
             self.corosync.as_ref(),
         ];
-        let [agent, qdevice, corosync] = own.map(|child| child.and_then(Child::inner_id));
+        let [agent, qdevice, corosync] = own.map(|child| id_on_node(child?.id()));
         // Find the connections in corosync's memory mappings, because Quorate's libraries unlink
         // the files of a connection. libqb names these files
         // `qb-SERVER-CLIENT-…/qb-request-SERVICE-header`, or with the socket transport

@@ -288,11 +288,7 @@ fn watch_exit(process: u32) -> io::Result<OwnedFd> {
 
 /// Returns a process followed by its ancestors, nearest first.
 pub fn ancestors(process: u32) -> Vec<u32> {
-    let mut ancestors = vec![process];
-    while let Some(parent) = ancestors.last().and_then(|&process| parent_of(process)) {
-        ancestors.push(parent);
-    }
-    ancestors
+    std::iter::successors(Some(process), |&id| parent_of(id)).collect()
 }
 
 /// Returns a process and its ancestors up to, but excluding, the calling process, whose own

@@ -74,12 +74,13 @@ impl Real {
                 }
             }
         }
-        self.update_state(run)
+        self.update_state(run);
+        Ok(())
     }
 
     /// Passes what the real daemons have done on to the log and to the scenario's expectations. If
     /// the cluster has changed, the programs' time to react starts anew.
-    fn update_state(&mut self, run: &mut RunState<'_>) -> Result<()> {
+    fn update_state(&mut self, run: &mut RunState<'_>) {
         let now = self.cluster.now();
         let changed_at = self.cluster.changed_at().max(run.settling.changed_at());
         run.settling.changed(changed_at);
@@ -92,7 +93,6 @@ impl Real {
         };
         run.player.check_connections(now, nodes);
         run.log_new_checks(now);
-        Ok(())
     }
 
     fn poll_until(
@@ -197,7 +197,7 @@ impl Backend for Real {
             && (before.1 != Due::Idle || self.cluster.is_idle());
         if is_due && matches!(change, Change::Step | Change::WholeStep) {
             run.player.start_unobserved_step(&mut self.cluster);
-            self.update_state(run)?;
+            self.update_state(run);
         }
         Ok(())
     }
@@ -209,7 +209,7 @@ impl Backend for Real {
     ) -> Result<std::result::Result<CsError, Refusal>> {
         self.poll(run)?;
         let result = self.cluster.apply(operation);
-        self.update_state(run)?;
+        self.update_state(run);
         Ok(result)
     }
 

@@ -24,7 +24,7 @@ const MAX_LOOKUPS: usize = 32;
 /// Tracks which node's programs listen at which ports, and which nodes own the sending sockets.
 /// That shows when the programs' own TCP or UDP traffic crosses a simulated partition, of which the
 /// run warns.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ProgramNetwork {
     cluster: PathBuf,
     /// For each port, the addresses and nodes that have listened there, with the latest listener
@@ -51,10 +51,7 @@ impl ProgramNetwork {
     pub(super) fn new(cluster: &Path) -> Self {
         Self {
             cluster: cluster.to_owned(),
-            listeners: BTreeMap::new(),
-            senders: BTreeMap::new(),
-            powered_off: BTreeSet::new(),
-            looked_up: BTreeSet::new(),
+            ..Self::default()
         }
     }
 

@@ -85,9 +85,10 @@ impl Program {
     }
 
     /// Records `ended`, the successful exit of one of the program's processes, as the exit of the
-    /// whole program, because only helpers such as `tail -f` may be left. This applies only to a
-    /// program from the command line that has connected to corosync. It is undone if another of the
-    /// program's processes turns out to use corosync.
+    /// whole program. Other processes of the program may still run, but they are presumed to be
+    /// helpers such as `tail -f`. This applies only to a program from the command line that has
+    /// connected to corosync. The presumption is withdrawn if another of the program's processes
+    /// turns out to use corosync.
     fn presume_end(&mut self, ended: Ended) {
         let background = &mut self.life.background;
         if self.spec.role == Role::Foreground

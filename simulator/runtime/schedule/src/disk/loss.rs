@@ -136,6 +136,9 @@ impl TornLengths {
                 Change::Other => return None,
             }
         }
+        // The power can fail right after a resize, so that a truncated and rewritten file is empty,
+        // for example. The old length is not added, because `choose_content` treats the loss of all
+        // changes as a case of its own.
         if lengths.shortest != old {
             lengths.intermediate.push(lengths.shortest);
         }
@@ -217,7 +220,8 @@ pub(crate) fn choose_content(
 }
 
 /// Returns the paths that a power cut has removed, brought back or given to another inode. A path
-/// that has another inode is listed twice.
+/// that has another inode is in both `before` and `after`, and so is listed twice. The duplicate
+/// has no purpose and does no harm, because the caller collects the list into a map.
 pub(crate) fn changed_paths(before: &Paths, after: &Paths) -> Vec<(PathBuf, Loss)> {
     let loss = |path: &PathBuf| {
         let loss = match (before.get(path), after.get(path)) {

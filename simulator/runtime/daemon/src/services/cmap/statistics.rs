@@ -10,9 +10,9 @@ use std::time::{Duration, SystemTime};
 
 use quorate_cluster::Counters;
 use quorate_conf::Value;
-use quorate_ipc::Service;
 use quorate_proto::cmap::value_type as kind;
 
+use crate::Connection;
 use crate::services::cfg::link_status::KnetLink;
 use crate::services::cmap::map::fixed_size;
 
@@ -151,7 +151,7 @@ const LINK: [KeyGroup; 3] = [
 ];
 
 /// The names and types of the keys that the map `stats` has for each client's connection, below
-/// [`ConnectionStatistics::prefix`].
+/// [`connection_prefix`].
 const CONNECTION: [KeyGroup; 3] = [
     (kind::I32, &["queueing"]),
     (kind::U32, &["queued", "sent", "flow_control"]),
@@ -170,25 +170,13 @@ const CONNECTION: [KeyGroup; 3] = [
     ),
 ];
 
-/// What the map `stats` reports about one connection of a client.
-pub(crate) struct ConnectionStatistics {
-    pub(crate) service: Service,
-    pub(crate) process: u32,
-    /// The connection's number. It stands in the names of keys where corosync puts the address of
-    /// its connection object.
-    pub(crate) number: u64,
-    pub(crate) requests: u64,
-    pub(crate) events: u64,
-}
-
-impl ConnectionStatistics {
-    /// Returns the common prefix of this connection's keys in the map `stats`, such as
-    /// `stats.ipcs.service2.4711.0x1a` for cpg, process 4711 and connection 26.
-    pub(crate) fn prefix(&self) -> String {
-        let service = super::runtime_keys::service_id(self.service);
-        let (process, number) = (self.process, self.number);
-        format!("stats.ipcs.service{service}.{process}.{number:#x}")
-    }
+/// Returns the common prefix of a connection's keys in the map `stats`, such as
+/// `stats.ipcs.service2.4711.0x1a` for cpg, process 4711 and connection 26. The connection's number
+/// stands where corosync puts the address of its connection object.
+pub(crate) fn connection_prefix(connection: &Connection) -> String {
+    let service = super::runtime_keys::service_id(connection.service);
+    let (process, number) = (connection.process, connection.number);
+    format!("stats.ipcs.service{service}.{process}.{number:#x}")
 }
 
 fn set(keys: &mut Statistics, name: String, value: Value) {
@@ -275,12 +263,8 @@ pub(crate) fn add_link(keys: &mut Statistics, link: &KnetLink) {
 
 /// Adds the keys that describe one connection of a client. `name` is the name of the client's
 /// program.
-pub(crate) fn add_connection(
-    keys: &mut Statistics,
-    connection: &ConnectionStatistics,
-    name: Value,
-) {
-    let prefix = connection.prefix();
+pub(crate) fn add_connection(keys: &mut Statistics, connection: &Connection, name: Value) {
+    let prefix = connection_prefix(connection);
     add_zeros(keys, &prefix, &CONNECTION);
     for (name, number) in [
         ("requests", connection.requests),
