@@ -152,9 +152,8 @@ impl<'a> Edit<'a> {
             Need::Stop => (Ignored, Procedure::Stop),
             Need::Hosts | Need::Unknown => (Unknown, Procedure::Unknown),
         };
-        let key = key.to_owned();
         self.changes.push(Change {
-            key,
+            key: key.to_owned(),
             text,
             reload,
             procedure,

@@ -58,10 +58,9 @@ pub(super) type NodeStatuses = BTreeMap<NodeId, NodeStatus>;
 
 impl DryRun {
     pub(super) fn new(cluster: Cluster) -> Self {
-        let steps = Vec::new();
         Self {
             cluster,
-            steps,
+            steps: Vec::new(),
             has_bypassed_pmxcfs: false,
         }
     }

@@ -48,7 +48,7 @@ use dry_run::DryRun;
 
 /// The way in which `quorate check --from` recommends to apply an edit, from the least to the most
 /// disruptive.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Procedure {
     /// Nothing needs to be done, because the old and the new file have the same settings.
@@ -64,6 +64,7 @@ pub enum Procedure {
     /// corosync stops on all nodes before it starts again on any.
     Stop,
     /// No procedure has been simulated, so none is recommended.
+    #[default]
     Unknown,
 }
 

@@ -32,7 +32,7 @@ use crate::table::{Sign, Statement};
 
 /// The result of `quorate check --from`: what an edit changes, and how to apply it to a running
 /// cluster. `--json` prints this structure as `edit`.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub struct EditVerdict {
     /// The path of the old file, as the user has written it.
     pub from: String,
@@ -69,7 +69,7 @@ pub struct EditVerdict {
 }
 
 /// The values of `totem.config_version` in the old and the new file.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 struct ConfigVersion {
     old: Option<u64>,
     new: Option<u64>,
@@ -113,14 +113,7 @@ impl EditVerdict {
             } else {
                 Procedure::Unknown
             },
-            steps: Vec::new(),
-            stages: Vec::new(),
-            verify: Vec::new(),
-            keeps_quorum: None,
-            summary: Vec::new(),
-            precautions: Vec::new(),
-            reaches_table: false,
-            scenario: None,
+            ..Self::default()
         };
         verdict.describe_version();
         if is_unchanged {
@@ -242,14 +235,10 @@ impl EditVerdict {
     /// Adds a sentence to the summary that says whether the new file has a higher `config_version`
     /// than the old file.
     fn describe_version(&mut self) {
-        let ConfigVersion {
-            old,
-            new,
-            has_risen,
-        } = self.config_version;
-        let [old, new] =
-            [old, new].map(|version| version.map_or("none".to_owned(), |it| it.to_string()));
-        if has_risen {
+        let word = |version: Option<u64>| version.map_or("none".to_owned(), |it| it.to_string());
+        let old = word(self.config_version.old);
+        let new = word(self.config_version.new);
+        if self.config_version.has_risen {
             self.say(
                 Sign::Fact,
                 format!("config_version has risen from {old} to {new}"),

@@ -43,7 +43,7 @@ pub struct ListedNode {
 
 /// The results of simulating a cluster's failures: the outcome of each case, and how many nodes and
 /// links may fail. `--json` prints this structure as `failures`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Failures {
     /// The total votes before any simulated failure, including those of the quorum device.
     pub votes: u32,
@@ -131,18 +131,10 @@ pub(crate) fn simulate_failures(
             .keys()
             .flat_map(|id| baseline.links(*id, &[]))
             .collect(),
-        survives: None,
-        survives_without_device: None,
-        survives_links: 0,
-        not_simulated: BTreeSet::new(),
-        has_all_nodes: false,
         // This holds until `admit` meets failures that cannot be simulated.
         has_all_links: true,
-        has_all_splits: false,
-        cases: Vec::new(),
         setup: baseline.setup.clone(),
-        is_restart_fatal: false,
-        cold_start: None,
+        ..Failures::default()
     };
     // Simulate the failures, unless the simulator cannot even model the cluster without them.
     if failures.admit(&baseline, &[]) {

@@ -1,6 +1,7 @@
 //! Divides cases of one kind by rules that a person can read, until each group has one outcome.
 //!
-//! Failures of one kind can have different outcomes, so that "any 2 nodes" cannot be a single row.
+//! A [`Case`] is a combination of failures, such as the loss of two nodes, with its outcome.
+//! Cases of one kind can have different outcomes, so that "any 2 nodes" cannot be a single row.
 //! Listing each case would make the table too long. Instead, this module builds a decision tree: it
 //! divides the cases by the property that leaves the fewest cases in groups with mixed outcomes,
 //! and repeats that within each group.
@@ -24,9 +25,8 @@ use crate::failures::{Case, Failures, SimulatedFailure};
 /// The number of links that knet supports.
 const MAX_LINKS: u8 = 8;
 
-/// A criterion for dividing simulated failures into rows of the table that `quorate check` prints,
-/// such as whether a certain node is lost. It is used if failures of one kind have different
-/// outcomes.
+/// A criterion for dividing cases into rows of the table that `quorate check` prints, such as
+/// whether a certain node is lost. It is used if cases of one kind have different outcomes.
 ///
 /// The variants speak of *failed nodes*. These are the nodes that lose power. In a network split
 /// they are the smaller side, or the half that the quorum device does not favor.
@@ -36,21 +36,19 @@ pub(super) enum Property {
     Has(u32),
     /// The sum of the failed nodes' votes.
     Votes,
-    /// Divides simulated failures by how many nodes lose power, or are on the weaker side of a
-    /// network split.
+    /// The number of failed nodes.
     Nodes,
     /// Whether the link with this number fails.
     HasLink(u8),
-    /// Divides simulated sequences of failures by whether they begin with the loss of the node that
-    /// has this id.
+    /// Whether the case's first failure is the loss of the node with this id.
     BeginsWith(u32),
     /// Which nodes fail exactly, so that the row lists them by name. This is the last resort if no
-    /// other property tells the simulated failures apart.
+    /// other property tells the cases apart.
     Identity,
 }
 
-/// A condition that selects the simulated failures of one row of the table, such as "the failed
-/// nodes have 2 to 3 votes": the value of a property must be within a range.
+/// A condition that selects the cases of one row of the table, such as "the failed nodes have 2 to
+/// 3 votes": the value of a property must be within a range.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rule {
     pub(super) property: Property,
@@ -59,13 +57,13 @@ pub(super) struct Rule {
     pub(super) range: (u64, u64),
 }
 
-/// The simulated failures that share one row of the table of `quorate check`, because they have the
-/// same outcome. The first element has the conditions that select them, such as "includes node 1",
-/// and the second has the failures.
+/// The cases that share one row of the table of `quorate check`, because they have the same
+/// outcome. The first element has the conditions that select them, such as "includes node 1", and
+/// the second has the cases.
 pub(super) type Group<'a> = (Vec<Rule>, Vec<&'a Case>);
 
-/// Returns the ids of the nodes that lose power in the simulated failure `case`. For a network
-/// split, returns the side with fewer votes, or the half that the quorum device does not favor.
+/// Returns the ids of the nodes that lose power in `case`. For a network split, returns the side
+/// with fewer votes, or the half that the quorum device does not favor.
 fn failed_nodes(failures: &Failures, case: &Case) -> Vec<u32> {
     split(failures, case).map_or_else(|| lost(case), |split| split.sides[1].clone())
 }
@@ -82,7 +80,9 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
     if has_one_outcome(failures, &cases) {
         return vec![(Vec::new(), cases)];
     }
-    // A rule may name a node only if the loss of each class of nodes was simulated.
+    // A class is a set of interchangeable nodes, which have the same votes and links. In a large
+    // cluster, one node is simulated for its whole class, and some classes may be left out. A rule
+    // may name a node only if the loss of a node from every class was simulated.
     let mut nameable = Vec::new();
     if failures.has_all_nodes {
         nameable = nameable_nodes(failures);
@@ -125,9 +125,9 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
     groups
 }
 
-/// Divides simulated failures into groups by their value of `property`, such as the number of lost
-/// votes, and returns each group with its range of values. Adjacent values share a group if all
-/// their cases have the same outcome.
+/// Divides cases into groups by their value of `property`, such as the number of lost votes, and
+/// returns each group with its range of values. Adjacent values share a group if all their cases
+/// have the same outcome.
 fn group_by<'a>(
     failures: &Failures,
     property: Property,

@@ -59,10 +59,9 @@ pub(crate) fn summary(
     failures: &Failures,
     token: String,
 ) -> Vec<Statement> {
-    let statements = Vec::new();
     let mut summary = Summary {
         failures,
-        statements,
+        statements: Vec::new(),
     };
     summary.add_overview(config);
     // The first case has no failure. Further failures matter only if the cluster works in that
@@ -227,7 +226,7 @@ impl<'a> Summary<'a> {
     /// because a restart undoes what `last_man_standing` has done.
     fn add_restart(&mut self, config: &ClusterConfig) {
         let who = match self.failures.classes.concat()[..] {
-            [node] => name(self.failures, node).to_string(),
+            [node] => name(self.failures, node),
             _ => "all running nodes".to_owned(),
         };
         let down = crate::down::describe(config, &self.failures.down);

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_scenario::{Failure, Property, Scenario};
+use quorate_scenario::{Failure, Scenario};
 use serde::{Deserialize, Serialize};
 
 use crate::failed_run::{FailedRun, synopsis_of};
@@ -107,28 +107,20 @@ impl Description {
     /// Returns the command of the property or check that has failed in the stored find, if the
     /// failure is of that kind.
     pub(crate) fn failed_command<'a>(&self, stored: &'a Scenario) -> Option<&'a str> {
-        match self.failed_property(stored) {
-            Some((_, property)) => Some(&property.command),
-            None => stored
-                .commands()
-                .find(|command| self.failure.contains(&format!("{command}: it "))),
+        for (key, properties) in stored.properties.lists() {
+            for property in properties {
+                let failure = Failure::Property {
+                    key: key.to_owned(),
+                    command: property.command.clone(),
+                };
+                if failure.to_string() == self.failure {
+                    return Some(&property.command);
+                }
+            }
         }
-    }
-
-    /// Looks up which test command (property) of the saved scenario `stored` has caused the failure
-    /// described here. Returns it with its kind, such as `invariant`, or `None` if something else
-    /// has failed.
-    fn failed_property<'a>(&self, stored: &'a Scenario) -> Option<(&'a str, &'a Property)> {
-        let lists = stored.properties.lists().into_iter();
-        let mut properties =
-            lists.flat_map(|(key, list)| list.iter().map(move |property| (key, property)));
-        properties.find(|&(key, property)| {
-            let failure = Failure::Property {
-                key: key.to_owned(),
-                command: property.command.clone(),
-            };
-            failure.to_string() == self.failure
-        })
+        stored
+            .commands()
+            .find(|command| self.failure.contains(&format!("{command}: it ")))
     }
 
     /// Returns true if the run `failed` shows another bug than the saved failure described here.

@@ -377,7 +377,7 @@ impl Episodes<'_, '_> {
     fn add_in_round(&mut self, round: Round, node: NodeId, kind: StepKind, operation: Operation) {
         let rng = &mut self.random.rng;
         let timing = self.generator.timing(rng);
-        let when = timing.in_round(rng, kind, node, round.since);
+        let when = timing.when_in_round(rng, kind, node, round.since);
         self.last_failure = Some(kind);
         self.add(Some(when), operation);
     }

@@ -477,8 +477,8 @@ impl<'a> RandomSteps<'a> {
     fn operation(&mut self, kind: StepKind, state: &PredictedState) -> Option<Operation> {
         let up = state.nodes_in(DaemonState::Up);
         let paused = state.nodes_in(DaemonState::Paused);
-        let [off, frozen, ended] = [&state.powered_off, &state.frozen, &state.ended]
-            .map(|nodes| Vec::from_iter(nodes.iter().copied()));
+        let off = Vec::from_iter(state.powered_off.iter().copied());
+        let frozen = Vec::from_iter(state.frozen.iter().copied());
         // The guards draw random numbers: `draws_repair` decides whether the step undoes an earlier
         // failure. Otherwise a later arm for the same kind causes a new failure.
         Some(match kind {
@@ -517,8 +517,8 @@ impl<'a> RandomSteps<'a> {
                     micros: self.rng.pick(&CLOCK_STEPS) * self.rng.pick(&[-1000, 1000]),
                 },
             }),
-            StepKind::Sigkill => self.end_or_start(Signal::Kill, state, &ended)?,
-            StepKind::Sigterm => self.end_or_start(Signal::Term, state, &ended)?,
+            StepKind::Sigkill => self.end_or_start(Signal::Kill, state)?,
+            StepKind::Sigterm => self.end_or_start(Signal::Term, state)?,
             StepKind::Sigstop if self.draws_repair(&frozen) => resume_programs(self.node(&frozen)?),
             StepKind::Sigstop => self.draw_signal(Signal::Stop, state)?,
             StepKind::FlowControl if !self.meets_flow_control() => return None,
@@ -619,19 +619,14 @@ impl<'a> RandomSteps<'a> {
     }
 
     /// Returns a random operation that sends `signal` (SIGKILL or SIGTERM) to a program, or that
-    /// repairs the effect of an earlier signal. The repair starts the programs on one of the
-    /// `ended` nodes, and is only chosen if they do not restart automatically.
-    fn end_or_start(
-        &mut self,
-        signal: Signal,
-        state: &PredictedState,
-        ended: &[NodeId],
-    ) -> Option<Operation> {
+    /// repairs the effect of an earlier signal. The repair starts the programs on one of the nodes
+    /// in `state.ended`, and is only chosen if they do not restart automatically.
+    fn end_or_start(&mut self, signal: Signal, state: &PredictedState) -> Option<Operation> {
         let stays_ended = |node: &NodeId| {
             let mut programs = programs_on(self.programs, *node);
             programs.any(|program| program.restart_after.is_none() || signal == Signal::Term)
         };
-        let ended: Vec<_> = ended.iter().copied().filter(stays_ended).collect();
+        let ended: Vec<_> = state.ended.iter().copied().filter(stays_ended).collect();
         if !ended.is_empty() && !self.is_aimed && self.rng.chance(START_PROGRAM_PERCENT) {
             return self.node(&ended).map(start_programs);
         }

@@ -139,11 +139,11 @@ impl<'a> Timing<'a> {
         ))
     }
 
-    /// Returns a random start condition for a failure of `kind`, so that it strikes while the
-    /// programs exchange messages after a change of the cluster. Usually that is at one of the
-    /// first multicasts of `node`. Multicasts are counted from the event `since`, or from the
-    /// previous step if that is `None`.
-    pub(super) fn in_round(
+    /// Draws the moment at which a failure of `kind` strikes, so that it interrupts a round: the
+    /// messages that the programs exchange after a change of the cluster. Usually that moment is at
+    /// one of the first multicasts of `node`. Multicasts are counted from the event `since`, or
+    /// from the previous step if that is `None`.
+    pub(super) fn when_in_round(
         &self,
         rng: &mut Rng,
         kind: StepKind,
