@@ -148,3 +148,12 @@ fn on_event_keeps_waiting_when_removed_node_stops() {
     let (_, cluster) = run(&scenario).unwrap();
     assert_eq!(killed(&cluster), Duration::from_secs(160));
 }
+
+/// With `--real`, the times of steps count from the moment when the daemons have started.
+#[test]
+fn deadline_of_idle_step_counts_from_start_of_daemons() {
+    let scenario = crate::on_three_nodes("step = [{ kill = 3 }, { at = '2s', kill = 2 }]");
+    let mut player = ScenarioPlayer::new(&scenario);
+    player.count_from(Duration::from_secs(5));
+    assert_eq!(player.latest(), Some(Duration::from_secs(7)));
+}

@@ -317,7 +317,7 @@ impl<'a> ScenarioPlayer<'a> {
     pub fn latest(&self) -> Option<Duration> {
         let mut later = self.scenario.steps.iter().skip(self.next + 1);
         later.find_map(|step| match step.when {
-            When::At(at) => Some(at),
+            When::At(at) => Some(self.times.origin + at),
             _ => None,
         })
     }
