@@ -87,7 +87,8 @@ impl Devices {
             self.failing.insert(node);
         }
         let keys = &cx.services.config(node).keys;
-        if keys.str("quorum.device.heuristics.mode") != Some("sync") {
+        let mode = keys.str("quorum.device.heuristics.mode");
+        if !mode.is_some_and(|mode| mode.eq_ignore_ascii_case("sync")) {
             self.report(node, cx, |qnetd| qnetd.heuristics(node.id(), pass));
         }
     }

@@ -138,11 +138,24 @@ fn qnetd_in_partition_votes_for_its_side() {
 
 #[test]
 fn heuristics_move_the_vote_at_once_only_in_mode_on() {
-    for (mode, expected) in [("mode: on", [false, true]), ("mode: sync", [true, false])] {
+    for (mode, expected) in [
+        ("mode: on", [false, true]),
+        ("mode: sync", [true, false]),
+        ("mode: SYNC", [true, false]),
+    ] {
         let mut cluster = started(&file(2, NAMED, &DEVICE.replace("mode: on", mode)));
         step(&mut cluster, "partition = [[1], [2]]").unwrap();
         step(&mut cluster, "heuristics = { node = 1, pass = false }").unwrap();
         assert_eq!(quorate(&cluster, &[1, 2]), expected, "{mode}");
+    }
+}
+
+#[test]
+fn heuristics_in_mode_off_are_refused_in_any_spelling() {
+    for mode in ["mode: off", "mode: OFF", "mode: No", "mode: 0"] {
+        let mut cluster = started(&file(2, NAMED, &DEVICE.replace("mode: on", mode)));
+        let failure = "heuristics = { node = 1, pass = false }";
+        refusal(&mut cluster, failure, "has no heuristics");
     }
 }
 

@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use quorate_conf::{ClusterConfig, NodeConfig};
+use quorate_conf::{ClusterConfig, NodeConfig, is_on};
 use quorate_engine::NodeId;
 use toml::Spanned;
 
@@ -154,7 +154,7 @@ impl Situation {
             Operation::Heuristics(_) => {
                 self.require_qnetd().map_err(placed)?;
                 let mode = self.config.keys().str("quorum.device.heuristics.mode");
-                if matches!(mode, None | Some("off" | "no" | "false" | "0")) {
+                if mode.is_none_or(|mode| is_on(mode) == Some(false) || mode == "false") {
                     let reason = "the quorum device has no heuristics; they require \
                                   quorum.device.heuristics.mode on or sync";
                     return source.fail(written, reason);
