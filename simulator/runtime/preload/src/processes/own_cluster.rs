@@ -86,12 +86,12 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
     ]);
 }
 
-/// Lets the `quorate` command remove `QUORATE_SCENARIO` and its related variables from its own
-/// environment. Call this before each `execve`. If the command is executing itself, this discards
-/// the saved values, which this library would otherwise put back.
+/// Keeps a `quorate` command older than 0.1.3 from executing itself for ever. Call this before each
+/// `execve`.
 ///
-/// Before 0.1.3 the command does not set `QUORATE_SCENARIO_CONSUMED` for that purpose, and would
-/// execute itself for ever.
+/// The command executes itself to drop `QUORATE_SCENARIO` and its related variables. This library
+/// remembers their values, and puts them back at each `execve`, so it must forget them here. A
+/// newer command asks for that by setting `QUORATE_SCENARIO_CONSUMED`.
 ///
 /// # Safety
 ///
