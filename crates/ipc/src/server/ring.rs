@@ -180,8 +180,9 @@ impl Consumer {
         self.at = advance(self.at, words, self.files.data.words());
         self.lag_chunks += 1;
         self.lag_words += words;
-        // To the client, the chunks taken since the last `publish` still occupy the ring.
-        let room = self.capacity() - self.lag_words * 4;
+        // To the client, the chunks taken since the last `publish` still occupy the ring. A
+        // faulty client can claim lengths that add up to more than the ring holds.
+        let room = self.capacity().saturating_sub(self.lag_words * 4);
         if self.lag_chunks == MAX_LAG || room < self.largest + CHUNK_HEADER + CHUNK_MARGIN {
             self.publish()?;
         }

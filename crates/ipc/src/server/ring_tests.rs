@@ -7,7 +7,7 @@ use crate::client::mmap_ring::MmapRing;
 use crate::client::shm::Ring;
 use crate::endpoint::Daemon;
 use crate::error::Error;
-use crate::ring::{COUNT, WAITERS, consume, data_len, produce};
+use crate::ring::{COMMITTED, COUNT, WAITERS, consume, data_len, next, produce};
 use crate::sys::{Pause, RecvBuf};
 use proptest::prelude::*;
 use std::fs::{self, File, OpenOptions};
@@ -204,6 +204,22 @@ fn read_index_is_published_before_ring_is_full() {
     }
     let mut lags = (0..40).map(|_| exchange(&[7; LARGEST]) as usize);
     assert!(lags.all(|lag| (lag + 1) * LARGEST < data_len(MAX)));
+}
+
+/// The client overwrites a request that the server has read, but has not yet published as read.
+#[test]
+fn requests_that_exceed_ring_together_do_not_crash() {
+    let dir = RingDir::new();
+    let mut server = Consumer::create(&dir.base(), MAX, 8).unwrap();
+    let header = [MAX as u32, COMMITTED].map(u32::to_ne_bytes).concat();
+    let mut at = 0;
+    for _ in 0..3 {
+        dir.file("-data")
+            .write_all_at(&header, at as u64 * 4)
+            .unwrap();
+        assert_eq!(server.take().unwrap().len(), MAX);
+        at = next(at, MAX, data_len(MAX) / 4);
+    }
 }
 
 #[test]
