@@ -458,8 +458,8 @@ impl Connection {
     }
 
     /// Returns whether shared memory shows a queued event. Makes no system call, so it can miss an
-    /// event. The daemon also sends a wake-up byte on the socket for each event, and the event can
-    /// be taken only once that byte has arrived.
+    /// event. The daemon also sends a notification byte on the socket for each event, and the event
+    /// can be taken only once that byte has arrived.
     pub fn has_event(&self) -> bool {
         with_transport!(&self.channel, t => t.has_event())
     }
@@ -731,6 +731,7 @@ mod tests {
     use super::*;
     use crate::endpoint::{Endpoint, Service};
     use crate::header::{RequestHeader, ResponseHeader};
+    use crate::ring::Words as _;
     use crate::server::{Limits, Server, ServerEvent};
     use std::fs::{self, DirBuilder};
     use std::os::unix::fs::DirBuilderExt;
@@ -758,25 +759,51 @@ mod tests {
         }
     }
 
-    #[test]
-    fn only_connection_with_busy_poll_spins() {
-        let name = format!("ipc-test-busy-poll-{}", std::process::id());
+    /// Runs `serve` in a thread, on a server in a new directory.
+    fn start_server(test: &str, serve: fn(Server)) -> Directory {
+        let name = format!("ipc-test-{test}-{}", std::process::id());
         let directory = Directory(Path::new("/dev/shm").join(name));
         let dir = &directory.0;
         DirBuilder::new().mode(0o700).create(dir).unwrap();
         let mut server = Server::new(dir, Limits::default()).unwrap();
         server.bind_dir(dir, Service::VoteQuorum).unwrap();
-        std::thread::spawn(|| serve(server));
+        std::thread::spawn(move || serve(server));
+        directory
+    }
 
-        let connect = |busy_poll| {
-            let options = Options {
-                max_msg_size: 8192,
-                timeout: None,
-                busy_poll,
-            };
-            let endpoint = Endpoint::RunDir(dir.clone());
-            Connection::connect(Service::VoteQuorum, &endpoint, options).unwrap()
+    fn connect(directory: &Directory, busy_poll: bool) -> Connection {
+        let options = Options {
+            max_msg_size: 8192,
+            timeout: None,
+            busy_poll,
         };
+        let endpoint = Endpoint::RunDir(directory.0.clone());
+        Connection::connect(Service::VoteQuorum, &endpoint, options).unwrap()
+    }
+
+    /// The daemon wakes a thread that waits for a reply only if the semaphore counts that thread.
+    #[test]
+    fn request_without_reply_leaves_waiting_call_registered() {
+        let never_reply = |mut server: Server| while server.poll(None, |_| Ok(())).is_ok() {};
+        let directory = start_server("waiters", never_reply);
+        let connection = connect(&directory, false);
+        let Channel::Mmap(rings) = &connection.channel else {
+            panic!("the rings of this user's server are mapped");
+        };
+        let waiters = || rings.response.semaphore().load(Ordering::Relaxed) >> 32;
+        let request = RequestHeader::new(0, size_of::<RequestHeader>());
+
+        let waiting = Call::new();
+        let result = connection.advance(&waiting, request.as_bytes(), &mut RecvBuf::none());
+        assert!(matches!(result, Err(Error::Pending { .. })), "{result:?}");
+        assert_eq!(waiters(), 1);
+        connection.send_only([request.as_bytes(), &[]]).unwrap();
+        assert_eq!(waiters(), 1);
+    }
+
+    #[test]
+    fn only_connection_with_busy_poll_spins() {
+        let directory = start_server("busy-poll", serve);
         let request = RequestHeader::new(0, size_of::<RequestHeader>());
         let will_spin = |connection: &Connection| {
             let reply = &mut [0; size_of::<ResponseHeader>()][..];
@@ -786,7 +813,7 @@ mod tests {
         };
         for _ in 0..20 {
             // Both connections get their replies equally fast.
-            let [polls, blocks] = [connect(true), connect(false)];
+            let [polls, blocks] = [connect(&directory, true), connect(&directory, false)];
             while !will_spin(&polls) {
                 assert!(!will_spin(&blocks));
             }

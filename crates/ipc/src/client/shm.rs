@@ -135,7 +135,7 @@ pub(super) fn check_ring_size(words: u32, data_len: usize) -> Result<(), Error> 
 #[derive(Debug)]
 pub(super) struct Rings<R> {
     request: R,
-    response: R,
+    pub(super) response: R,
     event: R,
     max_msg_size: usize,
     /// The fork counters when the rings were opened, which show whether other processes share them.
@@ -375,7 +375,10 @@ impl<R: Ring> Transport for Rings<R> {
             return Ok(false);
         }
         // Threads that were cancelled or killed in an earlier wait are still counted as waiters.
-        self.response.forget_waiters();
+        // While a request without a reply is sent, however, another thread may really be waiting.
+        if has_reply {
+            self.response.forget_waiters();
+        }
         let next = ring::next(at, len, self.request.size());
         let operation = if has_reply {
             RingOp::Call
