@@ -216,9 +216,9 @@ impl<T: Transport> CallStep<'_, T> {
     }
 
     /// Copies the reply to request number `ticket` into `reply`, and returns its length.
-    /// `announced` is the result of sending the daemon the wake-up byte for that request. If that
-    /// has failed, its error is returned instead. After a timeout, records that nobody waits for
-    /// the reply any more, so that the next call discards it.
+    /// `announced` is the result of sending the daemon the notification byte for that request. If
+    /// that has failed, its error is returned instead. After a timeout, records that nobody waits
+    /// for the reply any more, so that the next call discards it.
     #[inline(always)]
     pub(super) fn reply(
         &mut self,

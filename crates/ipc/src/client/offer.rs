@@ -27,9 +27,9 @@ use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::sys::lock::ForkShared;
 
-/// A token for a batch of events that were copied from a connection's queue. Before a thread
-/// delivers the next copy, it calls `claim`, which ensures that no other thread or process delivers
-/// the same event. An offer may outlive its connection. Internal to Quorate.
+/// The right to deliver events that were copied from a connection's queue. Before a thread delivers
+/// the next copy, it calls `claim`, which ensures that no other thread or process delivers the same
+/// event. An offer may outlive its connection. Internal to Quorate.
 #[derive(Debug)]
 pub struct Offer {
     state: ForkShared<SharedState>,
@@ -37,20 +37,19 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// The most queued events that `Connection::offer_events` copies out of the ring buffer as one
-    /// batch.
+    /// The most queued events that `Connection::offer_events` copies out of the ring at once.
     pub const MAX_EVENTS: usize = shm::MAX_NOTIFY_BYTES - 1;
 
-    /// Reserves the next event of the copied batch for the caller to deliver, and returns its index
-    /// in the batch. Returns `None` if all are taken, or the offer was withdrawn. The thread may be
-    /// cancelled or call `longjmp` at any instruction of this function.
+    /// Claims the next copied event, so that only the caller delivers it, and returns its index
+    /// among the copies. Returns `None` if all are claimed, or the offer was withdrawn. The thread
+    /// may be cancelled or call `longjmp` at any instruction of this function.
     #[inline(always)]
     pub fn claim(&self) -> Option<usize> {
         claims::claim(&self.state.get().claims, self.number)
     }
 
-    /// Returns whether this batch still has a copied event that `claim` can return. It has none
-    /// after all were taken, or after the batch was cancelled (withdrawn).
+    /// Returns whether this offer still has a copied event that `claim` can return. It has none
+    /// after all were claimed, or after the offer was withdrawn.
     pub fn is_open(&self) -> bool {
         claims::is_open(&self.state.get().claims, self.number)
     }
@@ -58,7 +57,7 @@ impl Offer {
 
 impl Connection {
     /// Returns whether several events are queued in a mapped ring buffer, so that
-    /// [`Self::offer_events`] can probably copy some of them as a batch.
+    /// [`Self::offer_events`] can probably copy some of them.
     #[doc(hidden)]
     #[inline(always)]
     pub fn has_backlog(&self) -> bool {
@@ -99,9 +98,8 @@ impl Connection {
         self.daemon == Daemon::Simulated
     }
 
-    /// Removes the events from the ring buffer that threads have already taken as copies from a
-    /// batch (an [`Offer`]). The daemon then sees that they were read. The batch's other copies can
-    /// still be taken.
+    /// Removes the events from the ring buffer that threads have claimed from an [`Offer`] of
+    /// copies. The daemon then sees that they were read. The other copies can still be claimed.
     #[doc(hidden)]
     pub fn remove_claimed_events(&self) -> Result<(), Error> {
         let Channel::Mmap(rings) = &self.channel else {
@@ -110,8 +108,8 @@ impl Connection {
         rings.remove_claimed(&*self.lock(&Call::new())?)
     }
 
-    /// Cancels the current batch of copied events (an [`Offer`]), so that `Offer::claim` returns no
-    /// more of them. The events that no thread has taken stay queued on the connection.
+    /// Withdraws the current [`Offer`] of copied events, so that `Offer::claim` returns no more of
+    /// them. The events that no thread has claimed stay queued on the connection.
     #[doc(hidden)]
     pub fn withdraw_offer(&self) {
         claims::withdraw(&self.state.get().claims);

@@ -48,16 +48,16 @@ pub(crate) struct SharedState {
     /// The number of requests, with or without a reply, that were written to the ring buffer for
     /// requests. Each of them has incremented (posted) the ring's semaphore once.
     pub(super) posts: AtomicU32,
-    /// The number of requests for which the client has sent the daemon a wake-up byte on the
+    /// The number of requests for which the client has sent the daemon a notification byte on the
     /// socket, or is about to. The daemon expects one such byte per request. Changed without the
     /// lock.
     pub(super) announced: AtomicU32,
     /// The number of the daemon's notification bytes (one for each event) that were peeked at and
     /// are still in the socket.
     pub(super) peeked_bytes: AtomicU32,
-    /// The number of wake-up bytes that are still in the socket although their events were already
-    /// taken. The daemon sends one byte per event, and the client removes the bytes in batches.
-    /// These bytes are part of `peeked_bytes`.
+    /// The number of notification bytes that are still in the socket although their events were
+    /// already taken. The daemon sends one byte per event, and the client removes the bytes in
+    /// batches. These bytes are part of `peeked_bytes`.
     pub(super) used_bytes: AtomicU32,
     /// The number of events removed from the ring.
     pub(super) removed_events: AtomicU32,
@@ -229,8 +229,8 @@ impl SharedState {
         (announced, posts.wrapping_sub(announced))
     }
 
-    /// Counts the wake-up bytes of `count` more requests as sent to the daemon, so that no other
-    /// thread sends them too. Sends nothing itself. `announced` is the previous count, as
+    /// Counts the notification bytes of `count` more requests as sent to the daemon, so that no
+    /// other thread sends them too. Sends nothing itself. `announced` is the previous count, as
     /// `unannounced` has returned it. Returns false, and changes nothing, if another thread has
     /// changed the count since.
     #[inline(always)]
@@ -242,8 +242,8 @@ impl SharedState {
     }
 
     /// Returns how many events the client may take from the ring buffer without looking at the
-    /// socket again. The daemon sends a wake-up byte on the socket for each event, and the client
-    /// takes an event only after it has seen that byte.
+    /// socket again. The daemon sends a notification byte on the socket for each event, and the
+    /// client takes an event only after it has seen that byte.
     #[inline(always)]
     pub(super) fn announced_events(&self) -> u32 {
         get(&self.peeked_bytes).saturating_sub(get(&self.used_bytes))

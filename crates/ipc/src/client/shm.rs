@@ -53,8 +53,8 @@ const CONNECTED: u32 = 2;
 /// a byte tells the peer's `poll` that one more message is in a ring.
 pub(super) const MAX_NOTIFY_BYTES: usize = 64;
 /// The number of unread requests from which the client checks that the socket is writable before it
-/// sends another. Each request also puts a wake-up byte into the socket, and below this number that
-/// byte is expected to fit. A socket of the default size holds 278 single bytes on x86-64, and
+/// sends another. Each request also puts a notification byte into the socket, and below this number
+/// that byte is expected to fit. A socket of the default size holds 278 single bytes on x86-64, and
 /// corosync reads up to 50 requests before it takes their bytes. [`send_notifications`] enlarges a
 /// smaller socket.
 const MAX_BACKLOG: u32 = 224;
@@ -172,7 +172,7 @@ impl<R: Ring> Rings<R> {
     /// Copies the daemon's next event into `event`, removes it from the ring buffer, and returns
     /// its length. The caller must have checked that the ring contains an event.
     #[inline(always)]
-    fn take(&self, state: &SharedState, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
+    fn take(&self, state: &SharedState, event: &mut RecvBuf<'_>) -> Result<usize, Error> {
         let at = get(&state.event_index) as usize;
         let longest = event.longest();
         let chunk = self.event.read(at, self.max_msg_size, event)?;
@@ -184,15 +184,15 @@ impl<R: Ring> Rings<R> {
         self.event.release(at, chunk.next)?;
         state.commit(RingOp::Event);
         add(&state.used_bytes, 1);
-        Ok(Some(chunk.len))
+        Ok(chunk.len)
     }
 
     /// Copies several queued events from the ring buffer into `buf`, so that threads can deliver
-    /// the copies without the lock. Returns the batch's serial number, which a thread needs to take
-    /// a copy, or `None` if no event was copied. See [`super::Connection::offer_events`].
+    /// the copies without the lock. Returns the offer's serial number, which a thread needs to
+    /// claim a copy, or `None` if no event was copied. See [`super::Connection::offer_events`].
     ///
-    /// Only events whose wake-up byte was seen on the socket are copied, and the last of them is
-    /// left out. Copying stops at an event that does not fit or that `accept` rejects.
+    /// Only events whose notification byte was seen on the socket are copied, and the last of them
+    /// is left out. Copying stops at an event that does not fit or that `accept` rejects.
     pub(super) fn offer<'a>(
         &self,
         state: &SharedState,
@@ -243,12 +243,12 @@ impl<R: Ring> Rings<R> {
         Ok(())
     }
 
-    /// Removes the events from the ring buffer that threads have already taken as copies from the
-    /// last batch (see `offer`), so that they are not delivered twice. If the process is killed
-    /// meanwhile, the next call of this function continues the work.
+    /// Removes the events from the ring buffer that threads have claimed from the last
+    /// [offer](Self::offer) of copies, so that they are not delivered twice. If the process is
+    /// killed meanwhile, the next call of this function continues the work.
     #[inline(always)]
     pub(super) fn remove_claimed(&self, state: &SharedState) -> Result<(), Error> {
-        // This many of the batch's events have left the ring already.
+        // This many of the offer's events have left the ring already.
         let removed = get(&state.removed_events).wrapping_sub(get(&state.removed_before_offer));
         for _ in removed..claims::claimed(&state.claims) {
             self.take(state, &mut RecvBuf::none())?;
@@ -305,8 +305,8 @@ fn peek_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<Opt
     }
 }
 
-/// Reads and discards the daemon's wake-up bytes (one per event) that [`peek_notifications`] has
-/// seen, so that they no longer keep the socket readable.
+/// Reads and discards the daemon's notification bytes (one per event) that [`peek_notifications`]
+/// has seen, so that they no longer keep the socket readable.
 fn remove_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<(), Error> {
     let count = (get(&state.peeked_bytes) as usize).min(MAX_NOTIFY_BYTES);
     // Clear the counters first, because the process may be killed: an extra byte in the socket is
@@ -480,12 +480,12 @@ impl<R: Ring> Transport for Rings<R> {
         if !self.event.has_chunk()? || peek_notifications(state, socket)? == Some(false) {
             return Ok(None);
         }
-        let taken = self.take(state, event)?;
+        let len = self.take(state, event)?;
         // After the last announced event, remove the bytes, which keep the socket readable.
         if state.announced_events() == 0 || !self.event.has_chunk()? {
             remove_notifications(state, socket)?;
         }
-        Ok(taken)
+        Ok(Some(len))
     }
 
     fn has_event(&self) -> bool {

@@ -45,9 +45,9 @@ pub(super) trait Transport {
     /// socket is full.
     fn notify(&self, state: &SharedState, setup: BorrowedFd<'_>) -> Result<bool, Error>;
 
-    /// Returns whether the daemon may be stuck waiting for a wake-up byte that [`Self::notify`]
-    /// could not send. Corosync expects one byte on the socket for each request that it has read,
-    /// and serves nobody until that byte has arrived.
+    /// Returns whether the daemon may be stuck waiting for a notification byte that
+    /// [`Self::notify`] could not send. Corosync expects one byte on the socket for each request
+    /// that it has read, and serves nobody until that byte has arrived.
     fn can_block_daemon(&self, _: &SharedState) -> bool {
         false
     }

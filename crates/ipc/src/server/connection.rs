@@ -49,8 +49,8 @@ pub(super) struct Connection {
     /// `queue_limit`, the client is disconnected.
     queued_bytes: usize,
     queue_limit: usize,
-    /// The number of wake-up bytes that the server still has to send, because the client's socket
-    /// was full. The server sends one such byte for each event, to wake the client's `poll`.
+    /// The number of notification bytes that the server still has to send, because the client's
+    /// socket was full. The server sends one such byte for each event, to wake the client's `poll`.
     unsent_notifications: usize,
     /// The number of requests that were taken from the ring and have not been replied to.
     unanswered: usize,
@@ -258,7 +258,7 @@ impl Connection {
     }
 
     /// Returns what the server still has to send to this client: the size in bytes of the queued
-    /// replies and events, and the number of wake-up bytes that did not fit into the socket.
+    /// replies and events, and the number of notification bytes that did not fit into the socket.
     /// Comparing two results shows whether [`Self::flush`] has sent anything.
     pub(super) fn unsent(&self) -> (usize, usize) {
         (self.queued_bytes, self.unsent_notifications)

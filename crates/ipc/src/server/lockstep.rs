@@ -344,7 +344,7 @@ impl Server {
         self.paused.contains(&listener) && self.listeners.contains_key(&listener)
     }
 
-    /// Sends one client the messages or wake-up bytes that did not fit into its ring buffer or
+    /// Sends one client the messages or notification bytes that did not fit into its ring buffer or
     /// socket before. Chooses the first client that has made room since, and returns its process
     /// id. Returns `None` if nothing could be sent.
     pub(super) fn refill_ring(&mut self) -> Option<u32> {
