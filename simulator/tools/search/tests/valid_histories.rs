@@ -167,3 +167,24 @@ fn histories_of_valid_scenarios_are_valid() {
     let unused = Vec::from_iter(STEPS.iter().filter(|step| !used.contains(*step)));
     assert!(unused.is_empty(), "no scenario had {unused:?}");
 }
+
+/// A `[[fault]]` can name only the nodes of the first corosync.conf.
+#[test]
+fn late_reader_spares_node_that_scenario_adds() {
+    let text = "cluster = { config = 'plain.conf', other_machine = true }
+                main.command = 'a'
+                step = [{ reload = 'larger.conf' }, { up = 4 }]";
+    let base = BaseScenario::parse("base.toml", text, &corosync_conf).unwrap();
+    let mut coverage = Coverage::default();
+    coverage.calls.add("cpg_initialize", 3);
+    coverage.calls.add("cpg_mcast_joined", 30);
+    let mut generator = Generator::new(base, &[StepKind::LateReader], 12);
+    generator.learn(&coverage);
+    let histories = Vec::from_iter((0..30).map(|seed| generator.history(seed).to_toml()));
+    assert!(histories.iter().any(|text| text.contains("hold_events")));
+    for history in histories {
+        if let Err(error) = Scenario::parse("history.toml", &history, &corosync_conf) {
+            panic!("{history}{}", error.render());
+        }
+    }
+}

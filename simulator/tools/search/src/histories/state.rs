@@ -19,6 +19,8 @@ use super::votes::SafeVotes;
 #[derive(Clone, Debug, Default)]
 pub(super) struct PredictedState {
     pub(super) nodes: BTreeMap<NodeId, DaemonState>,
+    /// The nodes of the scenario's corosync.conf before any reload.
+    first_nodes: BTreeSet<NodeId>,
     pub(super) powered_off: BTreeSet<NodeId>,
     /// The nodes on which a program may be stopped by SIGSTOP.
     pub(super) frozen: BTreeSet<NodeId>,
@@ -60,13 +62,10 @@ impl PredictedState {
         } else {
             DaemonState::Down
         };
+        let first_nodes = BTreeSet::from_iter(scenario.config.nodes().iter().map(|node| node.id));
         let mut state = Self {
-            nodes: scenario
-                .config
-                .nodes()
-                .iter()
-                .map(|node| (node.id, initially))
-                .collect(),
+            nodes: first_nodes.iter().map(|node| (*node, initially)).collect(),
+            first_nodes,
             has_qnetd: StepKind::Qdevice.obstacle(scenario).is_none(),
             has_programs: !scenario.programs.is_empty(),
             ..Self::default()
@@ -250,9 +249,8 @@ impl PredictedState {
         // A fault can only be switched to the state that it does not have.
         if let Some((name, on)) = switch(operation) {
             // A `[[fault]]` table cannot name a node that is added to the cluster later.
-            let new = self.added.or(self.node_to_add).map(|node| node.to_string());
-            let is_on_new =
-                as_late_reader(name).is_some_and(|(_, node)| Some(node) == new.as_deref());
+            let node = as_late_reader(name).and_then(|(_, node)| node.parse().ok());
+            let is_on_new = node.is_some_and(|id| !self.first_nodes.contains(&NodeId(id)));
             return (self.damage.faults.contains(name) != on && !is_on_new)
                 .then(|| operation.clone());
         }
