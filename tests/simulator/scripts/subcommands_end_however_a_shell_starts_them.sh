@@ -102,5 +102,9 @@ for row in "${subcommands[@]}"; do
 done
 
 # Elsewhere, watch prints one page and exits.
-rm -f typed
-exits 0 sh -c "(sleep 1; touch ready) & rm ready; exec python3 terminal.py quorate watch --name shells-$$"
+rm -f ready typed out
+python3 terminal.py quorate watch --name "shells-$$" &> out &
+# Once watch draws, it handles Ctrl-C.
+await test -s out
+touch ready
+wait $!
