@@ -2,6 +2,7 @@
 # Installs the packages of build/deb in a fresh Debian, before and after the cluster software, uses them, removes
 # them, and checks that the cluster software stays and loads the originals again.
 # Requires root and debootstrap; MIRROR names the archive to install from.
+# It also tries `make install`, for which PROFILE names the profile that the packages were built with.
 # The chroot's shell and dpkg-query expand what is in single quotes.
 # shellcheck disable=SC2016
 set -eu
