@@ -171,15 +171,18 @@ class Judge:
             for index, last in enumerate(visits):
                 if index > 0 and self.fits(last, new):
                     path = visits[: index + 1]
-                    problems = list(self.survival_problems(who, path))
+                    problems = list(self.survival_problems(who, path, visits[index + 1 :]))
                     problems += self.change_problems(path, old, new, is_vague)
                     problems += self.master_problems(path, old, new, is_vague)
                     yield last, problems
 
-    def survival_problems(self, who: Registration, path: list[Visit]) -> Iterator[Problem]:
-        """Says why the process must not be registered at the end of the path."""
+    def survival_problems(self, who: Registration, path: list[Visit], later: list[Visit]) -> Iterator[Problem]:
+        """Says why the process must not be registered at the end of the path. `later` leads on to the callback."""
         span = Span(path[0].valid_since(), path[-1].valid_since())
         own = [visit.ring for visit in path if visit.quorate_since() < inf]
+        if not path[-1].reports:
+            # The library decides on a ring that broke before its report only in the next ring with quorum.
+            own += [visit.ring for visit in later if visit.quorate_since() < inf][:1]
         for _, rival in self.cluster.rivals(who.node, span):
             # The guarantee assumes that any two rings with quorum have a node in common.
             if all(ring.members & rival.members for ring in own):

@@ -59,7 +59,7 @@ fn assert_campaign_passes(arguments: &[&str]) {
 
 #[quorate_testkit::test("dropin python3 cc make")]
 fn library_passes_regressions() {
-    assert_campaign_passes(&["--regressions", "--runs=44"]);
+    assert_campaign_passes(&["--regressions", "--runs=48"]);
 }
 
 #[quorate_testkit::test("dropin python3 cc make")]
