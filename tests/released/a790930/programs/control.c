@@ -1,0 +1,1 @@
+../../77765fc/programs/control.c
