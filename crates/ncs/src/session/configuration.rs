@@ -4,29 +4,19 @@
 //! node libncssdk reports as the cluster's *master*: when one is elected, the highest IP address
 //! wins. Its votes serve to recognize a majority under the rules of version 0.1.0 of this library.
 
-use std::net::{IpAddr, ToSocketAddrs};
+use std::net::IpAddr;
 
 use quorate_client::{Cmap, Error, Value};
 
+/// The number of links that corosync supports.
+const LINKS: usize = 8;
+
 /// The id, address and votes of one node in the `nodelist` of corosync.conf.
-#[derive(PartialEq, Eq)]
 pub(super) struct ConfiguredNode {
     pub(super) node: u32,
-    /// The IP address or host name of the node's first link.
-    address: Option<String>,
+    /// The address of the node's first link, or `None` if the file has a host name for it.
+    pub(super) address: Option<IpAddr>,
     pub(super) votes: u32,
-}
-
-impl ConfiguredNode {
-    /// Returns the node's IP address. Resolves a host name if necessary, which may block. Returns
-    /// `None` if that fails or no address is configured; the node then ranks last when the
-    /// cluster's master is elected by the highest address.
-    pub(super) fn resolve(&self) -> Option<IpAddr> {
-        let text = self.address.as_deref()?;
-        let parsed = text.parse().ok();
-        // The resolver requires a port, whose value does not matter. Take its first address.
-        parsed.or_else(|| Some((text, 0).to_socket_addrs().ok()?.next()?.ip()))
-    }
 }
 
 /// Returns the value of a cmap key, or `None` if the key is missing or has another type than `u32`.
@@ -64,10 +54,7 @@ pub(super) fn configured_nodes(cmap: &Cmap) -> Result<Vec<ConfiguredNode>, Error
         let Some(node) = get_u32(cmap, &key)? else {
             continue;
         };
-        let address = match cmap.get(format!("{prefix}.ring0_addr"))? {
-            Some(Value::Text(text)) => Some(text),
-            _ => None,
-        };
+        let address = first_address(cmap, prefix)?;
         let votes = get_u32(cmap, &format!("{prefix}.quorum_votes"))?.unwrap_or(1);
         nodes.push(ConfiguredNode {
             node,
@@ -76,4 +63,13 @@ pub(super) fn configured_nodes(cmap: &Cmap) -> Result<Vec<ConfiguredNode>, Error
         });
     }
     Ok(nodes)
+}
+
+fn first_address(cmap: &Cmap, prefix: &str) -> Result<Option<IpAddr>, Error> {
+    for link in 0..LINKS {
+        if let Some(Value::Text(text)) = cmap.get(format!("{prefix}.ring{link}_addr"))? {
+            return Ok(text.parse().ok());
+        }
+    }
+    Ok(None)
 }

@@ -12,7 +12,7 @@
 use super::Sdk;
 use super::connections::{Connections, Start, leaving_nodes, quorum_input};
 use super::core::{Core, Membership, Registration};
-use super::survey::{Addresses, survey};
+use super::survey::{addresses, survey};
 use crate::group::address;
 use crate::{Address, Code, Input, Machine, Reason};
 use quorate_client::raw::{CpgAddress, CpgBuffer, CpgEvent, EventBuffer, QuorumBuffer};
@@ -81,7 +81,6 @@ struct Reader<C: 'static> {
     progressed: Instant,
     /// When the reader last looked for results that no thread has fetched.
     checked: Instant,
-    addresses: Addresses,
     /// The ring in which the machine waits to hear from its peers, and since when.
     peer_wait: Option<(u64, Instant)>,
 }
@@ -188,7 +187,6 @@ impl<C: Copy + Send + 'static> Reader<C> {
             transfer_progress: None,
             progressed: Instant::now(),
             checked: Instant::now(),
-            addresses: Addresses::default(),
             peer_wait: None,
             is_busy: false,
             connections,
@@ -239,7 +237,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
     fn take_survey(&mut self, ring: u64) -> Result<(), Error> {
         let cmap = &self.connections.cmap;
         let survey = survey(ring, cmap, &self.connections.votes)?;
-        for (node, ip) in self.addresses.refresh(cmap, &survey.joins)? {
+        for (node, ip) in addresses(cmap, &survey.joins)? {
             self.sdk.receive(Input::NodeAddress { node, ip });
         }
         // If another ring has formed meanwhile, the machine must know, because the survey may be of

@@ -7,15 +7,15 @@
 //! corosync reported them, and so reveals a node that has left and returned unnoticed.
 //! `continuity.rs` draws the conclusions.
 //!
-//! The nodes' IP addresses, by which the master node is elected, are refreshed at the same time.
+//! The nodes' IP addresses, by which the master node is elected, are read at the same time.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use quorate_client::votequorum::InfoFlags;
-use quorate_client::{Cmap, CsError, Error, ReplyError, VoteQuorum};
+use quorate_client::{Cmap, CsError, Error, ReplyError, Value, VoteQuorum};
 
-use super::configuration::{ConfiguredNode, configured_nodes, get_u32};
+use super::configuration::{configured_nodes, get_u32};
 use crate::{Half, JoinCounts, Survey, node_bit};
 
 /// The prefixes, in corosync 3 and corosync 2, of the cmap keys `N.join_count`, which count how
@@ -89,38 +89,27 @@ fn counted_node(key: &str, prefix: &str) -> Option<u32> {
     id.parse().ok().filter(|node| node_bit(*node) != 0)
 }
 
-/// The last reading of corosync's node list, kept to detect the node addresses that a reload of
-/// corosync.conf has added or changed.
-#[derive(Default)]
-pub(super) struct Addresses {
-    nodes: Vec<ConfiguredNode>,
-    /// For each node, how many times it had joined the cluster when corosync's node list was last
-    /// read into `nodes`. The list is read again only when a count changes. `None` before the first
-    /// reading.
-    joins: Option<JoinCounts>,
-}
-
-impl Addresses {
-    /// Reads corosync's node list again, and returns the id and IP address of each entry that is
-    /// new or has changed. `joins` says how often each node has joined the cluster; if that is as
-    /// in the last call, nothing is read, because a new address matters only once its node joins.
-    /// Only new entries are resolved, so that a failover never waits for a name server.
-    pub(super) fn refresh(
-        &mut self,
-        cmap: &Cmap,
-        joins: &JoinCounts,
-    ) -> Result<Vec<(u32, IpAddr)>, Error> {
-        if self.joins.as_ref() == Some(joins) {
-            return Ok(Vec::new());
+/// Returns the IP addresses of the nodes, without asking a name server, which could be silent or
+/// give two processes different answers.
+///
+/// Corosync has resolved the host name of each node in `joins`. It keeps the address from the node's
+/// first join, so an address in the node list is preferred: a reload may have changed it.
+pub(super) fn addresses(cmap: &Cmap, joins: &JoinCounts) -> Result<BTreeMap<u32, IpAddr>, Error> {
+    let mut addresses = BTreeMap::new();
+    for prefix in MEMBER_KEYS {
+        for &node in joins.keys() {
+            // The value has the form "r(0) ip(10.0.0.1) r(1) ip(10.0.1.1) ".
+            if let Some(Value::Text(links)) = cmap.get(format!("{prefix}{node}.ip"))? {
+                let first = links.split(['(', ')']).nth(3);
+                addresses.extend(first.and_then(|ip| Some((node, ip.parse::<IpAddr>().ok()?))));
+            }
         }
-        let nodes = configured_nodes(cmap)?;
-        let new = nodes.iter().filter(|node| !self.nodes.contains(node));
-        let addresses = new
-            .filter_map(|it| Some((it.node, it.resolve()?)))
-            .collect();
-        // An entry whose name could not be resolved counts as known too, and is not tried again.
-        self.nodes = nodes;
-        self.joins = Some(joins.clone());
-        Ok(addresses)
     }
+    let configured = configured_nodes(cmap)?;
+    addresses.extend(
+        configured
+            .iter()
+            .filter_map(|it| Some((it.node, it.address?))),
+    );
+    Ok(addresses)
 }

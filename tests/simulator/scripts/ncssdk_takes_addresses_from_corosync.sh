@@ -1,0 +1,46 @@
+#!/bin/bash
+# requires: ip
+# The master is the node with the highest address. With host names, only corosync knows the addresses.
+quorate export sdk
+cc -w -include ncssdk.h -include stdio.h -include stdlib.h -x c - -o master -rdynamic \
+    -Isdk/include -Lsdk/lib -Wl,-rpath,"$PWD/sdk/lib" -lncssdk << 'EOF'
+int getaddrinfo() { abort(); }
+
+static void print(NCS_HANDLE handle, UINT32 epoch, UINT32 members, UINT32 failed, UINT32 master)
+{
+    printf("members %x master %x\n", members, master);
+    fflush(stdout);
+}
+
+int main(void)
+{
+    NCS_HANDLE handle;
+
+    return NCS_Register("master", print, &handle) != NCS_SUCCESS || pause();
+}
+EOF
+printf '192.0.2.%s\n' '9 host1' '7 host2' '6 host3' '8 host4' > hosts
+conf() {
+    printf 'totem {\nversion: 2\ncluster_name: c\ntoken: 1000\ntoken_coefficient: 0\n}\n'
+    printf 'quorum {\nprovider: corosync_votequorum\n}\nnodelist {\n'
+    for n; do printf 'node {\nnodeid: %s\nname: n%s\nring0_addr: host%s\n}\n' "$n" "$n" "$n"; done
+    echo '}'
+}
+conf 1 2 3 > three.conf
+conf 1 2 3 4 > four.conf
+cat > names.toml << 'EOF'
+cluster = { config = "three.conf", hosts = "hosts", other_machine = true }
+program = [{ nodes = [2, 3], command = "exec ./master > master-$QUORATE_NODE" }]
+step = [
+    { check = "grep 'members 7 master 1' master-2 && grep 'members 7 master 1' master-3", within = "60s" },
+    { reload = "four.conf" },
+    { up = 4 },
+    { check = "grep 'members f master 1' master-2 && grep 'members f master 1' master-3", within = "60s" },
+    { kill = 1 },
+    { check = "grep 'members e master 8' master-2 && grep 'members e master 8' master-3", within = "60s" },
+]
+EOF
+for daemons in --pace=idle --real; do
+    rm -f master-?
+    exits 0 quorate run -q $daemons --scenario names.toml
+done
