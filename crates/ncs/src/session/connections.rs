@@ -19,7 +19,7 @@ use crate::group::GROUP;
 use crate::join::{ALL_RINGS, connect_with_retry, join};
 use crate::{Code, Config, Input, Votes, marked_instance, node_bit};
 use quorate_client::CsError::*;
-use quorate_client::raw::{CS_TRACK_CHANGES, Event, EventBuffer, QuorumBuffer, QuorumEvent};
+use quorate_client::raw::{Event, QuorumBuffer, QuorumEvent};
 use quorate_client::wait::Wakeup;
 use quorate_client::{
     Cmap, Cpg, Endpoint, Error, IpcError, Options, Quorum, ReplyError, TrackFlags, VoteQuorum,
@@ -59,8 +59,6 @@ pub(super) struct Start {
     /// The ids of the nodes that were in corosync's membership when this process connected.
     pub(super) nodes: Vec<u32>,
     pub(super) votes: Votes,
-    /// The ids of the nodes that have announced their clean shutdown to votequorum.
-    pub(super) leaving: Vec<u32>,
 }
 
 impl Connections {
@@ -89,7 +87,7 @@ impl Connections {
         }
         // Learn which nodes are shutting down cleanly, so that they are not reported as failed.
         let votes = connect_with_retry(options, VoteQuorum::connect).map_err(refused)?;
-        let leaving = track_leaving_nodes(&votes).map_err(refused)?;
+        votes.track(TrackFlags::CHANGES).map_err(refused)?;
         // A random number tells this stay in the group from earlier ones with the same address. A
         // mark in it tells the other processes that this corosync (3.1 or later) lists the nodes
         // that join and leave; see `v0_1_0.rs`.
@@ -111,7 +109,6 @@ impl Connections {
             config: Config { process, instance },
             ring,
             nodes,
-            leaving,
             votes: configured_votes,
         };
         let connections = Self {
@@ -203,19 +200,6 @@ pub(super) fn leaving_nodes(event: Event<'_>) -> Vec<u32> {
     };
     let leaving = nodes.iter().filter(|node| node.state == LEAVING);
     leaving.map(|node| node.nodeid).collect()
-}
-
-/// Subscribes to votequorum's notifications, and returns the ids of the nodes that are shutting
-/// down cleanly now. corosync answers the subscription with the state of all nodes.
-fn track_leaving_nodes(votes: &VoteQuorum) -> Result<Vec<u32>, Error> {
-    // The 0 is the context that corosync repeats in each event, which is not needed here.
-    votes.track_start(0, CS_TRACK_CHANGES)?;
-    let mut buffer = EventBuffer::new();
-    let mut leaving = Vec::new();
-    while let Some(event) = votes.next_event(&mut buffer)? {
-        leaving.extend(leaving_nodes(event));
-    }
-    Ok(leaving)
 }
 
 /// Waits at most `limit` for the quorum service's first report after a subscription. Returns the

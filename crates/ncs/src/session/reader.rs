@@ -140,9 +140,6 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         };
         self.feed(&mut core, quorum);
         self.feed(&mut core, Input::Votes(&start.votes));
-        for &node in &start.leaving {
-            self.feed(&mut core, Input::Leaving { node });
-        }
         let requested = core.handles.iter().filter(|(_, handle)| {
             handle.registration == Registration::Requested && handle.membership.is_none()
         });
