@@ -43,12 +43,12 @@ const MAX_OBSERVERS: usize = 32;
 /// register.
 const PLACES: usize = MEMBERS_MAX - 1;
 
-/// The total time for which `observe` tries to get the lock table. It outlasts a failover with
-/// corosync's default timeouts.
+/// How long `observe` tries to get into the group. It outlasts a failover with corosync's default
+/// timeouts.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
-/// How long the processes that use libncssdk get to send their lock table, from the moment at which
-/// corosync is known to deliver messages.
+/// How long the processes that use libncssdk get to send their lock table, from the observer's
+/// first request to join their group.
 const TIME_TO_ANSWER: Duration = Duration::from_secs(5);
 
 /// How long to wait for corosync to confirm a join of a CPG group. This takes long only if a node
@@ -99,8 +99,10 @@ pub struct Table {
 ///
 /// If corosync cannot be reached.
 pub fn observe(options: &Options) -> Result<Observation, Error> {
-    let mut end = Instant::now() + TIME_LIMIT;
+    let limit = Instant::now() + TIME_LIMIT;
+    let mut answer_by = None;
     loop {
+        let end = answer_by.unwrap_or(limit);
         let processes = processes_without_observers(options)?;
         if processes.is_empty() {
             return Ok(Observation::Empty);
@@ -111,7 +113,7 @@ pub fn observe(options: &Options) -> Result<Observation, Error> {
         if Instant::now() >= end {
             return Ok(Observation::Silent(processes));
         }
-        match attempt(options, &mut end) {
+        match attempt(options, end, &mut answer_by) {
             Ok(Some(state)) => return Ok(Observation::Table(table(state))),
             // The attempt has failed for a reason that may pass, so pause and try again.
             Ok(None)
@@ -134,22 +136,26 @@ fn processes_without_observers(options: &Options) -> Result<Vec<Address>, Error>
 }
 
 /// Tries once to fetch the lock table: joins libncssdk's CPG group, asks the processes in it, and
-/// leaves. Returns `None` if the group is full or no process has answered. Once corosync is known
-/// to deliver messages, moves the deadline `end` to at most `TIME_TO_ANSWER` from then.
-fn attempt(options: &Options, end: &mut Instant) -> Result<Option<State>, Error> {
-    let joined = join(options, OBSERVERS, NEW_RINGS, MAX_OBSERVERS, Some(*end))?;
+/// leaves. Returns `None` if the group is full or no process has answered. The first attempt that
+/// gets into the group before `end` sets `answer_by`.
+fn attempt(
+    options: &Options,
+    end: Instant,
+    answer_by: &mut Option<Instant>,
+) -> Result<Option<State>, Error> {
+    let joined = join(options, OBSERVERS, NEW_RINGS, MAX_OBSERVERS, Some(end))?;
     let Some((among_observers, _)) = joined else {
         return Ok(None);
     };
     let observers = next_members(&among_observers, Some(Instant::now() + TIME_TO_JOIN))?;
-    *end = (*end).min(Instant::now() + TIME_TO_ANSWER);
     // Each earlier observer may be about to take a place.
     let places = (PLACES + 1).saturating_sub(observers.len());
-    let Some((cpg, own)) = join(options, GROUP, NEW_RINGS, places, Some(*end))? else {
+    let Some((cpg, own)) = join(options, GROUP, NEW_RINGS, places, Some(end))? else {
         return Ok(None);
     };
+    let end = *answer_by.get_or_insert(Instant::now() + TIME_TO_ANSWER);
     let processes = next_members(&cpg, Some(Instant::now() + TIME_TO_JOIN))?;
-    let state = Visit::new(own, BTreeSet::from_iter(processes)).run(&cpg, *end);
+    let state = Visit::new(own, BTreeSet::from_iter(processes)).run(&cpg, end);
     // Unlike a close, this request waits for the end of a synchronization. If it fails, the close
     // leaves the group.
     let _ = cpg.leave(GROUP);

@@ -33,6 +33,11 @@ fn limit_0_never_waits_in_the_queue() {
 }
 
 #[quorate_testkit::test("cc")]
+fn time_to_answer_starts_after_the_test_of_the_ring() {
+    passes("slow_look", "");
+}
+
+#[quorate_testkit::test("cc")]
 fn faults_and_triggers_ignore_the_test_of_the_ring() {
     passes("faults_beside_probe", "");
 }
