@@ -62,7 +62,12 @@ pub fn watch_forks() -> bool {
         close_on_fork::close_in_child();
     }
     // If two threads register at once, each fork counts twice, which is harmless.
-    HAS_HANDLERS.get_or_init(|| sys::at_fork(Some(prepare), Some(in_child)))
+    HAS_HANDLERS.get_or_init(|| {
+        // This stands in for the process id where `/proc` is missing. The two are equal in the main
+        // thread, which normally loads the library.
+        ancestor(GENERATION.load(Ordering::Relaxed)).store(thread::kernel_id(), Ordering::Relaxed);
+        sys::at_fork(Some(prepare), Some(in_child))
+    })
 }
 
 /// Makes forked children close the connections that the calling thread opens from now on. Internal

@@ -6,6 +6,8 @@
 #include "filters.h"
 
 #include <poll.h>
+#include <sched.h>
+#include <sys/mount.h>
 #include <sys/wait.h>
 
 static int may_finalize[2];
@@ -115,6 +117,26 @@ static void finalize_in_background(void)
 	printf("finalize %s", cs_error_name(votequorum_finalize(shared)));
 	printf(" connection ended %d\n", poll(&copy, 1, 0));
 	exit(0);
+}
+
+TEST_PART(finalize_in_background_without_proc)
+{
+	if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
+	    mount("tmpfs", "/proc", "tmpfs", 0, NULL) != 0) {
+		exit(2);
+	}
+	finalize_in_background();
+}
+
+/* The library learns the id of a forked process from its fork handler, so this one is executed. */
+TEST(finalize_in_background_works_without_proc, .both = "finalize CS_OK connection ended 1\n")
+{
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	if (fork() == 0) {
+		execl("/proc/self/exe", "successors", "finalize_in_background_without_proc", NULL);
+	}
+	while (wait(NULL) > 0) {
+	}
 }
 
 TEST(finalize_in_background_works_under_late_filter, .both = "finalize CS_OK connection ended 1\n")
