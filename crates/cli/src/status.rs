@@ -1,6 +1,6 @@
 //! `quorate status`: shows one node's view of its cluster, as text or JSON.
 //!
-//! A [`Snapshot`] combines the votes from votequorum, the names from cmap and the links from cfg.
+//! A [`Snapshot`] combines the votes from votequorum, the nodelist from cmap and the links from cfg.
 //! `quorate watch` shows the same snapshot repeatedly.
 
 use std::collections::BTreeMap;
@@ -9,7 +9,6 @@ use anyhow::anyhow;
 use quorate_client::{Cfg, Cmap, Error, Options, Value, VoteQuorum, cfg};
 use quorate_proto::votequorum::*;
 use quorate_proto::{CsError, NodeState};
-use quorate_scenario::log::NodeView;
 use serde::Serialize;
 
 use crate::corosync_client::{self, QuorumState, connection_error, query};
@@ -129,6 +128,9 @@ struct Node {
     qdevice: Vec<&'static str>,
     /// The network links from the local node to this node, or `None` if corosync cannot tell.
     links: Option<Vec<Link>>,
+    /// Whether the nodelist has the node. Votequorum remembers nodes that have been removed.
+    #[serde(skip)]
+    is_configured: bool,
 }
 
 /// A network link from the local node to a peer.
@@ -169,18 +171,23 @@ impl Snapshot {
     /// Asks corosync for the membership, the votes and the names of the nodes. Leaves the network
     /// links and the locks of libncssdk unknown, because they need other connections.
     pub(crate) fn take(votequorum: &VoteQuorum, cmap: &Cmap) -> Result<Self, Error> {
-        let mut names = node_names(cmap)?;
+        let mut nodes = configured_nodes(cmap)?;
         let cluster = text(cmap, "totem.cluster_name")?;
         let QuorumState { local, ring, view } = query(votequorum)?;
-        let node = |node: &NodeView| Node {
-            id: node.id,
-            name: names.remove(&node.id),
-            state: node.state.into(),
-            votes: node.votes,
-            qdevice: flags(node.device),
-            links: None,
-        };
-        let nodes: Vec<Node> = view.nodes.iter().map(node).collect();
+        for seen in &view.nodes {
+            let configured = nodes.remove(&seen.id);
+            let node = Node {
+                id: seen.id,
+                is_configured: configured.is_some(),
+                name: configured.and_then(|node| node.name),
+                state: seen.state.into(),
+                votes: seen.votes,
+                qdevice: flags(seen.device),
+                links: None,
+            };
+            nodes.insert(seen.id, node);
+        }
+        let nodes = Vec::from_iter(nodes.into_values());
         let registered = nodes.iter().any(|node| node.qdevice.contains(&"qdevice"));
         Ok(Self {
             cluster,
@@ -209,6 +216,10 @@ impl Snapshot {
             return;
         };
         for node in &mut self.nodes {
+            // A question about a removed node makes corosync log an error.
+            if !node.is_configured && node.state != NodeState::Member {
+                continue;
+            }
             let links = match cfg.node_status(node.id) {
                 Ok(_) if node.id == self.node => Vec::new(),
                 Ok(status) => status.links,
@@ -294,10 +305,10 @@ fn text(cmap: &Cmap, key: &str) -> Result<Option<String>, Error> {
     })
 }
 
-/// Returns the name of each node in the nodelist, by node id. A node without a name gets its first
-/// address instead.
-fn node_names(cmap: &Cmap) -> Result<BTreeMap<u32, String>, Error> {
-    let mut names = BTreeMap::new();
+/// Returns the nodes of the nodelist by id, as they appear while votequorum has not seen them. A
+/// node without a name gets its first address instead.
+fn configured_nodes(cmap: &Cmap) -> Result<BTreeMap<u32, Node>, Error> {
+    let mut nodes = BTreeMap::new();
     for key in cmap.keys("nodelist.node.")? {
         let Some(entry) = key.strip_suffix(".nodeid") else {
             continue;
@@ -306,8 +317,19 @@ fn node_names(cmap: &Cmap) -> Result<BTreeMap<u32, String>, Error> {
             continue;
         };
         let address = text(cmap, &format!("{entry}.ring0_addr"))?;
-        let name = text(cmap, &format!("{entry}.name"))?.or(address);
-        names.extend(name.map(|name| (id, name)));
+        let node = Node {
+            id,
+            name: text(cmap, &format!("{entry}.name"))?.or(address),
+            state: NodeState::Dead,
+            votes: match cmap.get(format!("{entry}.quorum_votes"))? {
+                Some(Value::U32(votes)) => votes,
+                _ => 1,
+            },
+            qdevice: Vec::new(),
+            links: None,
+            is_configured: true,
+        };
+        nodes.insert(id, node);
     }
-    Ok(names)
+    Ok(nodes)
 }

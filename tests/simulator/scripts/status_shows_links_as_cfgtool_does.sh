@@ -32,6 +32,29 @@ for daemons in --pace=idle --real; do
     lacks 'n3 [link'
 done
 
+# Node 3 has been down since node 1 started, and is then removed from the file.
+sed 's/^nodeid: 3/&\nquorum_votes: 0/' links.conf > absent.conf
+sed -z 's/node {\nnodeid: 3[^}]*}\n//' links.conf > removed.conf
+for daemons in --pace=idle --real; do
+    exits 0 quorate run -q $daemons --timeout 5m --config absent.conf --other-machine -- sh -ec '
+        quorate ctl kill 3 1
+        quorate ctl up 1
+        until quorate status; do sleep 0.2; done
+        test "$(corosync-cfgtool -s | grep -c "3:.*disconnected")" = 2'
+    grep -qE '3 +dead +0 +n3 \[link 0 down\] \[link 1 down\]' out
+done
+exits 0 quorate run -q --real --timeout 5m --config links.conf --other-machine -- sh -ec '
+    quorate ctl leave 3
+    quorate ctl wait
+    quorate ctl reload removed.conf
+    quorate ctl wait
+    complaints() { grep -cE " (error|warning) .*host.*3" "$QUORATE_NODE_DIR/corosync.log" || :; }
+    before=$(complaints)
+    quorate status
+    sleep 1
+    test "$(complaints)" = "$before"'
+grep -E '^ +3 +dead' out
+
 # With udpu, corosync knows only the peer's address.
 sed '/ring1/d; s/^version: 2/&\ntransport: udpu/' links.conf > udpu.conf
 for daemons in --pace=idle --real; do
