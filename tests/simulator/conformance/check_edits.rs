@@ -253,6 +253,12 @@ fn edits() -> Vec<Edit> {
             "corosync-cmapctl -g totem.cluster_name | grep other",
         ),
         of(
+            "cluster_uuid",
+            three(),
+            "totem.cluster_uuid=00112233445566778899aabbccddeeff",
+            "corosync-cmapctl -g totem.cluster_uuid | grep ddeeff",
+        ),
+        of(
             "tie_breaker_node",
             File::of(4).with("quorum.auto_tie_breaker=1"),
             "quorum.auto_tie_breaker_node=highest",

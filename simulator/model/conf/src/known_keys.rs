@@ -1,9 +1,9 @@
-//! Lists the keys of corosync.conf that corosync 3.1.7 and corosync-qdevice 3.0 read, and the keys
-//! that only older versions read.
+//! Lists the keys of corosync.conf that corosync 3.1.7 and corosync-qdevice 3.0 read, the keys
+//! that administration tools keep there, and the keys that only older versions read.
 
-/// The keys that corosync or corosync-qdevice reads. A row has a section, whether the row's keys
-/// affect quorum or timing, and the keys' names separated by spaces.
-const KNOWN: [(&str, bool, &str); 18] = [
+/// The keys that corosync, corosync-qdevice or an administration tool reads. A row has a section,
+/// whether the row's keys affect quorum or timing, and the keys' names separated by spaces.
+const KNOWN: [(&str, bool, &str); 19] = [
     (
         "totem",
         true,
@@ -20,6 +20,8 @@ const KNOWN: [(&str, bool, &str); 18] = [
          cancel_token_hold_on_retransmit knet_pmtud_interval knet_mtu knet_compression_model \
          knet_compression_level knet_compression_threshold",
     ),
+    // pcs writes this key, which corosync only stores.
+    ("totem", false, "cluster_uuid"),
     (
         "totem.interface",
         true,
@@ -82,8 +84,8 @@ pub(super) fn all() -> impl Iterator<Item = String> {
     })
 }
 
-/// Returns whether the key with this path affects quorum or timing, or `None` if neither corosync
-/// nor corosync-qdevice reads the key.
+/// Returns whether the key with this path affects quorum or timing, or `None` if no program reads
+/// the key.
 pub(super) fn affects_quorum_or_timing(path: &str) -> Option<bool> {
     let (section, name) = path.rsplit_once('.')?;
     // Some sections have keys with free names, or share the keys of another section.

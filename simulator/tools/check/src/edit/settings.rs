@@ -44,7 +44,8 @@ pub(super) const ENCRYPTION: [&str; 6] = [
 ];
 
 /// The keys and sections whose changes a reload applies, apart from those for encryption and links.
-const APPLIED: [&str; 22] = [
+const APPLIED: [&str; 23] = [
+    "totem.cluster_uuid",
     "totem.token",
     "totem.token_coefficient",
     "totem.token_retransmit",
