@@ -4,23 +4,32 @@
  *   cc ncs_lock.c $(pkg-config --cflags --libs ncssdk) -o ncs_lock
  *   ./ncs_lock KEY COMMAND [ARGUMENT...]
  *
- * The command gets the fencing token in NCS_TOKEN. It runs in a process group of its own, so it
- * cannot read from a terminal. ncs_lock releases the lock only after that whole group has ended:
- * - At SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1 or SIGUSR2, the group gets SIGTERM, and SIGKILL ten
- *   seconds later. The same happens to processes that the command leaves behind when it exits.
- * - When the node leaves the cluster (Members == 0), the group gets SIGKILL at once. The cluster
- *   does not wait for that before it passes the lock on, so your storage must check the token. Stop
- *   ncs_lock before you stop corosync, or the next holder can get the same token.
- * The status is 128 + N after signal N, 127 if the command cannot start, and 125 if ncs_lock fails.
+ * The command gets the fencing token in NCS_TOKEN, and a process group of its own. It gets the
+ * terminal once it asks for input there. The lock is released only after these processes have ended:
+ * - When the command exits, its group gets ten seconds to finish, as the gzip of >(gzip) needs. The
+ *   rest then gets SIGTERM, and SIGKILL ten seconds later. A daemon that has left the group stays.
+ * - At SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1 or SIGUSR2, and if a signal kills the command, all
+ *   its descendants get SIGTERM, and SIGKILL ten seconds later.
+ * - When the node leaves the cluster (Members == 0), they get SIGKILL at once. The cluster does not
+ *   wait for that before it passes the lock on, so your storage must check the token. Stop ncs_lock
+ *   before you stop corosync, or the next holder can get the same token.
+ * The status is 128 + N if signal N has cut the command or its group short, 127 if the command
+ * cannot start, and 125 if ncs_lock fails. After a SIGINT, ncs_lock dies of that signal.
+ *
+ * ncs_lock has two processes. The first holds the lock. Its child, the supervisor, starts the command
+ * and adopts the command's orphans. So the supervisor's descendants are exactly the job, without
+ * any child that ncs_lock has inherited from a shell, such as the cat of > >(cat).
  *
  * What ncs_lock cannot do:
- * - After its own SIGKILL, or another fatal signal, the lock is free at once while the command runs
- *   on. The next holder can even get the same token. So never kill ncs_lock without its command.
+ * - After its own SIGKILL, or another fatal signal, the lock is free before the command has ended.
+ *   The next holder can even get the same token. If the supervisor is killed, the command runs on.
  * - With two_node, both nodes get the lock when the network splits, and their tokens can be equal.
  *   Use three nodes, or let Pacemaker start ncs_lock on one node after fencing the other.
- * - It does not end a process that leaves the group, as a daemon does.
+ * - It does not notice a question on the terminal that is asked under timeout(1).
  */
 #include <err.h>
+#include <fcntl.h>
+#include <glob.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -34,9 +43,21 @@
 
 #include <ncssdk.h>
 
-enum { OWN_FAILURE = 125, CANNOT_START = 127, MAX_KEY = 32, GRACE_SECONDS = 10 };
+enum { OWN_FAILURE = 125, CANNOT_START = 127, MAX_KEY = 32, GRACE_SECONDS = 10, MAX_PROCESSES = 65536 };
 
-static bool is_evicted;
+/* The signal that tells the supervisor that the lock is lost. */
+#define LOCK_LOST SIGRTMIN
+
+static sigset_t caught, original_mask;
+
+/* The state of the process that holds the lock. */
+static bool is_evicted, is_interrupted;
+
+/* The state of the supervisor. */
+static pid_t command;
+static int command_status = -1; /* As from waitpid(), once the command has ended. */
+static int terminal;
+static bool has_lent_terminal;
 
 /* Called by ncs_dispatch(), on this program's only thread. */
 static void epoch_changed(NCS_HANDLE handle, UINT32 epoch, UINT32 members, UINT32 failed, UINT32 master)
@@ -66,61 +87,195 @@ static UINT32 acquire(const char *key, NCS_HANDLE *handle)
     }
 }
 
-/* Returns a descriptor for the signals that supervise() handles, and the previous signal mask. */
-static int catch_signals(sigset_t *previous)
+/* Blocks the signals that both processes wait for. */
+static void catch_signals(void)
 {
-    const int numbers[] = {SIGCHLD, SIGALRM, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
+    const int numbers[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
     struct sigaction action;
-    sigset_t caught;
 
     signal(SIGCHLD, SIG_DFL);
     sigemptyset(&caught);
+    sigaddset(&caught, SIGCHLD);
+    sigaddset(&caught, SIGALRM);
+    sigaddset(&caught, LOCK_LOST);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
         /* A signal that the caller ignores, as nohup does, stays ignored. */
         if (sigaction(numbers[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
             sigaddset(&caught, numbers[i]);
     }
-    sigprocmask(SIG_BLOCK, &caught, previous);
-    return signalfd(-1, &caught, SFD_CLOEXEC | SFD_NONBLOCK);
+    sigprocmask(SIG_BLOCK, &caught, &original_mask);
 }
 
-/* Returns the command's wait status, once no process of its group is left. */
-static int supervise(pid_t command, int signals, int callbacks)
+/* A terminal stops a background group that reads from it, and the foreground group at Ctrl-Z. */
+static void handle_stop(int number)
+{
+    bool needs_terminal = number == SIGTTIN || number == SIGTTOU;
+
+    if (needs_terminal && tcgetpgrp(terminal) != getpgrp()) {
+        warnx("the command waits for the terminal; end ncs_lock, and run it in the foreground");
+    } else if (needs_terminal || (number == SIGTSTP && has_lent_terminal)) {
+        has_lent_terminal = tcsetpgrp(terminal, command) == 0;
+        kill(-command, SIGCONT);
+    }
+}
+
+/* Reaps all that has ended. The scope is P_PID for the command, P_PGID for its group, or P_ALL. */
+static bool has_ended(idtype_t scope)
+{
+    siginfo_t info;
+    pid_t child;
+    int status;
+
+    while ((child = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
+        if (child == command && WIFSTOPPED(status))
+            handle_stop(WSTOPSIG(status));
+        else if (child == command)
+            command_status = status;
+    }
+    return waitid(scope, command, &info, WEXITED | WNOHANG | WNOWAIT) < 0;
+}
+
+/* Returns 0 once the scope has ended, or else the first signal that arrives. */
+static int await_end(idtype_t scope)
+{
+    /* No signal tells that a daemon has left the group, so look again and again. */
+    const struct timespec interval = {.tv_nsec = 50000000};
+
+    while (!has_ended(scope)) {
+        int received = sigtimedwait(&caught, NULL, scope == P_PGID ? &interval : NULL);
+
+        if (received > 0 && received != SIGCHLD)
+            return received;
+    }
+    return 0;
+}
+
+/* Lists all descendants first, so that the signal spares what their handlers start. */
+static void signal_descendants(int number)
+{
+    static pid_t found[MAX_PROCESSES];
+    size_t count = 1;
+
+    found[0] = getpid();
+    for (size_t i = 0; i < count; i++) {
+        char pattern[64];
+        glob_t threads = {0};
+
+        snprintf(pattern, sizeof(pattern), "/proc/%d/task/*/children", found[i]);
+        glob(pattern, 0, NULL, &threads);
+        for (size_t thread = 0; thread < threads.gl_pathc; thread++) {
+            FILE *children = fopen(threads.gl_pathv[thread], "re");
+
+            while (children && count < MAX_PROCESSES && fscanf(children, "%d", &found[count]) == 1)
+                count++;
+            if (children)
+                fclose(children);
+        }
+        globfree(&threads);
+    }
+    kill(-command, number);
+    for (size_t i = 1; i < count; i++) {
+        if (getpgid(found[i]) != command)
+            kill(found[i], number);
+    }
+}
+
+/* Ends the group of a command that has exited. Returns 0, or the signal that interrupts that. */
+static int finish_group(void)
+{
+    int received;
+
+    alarm(GRACE_SECONDS);
+    if ((received = await_end(P_PGID)) != SIGALRM)
+        return received;
+    warnx("ending the processes that the command has left behind for %d seconds", GRACE_SECONDS);
+    kill(-command, SIGTERM);
+    kill(-command, SIGCONT); /* A stopped process could not handle SIGTERM. */
+    alarm(GRACE_SECONDS);
+    if ((received = await_end(P_PGID)) != SIGALRM)
+        return received;
+    kill(-command, SIGKILL);
+    return await_end(P_PGID);
+}
+
+static void end_descendants(int received)
+{
+    bool is_urgent = received == LOCK_LOST || received == SIGALRM;
+
+    /* The command may have succeeded, but its group has not finished the output. */
+    if (!has_ended(P_PGID) && command_status == 0)
+        command_status = W_EXITCODE(0, is_urgent ? SIGKILL : SIGTERM);
+    if (!is_urgent) {
+        signal_descendants(SIGTERM);
+        signal_descendants(SIGCONT);
+        alarm(GRACE_SECONDS);
+        while (received != 0 && received != LOCK_LOST && received != SIGALRM)
+            received = await_end(P_ALL);
+    }
+    /* A process may fork just before it is killed. */
+    for (; !has_ended(P_ALL); usleep(10000))
+        signal_descendants(SIGKILL);
+}
+
+static int exit_status(int status)
+{
+    return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+/* The supervisor's main function. */
+static int supervise(char **words)
+{
+    if (prctl(PR_SET_CHILD_SUBREAPER, 1) < 0 || prctl(PR_SET_PDEATHSIG, LOCK_LOST) < 0)
+        err(OWN_FAILURE, "cannot prepare for %s", words[0]);
+    command = fork();
+    if (command == 0 && setpgid(0, 0) == 0 && sigprocmask(SIG_SETMASK, &original_mask, NULL) == 0)
+        execvp(words[0], words);
+    if (command <= 0)
+        err(CANNOT_START, "cannot start %s", words[0]);
+    setpgid(command, command); /* The child may not have run yet. */
+    terminal = open("/dev/tty", O_RDWR);
+    signal(SIGTTOU, SIG_IGN); /* Or taking the terminal back would stop this process. */
+    signal(SIGPIPE, SIG_IGN); /* Or a message that nobody reads would release the lock. */
+
+    int received = await_end(P_PID);
+    if (!received)
+        received = WIFSIGNALED(command_status) ? SIGTERM : finish_group();
+    if (received)
+        end_descendants(received);
+    if (has_lent_terminal) {
+        tcsetpgrp(terminal, getpgrp());
+        /* Ctrl-C has reached only the command, but is meant for the calling script too. */
+        if (WIFSIGNALED(command_status) && WTERMSIG(command_status) == SIGINT)
+            kill(0, SIGINT);
+    }
+    return exit_status(command_status);
+}
+
+/* Passes signals and an eviction on to the supervisor. Returns its status, once it has ended. */
+static int hold_lock(pid_t supervisor, int signals, int callbacks)
 {
     struct pollfd inputs[] = {{.fd = signals, .events = POLLIN}, {.fd = callbacks, .events = POLLIN}};
-    bool is_ending = false;
-    int command_status = -1; /* Until the command has exited. */
+    struct signalfd_siginfo received;
+    int status;
 
     for (;;) {
-        struct signalfd_siginfo received = {.ssi_signo = SIGCHLD};
-        int status;
-        pid_t ended;
-
         poll(inputs, 2, -1);
         ncs_dispatch(0, NCS_DISPATCH_ALL);
-        if (inputs[0].revents && read(signals, &received, sizeof(received)) < 0)
+        if (is_evicted)
+            kill(supervisor, LOCK_LOST);
+        if (read(signals, &received, sizeof(received)) < 0)
             continue;
-        while ((ended = waitpid(-command, &status, WNOHANG)) > 0) {
-            if (ended == command)
-                command_status = status;
-        }
-        if (ended < 0)
-            return command_status;
-        if (is_evicted || received.ssi_signo == SIGALRM) {
-            kill(-command, SIGKILL);
-        } else if (!is_ending && (command_status != -1 || received.ssi_signo != SIGCHLD)) {
-            is_ending = true;
-            kill(-command, SIGTERM);
-            kill(-command, SIGCONT); /* A stopped command could not handle SIGTERM. */
-            alarm(GRACE_SECONDS);
-        }
+        is_interrupted |= received.ssi_signo == SIGINT;
+        if (received.ssi_signo != SIGCHLD)
+            kill(supervisor, received.ssi_signo);
+        else if (waitpid(supervisor, &status, WNOHANG) > 0)
+            return exit_status(status);
     }
 }
 
 int main(int argc, char **argv)
 {
     NCS_HANDLE handle;
-    sigset_t mask;
     char token[16];
     int callbacks;
 
@@ -130,20 +285,22 @@ int main(int argc, char **argv)
         errx(OWN_FAILURE, "cannot get a descriptor for the callbacks");
     snprintf(token, sizeof(token), "%u", acquire(argv[1], &handle));
 
-    /* As a subreaper, this process can wait for the command's orphans too. */
-    int signals = catch_signals(&mask);
-    if (signals < 0 || prctl(PR_SET_CHILD_SUBREAPER, 1) < 0 || setenv("NCS_TOKEN", token, 1) < 0)
+    catch_signals();
+    int signals = signalfd(-1, &caught, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (signals < 0 || setenv("NCS_TOKEN", token, 1) < 0)
         err(OWN_FAILURE, "cannot prepare for %s", argv[2]);
-    pid_t command = fork();
-    if (command == 0 && setpgid(0, 0) == 0 && sigprocmask(SIG_SETMASK, &mask, NULL) == 0)
-        execvp(argv[2], argv + 2);
-    if (command <= 0)
+    pid_t supervisor = fork();
+    if (supervisor < 0)
         err(CANNOT_START, "cannot start %s", argv[2]);
-    setpgid(command, command); /* The child may not have run yet. */
+    if (supervisor == 0)
+        _exit(supervise(argv + 2));
 
-    int status = supervise(command, signals, callbacks);
+    int status = hold_lock(supervisor, signals, callbacks);
     if (is_evicted)
         warnx("this node has left the cluster, and has lost the lock '%s'", argv[1]);
     NCS_Deregister(handle); /* Releases the lock. */
-    return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    /* A shell leaves its loop at Ctrl-C only if the running program dies of the signal. */
+    if (is_interrupted && raise(SIGINT) == 0)
+        sigprocmask(SIG_SETMASK, &original_mask, NULL);
+    return status;
 }

@@ -12,25 +12,45 @@ has 'cannot start ./missing'
 exits 125 ./ncs_lock job
 has usage
 
-# in_order COMMAND ACTION EXPECTED: runs COMMAND under the lock while a second job waits, and then ACTION.
+# in_order NAME COMMAND ACTION EXPECTED: runs COMMAND under the lock while a second job waits, and then ACTION.
 in_order() {
     rm -f order
-    exits 0 quorate run -q -- bash -c 'trap "" HUP
+    exits 0 quorate run -q --pace idle -- bash -c 'trap "" HUP
         ./ncs_lock job bash -c "$0" & first=$!
         sleep 1; ./ncs_lock job sh -c "echo second >> order" & second=$!
-        sleep 1; eval "$1"; wait $second; wait $first; echo "status $?" >> order' "$1" "$2"
-    test "$(xargs < order)" = "$3" || { cat order; false; }
+        sleep 1; eval "$1"; wait $second; wait $first; echo "status $?" >> order; sleep 30' "$2" "$3"
+    test "$(xargs < order)" = "$4" || { echo "$1: $(xargs < order), expected $4"; false; }
 }
-slow_worker='(trap "sleep 3; echo worker >> order; exit" TERM; while :; do sleep 1; done) &'
-in_order 'sleep 5; echo first >> order' : 'first second status 0'
-in_order 'sleep 5; echo first >> order' 'kill -HUP $first' 'first second status 0'
-in_order "$slow_worker sleep 5; exit 3" : 'worker second status 3'
-in_order "$slow_worker wait" 'kill $first' 'worker second status 143'
-in_order "$slow_worker sleep 0.5; kill -STOP 0" 'kill -USR1 $first' 'worker second status 143'
-in_order 'trap "" TERM; sleep 8; echo stubborn >> order; sleep 8; echo late >> order' 'kill $first' \
-    'stubborn second status 137'
+echo 'trap "sleep 3; echo worker >> order; exit" TERM; while :; do sleep 1; done' > worker
+echo 'trap "" TERM; sleep 8; echo stubborn >> order; sleep 8; echo late >> order' > stubborn
+in_order 'ignored signal' 'sleep 5; echo first >> order' 'kill -HUP $first' 'first second status 0'
+in_order 'slow output' 'echo output > >(sleep 9; cat >> order)' : 'output second status 0'
+lacks 'left behind'
+in_order 'slow output cut short' 'echo output > >(sleep 9; cat >> order)' 'kill $first' 'second status 143'
+in_order 'leftover' 'sh worker & exit 3' : 'worker second status 3'
+has 'left behind'
+in_order 'stubborn leftover' '(trap "" TERM; sleep 5; exec sh stubborn) &' : 'stubborn second status 0'
+in_order 'daemon' '(sleep 3; exec setsid sh -c "sleep 2; echo daemon >> order") &' : 'second status 0 daemon'
+lacks 'left behind'
+for wrapper in '' 'timeout 1h' 'setsid --wait' 'setsid --fork'; do
+    in_order "SIGTERM $wrapper" "$wrapper bash worker & sleep 60" 'kill $first' 'worker second status 143'
+    in_order "SIGKILL $wrapper" "$wrapper sh stubborn & sleep 60" 'kill $first' 'stubborn second status 143'
+done
+in_order 'stopped command' 'sh worker & sleep 0.5; kill -STOP 0' 'kill -USR1 $first' 'worker second status 143'
+in_order 'killed command' 'setsid sh worker & sleep 3; kill -KILL $$' : 'worker second status 137'
+in_order 'killed ncs_lock' 'sh stubborn; :' 'kill -KILL $first' 'second status 137'
+in_order 'orphan is reaped' '(setsid true & echo $! > orphan); sleep 5' \
+    'test -e /proc/$(cat orphan) || echo reaped >> order' 'reaped second status 0'
 
-# The first job ignores SIGTERM, and must end as soon as its node has lost quorum.
+# The reader of the output is an inherited child, and leaves an orphan.
+exits 0 quorate run -q --pace idle -- bash -c '
+    (exec ./ncs_lock job sh -c "echo line; sleep 60" > >(sleep 1; (sleep 30; touch spared) & cat > copy)) &
+    sleep 5; kill $!; wait $!; echo "status $? $(cat copy) $(ls spared)"; sleep 30'
+has 'status 143 line'
+lacks 'line spared'
+test -e spared
+
+# The first job ignores SIGTERM, has a second process group, and must end as soon as its node has lost quorum.
 cat > s.toml << 'END'
 cluster.nodes = 3
 step = [
@@ -42,7 +62,7 @@ step = [
 nodes = [1, 2]
 command = """
 sleep $QUORATE_NODE
-./ncs_lock job sh -c 'trap "" TERM; echo $QUORATE_NODE $NCS_TOKEN >> jobs; flock running-$QUORATE_NODE sleep 60'
+./ncs_lock job sh -c 'trap "" TERM; echo $QUORATE_NODE $NCS_TOKEN >> jobs; timeout 1h flock running-$QUORATE_NODE sleep 60; :'
 echo ended $? >> jobs
 """
 END
