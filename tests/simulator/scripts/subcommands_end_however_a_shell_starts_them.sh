@@ -101,6 +101,31 @@ for row in "${subcommands[@]}"; do
     done
 done
 
+# A program of exec that handles a signal gets it, also if the caller ignores that signal.
+cat > handler.py << 'END'
+import pathlib, signal, sys, time
+signal.signal(int(sys.argv[1]), lambda *_: sys.exit(7))
+pathlib.Path("ready").touch()
+time.sleep(600)
+END
+for N in 1 2; do
+    echo "exec with a handler of the ignored signal $N"
+    rm -f ready
+    nohup quorate exec --name "shells-$$" -- python3 handler.py $N &> out &
+    signal_and_wait $!
+    test "$status" = 7
+done
+
+echo "exec in the background of a script that survives Ctrl-C"
+rm -f ready typed
+cat > peer << END
+trap : INT
+quorate exec --name shells-$$ -- sh foreground &
+until test -e typed; do sleep 0.02; done
+sleep 1; kill \$!; wait \$!
+END
+exits 143 python3 terminal.py bash peer
+
 # Elsewhere, watch prints one page and exits.
 rm -f ready typed out
 python3 terminal.py quorate watch --name "shells-$$" &> out &

@@ -37,7 +37,7 @@ pub(crate) struct Exec {
     libraries: Option<Libraries>,
     /// Replace this process by the program, under this name; the caller ends what it leaves behind
     #[arg(long, hide = true, value_name = "ARGV0")]
-    in_place: Option<OsString>,
+    pub(crate) in_place: Option<OsString>,
     /// The program and its arguments
     #[arg(last = true, required = true, value_name = "PROGRAM")]
     words: Vec<OsString>,

@@ -16,25 +16,29 @@ use quorate_real::signals::{is_ignored, restore_default};
 /// A shell ignores SIGINT in its background jobs, but scripts send that signal to them all the
 /// same. While SIGCHLD is ignored, children leave no exit status. An ignored SIGHUP stays ignored,
 /// because that is what `nohup` asks for.
-pub fn reset_ignored() {
-    [Signal::SIGINT, Signal::SIGTERM, Signal::SIGCHLD]
-        .into_iter()
-        .for_each(restore_default);
+///
+/// With `keeps_interrupt`, an ignored SIGINT stays ignored too, so that programs inherit that and
+/// survive Ctrl-C. The signal is then blocked, which makes the kernel keep it for a signalfd.
+pub fn reset_ignored(keeps_interrupt: bool) {
+    restore_default(Signal::SIGTERM);
+    restore_default(Signal::SIGCHLD);
+    if keeps_interrupt && is_ignored(Signal::SIGINT) {
+        let _ = SigSet::from(Signal::SIGINT).thread_block();
+    } else {
+        restore_default(Signal::SIGINT);
+    }
 }
 
 /// Returns the signals that ask the command to terminate: SIGINT, SIGTERM and SIGHUP. An ignored
-/// signal is left out, because a signalfd would receive the signal although it is ignored.
+/// SIGHUP is left out, because a signalfd would receive the signal although it is ignored.
 pub fn termination() -> SigSet {
-    let signals = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP];
-    signals.into_iter().filter(|it| !is_ignored(*it)).collect()
+    let hangup = (!is_ignored(Signal::SIGHUP)).then_some(Signal::SIGHUP);
+    SigSet::from_iter([Signal::SIGINT, Signal::SIGTERM].into_iter().chain(hangup))
 }
 
-/// Returns the set of SIGCHLD and the signals that ask `quorate` to exit: SIGINT, SIGTERM and
-/// SIGHUP, unless they are ignored.
+/// Returns the set of SIGCHLD and the signals of [`termination`].
 pub fn termination_and_children() -> SigSet {
-    let mut signals = termination();
-    signals.add(Signal::SIGCHLD);
-    signals
+    termination() | Signal::SIGCHLD
 }
 
 /// The `si_code` of a signal from the terminal (`SI_KERNEL`). Programs receive such a signal

@@ -37,7 +37,9 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::unistd::{Pid, alarm, dup2_stdin, getpgrp, getppid};
 use quorate_real::Child;
-use quorate_schedule::process::{adopt_orphans, children, has_client_library, with_descendants};
+use quorate_schedule::process::{
+    adopt_orphans, children, has_client_library, has_signal, with_descendants,
+};
 use quorate_spawn::environment::Variable;
 use quorate_spawn::privileges;
 use rustix::io::Errno;
@@ -243,11 +245,11 @@ pub fn code(status: ExitStatus) -> i32 {
 }
 
 /// Returns the signals that a launcher (`quorate launch`) reads from a descriptor: SIGCHLD,
-/// [`KILL`], and the signals that it forwards to its program.
+/// [`KILL`], and the signals that it forwards to its program. Those include an ignored SIGHUP, for
+/// which the program may have installed a handler.
 pub(crate) fn supervised() -> SigSet {
-    let mut signals = signals::termination_and_children();
-    signals.extend([Signal::SIGQUIT, Signal::SIGUSR1, Signal::SIGUSR2, KILL]);
-    signals
+    use Signal::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
+    SIGCHLD | KILL | SIGHUP | SIGINT | SIGQUIT | SIGTERM | SIGUSR1 | SIGUSR2
 }
 
 /// Runs a program to its end and forwards signals to it; then ends the processes that the program
@@ -269,11 +271,14 @@ fn run(
         return Ok(None);
     }
     // The launcher blocks the signals that it reads from a descriptor. The program must start with
-    // those signals unblocked.
+    // those signals unblocked. The child of `quorate exec` is another launcher, which must not lose
+    // an ignored SIGINT while it starts.
     let mut mask = SigSet::thread_get_mask()?;
     let signals = supervised() | END;
     signals.thread_block()?;
-    signals.iter().for_each(|signal| mask.remove(signal));
+    if parent.is_some() {
+        signals.iter().for_each(|signal| mask.remove(signal));
+    }
     let pipe = options.pipe.as_deref().map(Pipe::open).transpose()?;
     let report = |report: Report| {
         let Some(pipe) = &pipe else { return };
@@ -297,6 +302,7 @@ fn run(
     // program is ending, and then waits for a signal.
     let mut first_code = None;
     let mut is_ending = false;
+    let mut is_interrupted = false;
     let mut clients = BTreeSet::new();
     let mut remaining = Remaining::default();
     loop {
@@ -304,6 +310,10 @@ fn run(
         // `quorate exec`, which passes no `parent`, does not wait for the children that it has
         // inherited.
         if !has_children || (parent.is_none() && children(std::process::id()).is_empty()) {
+            // The SIGTERM that has killed the program stood in for SIGINT.
+            if is_interrupted && first_code == Some(143) {
+                return Ok(Some(130));
+            }
             return Ok(first_code);
         }
         if first_code == Some(0) {
@@ -334,6 +344,8 @@ fn run(
             Some(KILL) => remaining.kill(),
             // Forward any other signal to the first process, or after its exit to the daemons.
             Some(signal) if !is_ending && !is_orphaned() && !is_from_terminal => {
+                is_interrupted = parent.is_some() && is_lost_interrupt(first_process, signal);
+                is_ending = is_interrupted;
                 // A receiver may have ended meanwhile. That is safe, because its process id is not
                 // reused until it has been waited for.
                 let receivers = match first_code {
@@ -347,6 +359,13 @@ fn run(
             Some(_) => {}
         }
     }
+}
+
+/// Returns whether `signal` is a SIGINT that the program ignores only because the caller of
+/// `quorate exec` does, as a script does for its background jobs. The launcher then ends the program.
+fn is_lost_interrupt(program: u32, signal: Signal) -> bool {
+    let ignores = |process| has_signal(process, process, "SigIgn", signal as u32);
+    signal == Signal::SIGINT && ignores(std::process::id()) && ignores(program)
 }
 
 /// Collects and reports the exit status of each child that has ended, without blocking. The status
