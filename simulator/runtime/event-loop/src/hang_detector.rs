@@ -17,8 +17,8 @@ use crate::advance;
 use crate::testbed::Testbed;
 
 /// The real time for which a run must have waited for something without a time limit, such as a
-/// program's exit, before the user can be warned that the run may never end.
-const REPORT_AFTER: Duration = Duration::from_secs(5);
+/// program's exit, before it is examined for signs that it is endless.
+const EXAMINE_AFTER: Duration = Duration::from_secs(4);
 
 /// The virtual time that a run may wait at one step of its scenario before the user is warned that
 /// it may never end, even though its cluster or its programs are still active.
@@ -28,7 +28,8 @@ const LONGEST_STEP: Duration = Duration::from_secs(600);
 /// the user has to sit through this time.
 const LONGEST_REAL_STEP: Duration = Duration::from_secs(60);
 
-/// The interval at which a slow run is examined for signs that it is endless.
+/// The interval at which a slow run is examined for signs that it is endless. The signs must also
+/// last that long, because the processes of a busy script are all blocked for a moment now and then.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The most threads that the explanation of a hang lists.
@@ -45,6 +46,8 @@ pub struct HangDetector {
     /// The real time at which the run began to wait for something that may never happen, such as a
     /// call of a program. It is `None` if the run is in no such wait.
     unbounded_since: Option<Instant>,
+    /// The real time since which the run has looked endless without interruption.
+    endless_since: Option<Instant>,
     is_reported: bool,
 }
 
@@ -77,12 +80,13 @@ impl HangDetector {
         if self.is_reported {
             return None;
         }
-        // Find out how much real time is left until the warning. Without such a wait, `?` returns.
-        let rest = REPORT_AFTER.saturating_sub(self.unbounded_since?.elapsed());
-        // The wait has lasted long, but may only be due to a slow machine, so look again later.
-        if rest.is_zero() && !self.looks_endless(testbed) {
-            return Some(RECHECK_INTERVAL);
+        let rest = EXAMINE_AFTER.saturating_sub(self.unbounded_since?.elapsed());
+        if !rest.is_zero() || !self.looks_endless(testbed) {
+            self.endless_since = None;
+            return Some(rest.max(RECHECK_INTERVAL));
         }
+        let since = self.endless_since.get_or_insert_with(Instant::now);
+        let rest = RECHECK_INTERVAL.saturating_sub(since.elapsed());
         // Warn, and name the option that would end this kind of wait.
         if rest.is_zero() {
             self.is_reported = true;
