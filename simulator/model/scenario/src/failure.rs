@@ -162,6 +162,8 @@ impl fmt::Display for Misuse {
         }?;
         if self.allowed_by() == Allowed::LostConnection {
             f.write_str("; if it only retries slowly, raise `settle`")?;
+        } else if *self == Self::StoppedReading {
+            f.write_str("; if it is only slow, raise `settle`")?;
         }
         write!(f, "; if that is intended, {}", self.allowed_by().advice())
     }

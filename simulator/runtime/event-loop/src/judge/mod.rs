@@ -22,7 +22,7 @@ use crate::evidence::crash_of;
 use crate::findings;
 use crate::testbed::Testbed;
 pub(crate) use observations::{Observations, is_client, observe};
-pub use usage::first_misuse;
+pub use usage::misuse_of;
 pub(crate) use usage::{misuses, warn_of_evicted_if_settled};
 
 /// Adds to a verdict all that the cluster knows at its end: the results of the scenario's

@@ -46,6 +46,8 @@ pub(crate) struct Observations {
     pub(super) began: SystemTime,
     /// Each process that has connected to a simulated node, by its id.
     pub(super) clients: BTreeMap<u32, ObservedClient>,
+    /// The ids of the connected processes of the programs with `client = true`.
+    pub(super) test_tools: BTreeSet<u32>,
     pub(super) ends: Vec<ReportedEnd>,
     /// The crashes of the daemons that the programs of tests have forked, each with a message for
     /// the user.
@@ -121,6 +123,7 @@ impl Observations {
             began_at,
             began: SystemTime::now(),
             clients: BTreeMap::new(),
+            test_tools: BTreeSet::new(),
             ends: Vec::new(),
             daemon_crashes: Vec::new(),
             reported: BTreeSet::new(),
@@ -195,6 +198,11 @@ pub(crate) fn observe(testbed: &mut Testbed<'_>) -> Result<()> {
 }
 
 impl Testbed<'_> {
+    /// Records that a process belongs to a program with `client = true`.
+    pub fn add_test_tool(&mut self, process: u32) {
+        self.observed.test_tools.insert(process);
+    }
+
     /// Records the name and the environment of each newly connected process, while `/proc` still
     /// shows them.
     pub(crate) fn observe_clients(&mut self) {

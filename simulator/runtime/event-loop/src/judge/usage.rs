@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_daemon::ClientProcess;
-use quorate_scenario::{Allowed, Check, DaemonState, Misuse};
+use quorate_scenario::{Allowed, Check, DaemonState, Misuse, NodeId};
 use quorate_schedule::process::{self, is_running};
 use quorate_schedule::{Agenda, Pace};
 
@@ -52,17 +52,13 @@ pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
     let mut active = None;
     let mut checks = Vec::new();
     for (family, processes) in families {
-        let Some((misuse, at)) = first_misuse(&processes, is_running) else {
+        let client = &clients[&processes[0].id];
+        let is_test_tool = testbed.observed.test_tools.contains(&processes[0].id);
+        let Some((misuse, at)) = misuse_of(testbed, client.node, is_test_tool, &processes) else {
             continue;
         };
-        let (client, allowed) = (&clients[&processes[0].id], misuse.allowed_by());
-        let is_up = testbed.nodes().daemon_state(client.node) == Some(DaemonState::Up);
-        // A client cannot reconnect while its corosync is not up, and a stopped client can do
-        // nothing.
-        if (!is_up && allowed != Allowed::UnreadEvents)
-            || testbed.state.scenario.allow.contains(&allowed)
-            || !active.get_or_insert_with(active_families).contains(family)
-        {
+        // A stopped client can do nothing.
+        if !active.get_or_insert_with(active_families).contains(family) {
             continue;
         }
         let is_virtual = !matches!(testbed.scheduler().pace(), Pace::Real(_));
@@ -74,6 +70,22 @@ pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
         ));
     }
     checks
+}
+
+/// Returns the first misuse by a program's `processes`, unless the scenario allows it or the program
+/// has an excuse. A test tool, which is a program with `client = true`, is not under test.
+pub fn misuse_of(
+    testbed: &Testbed<'_>,
+    node: NodeId,
+    is_test_tool: bool,
+    processes: &[&ClientProcess],
+) -> Option<(Misuse, Option<Duration>)> {
+    let (misuse, at) = first_misuse(processes, is_running)?;
+    let allowed = misuse.allowed_by();
+    // A program cannot connect while its corosync is not up.
+    let is_up = testbed.nodes().daemon_state(node) == Some(DaemonState::Up);
+    let is_excused = is_test_tool || (!is_up && allowed != Allowed::UnreadEvents);
+    (!is_excused && !testbed.state.scenario.allow.contains(&allowed)).then_some((misuse, at))
 }
 
 /// Returns each group of processes that counts as one client of corosync (a [`Family`]) and still
@@ -105,7 +117,7 @@ struct EventCounts {
 /// losing its connection, and reads its events. Returns the first rule that the program breaks,
 /// with the virtual time if that is known. `processes` are all the program's processes, and `runs`
 /// says whether a process is still alive.
-pub fn first_misuse(
+fn first_misuse(
     processes: &[&ClientProcess],
     runs: impl Fn(u32) -> bool,
 ) -> Option<(Misuse, Option<Duration>)> {

@@ -367,7 +367,7 @@ impl<'a, 'b> Run<'a, 'b> {
         self.scenario.relies_on_fencing
             && !testbed.state.is_fencing_awaited
             && self.misuse.is_none()
-            && !usage::failures(testbed, &self.programs.all, self.scenario, true).is_empty()
+            && !usage::failures(testbed, &self.programs.all, true).is_empty()
     }
 
     /// Returns whether the run should end at once, without the rest of its scenario. That is so if
@@ -643,7 +643,7 @@ impl<'a, 'b> Run<'a, 'b> {
         if self.misuse.is_some() || self.left_unexamined(testbed).is_some() || self.is_abandoned() {
             return;
         }
-        let failures = usage::failures(testbed, &self.programs.all, self.scenario, have_settled);
+        let failures = usage::failures(testbed, &self.programs.all, have_settled);
         let now = testbed.now();
         testbed.state.log.write_checks(now, &failures);
         self.misuse = Some(failures);

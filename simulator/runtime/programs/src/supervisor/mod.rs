@@ -316,6 +316,9 @@ impl<'a> Supervisor<'a> {
                     .is_some_and(|id| process.lineage.contains(&id))
             };
             if let Some(program) = self.all.iter_mut().find(is_parent) {
+                if program.spec.is_client {
+                    testbed.add_test_tool(process.id);
+                }
                 program.life.connected.insert(process.id);
                 program.has_ever_connected = true;
                 program.life.background.add_client(process.lineage);

@@ -1,17 +1,16 @@
 //! Detects programs that never connect to corosync, do not reconnect, or do not read their events.
 //!
 //! Such a program can exit with 0 although the scenario's faults have never reached it, so the run
-//! reports a *misuse*. `first_misuse` in `quorate-event-loop` has the rules. This file chooses the
+//! reports a *misuse*. `misuse_of` in `quorate-event-loop` has the rules. This file chooses the
 //! programs to which they apply, and warns if they cannot be checked.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_daemon::ClientProcess;
-use quorate_event_loop::judge::first_misuse;
+use quorate_event_loop::judge::misuse_of;
 use quorate_event_loop::{Testbed, findings};
-use quorate_scenario::{Allowed, Check, DaemonState, Failure, Misuse, NodeId, Scenario};
-use quorate_schedule::process::is_running;
+use quorate_scenario::{Check, DaemonState, Failure, Misuse, NodeId, Scenario};
 
 use super::program::Program;
 use crate::node_environments::Role;
@@ -60,7 +59,6 @@ fn processes_of<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a Clie
 pub(crate) fn failures(
     testbed: &mut Testbed<'_>,
     programs: &[Program],
-    scenario: &Scenario,
     have_settled: bool,
 ) -> Vec<Check> {
     let Some(all) = findings::client_processes(testbed) else {
@@ -69,7 +67,7 @@ pub(crate) fn failures(
     let now = testbed.now();
     let any_has_connected = programs.iter().any(|program| program.has_ever_connected);
     let mut failures = Vec::new();
-    for program in programs.iter().filter(|program| !program.spec.is_client) {
+    for program in programs {
         let is_exempt = match program.ended() {
             Some(ended) => ended.code != 0 || program.was_ended_by_step(),
             None => !have_settled || program.child.is_none() || program.life.is_stopped,
@@ -77,20 +75,14 @@ pub(crate) fn failures(
         if is_exempt {
             continue;
         }
-        let Some((misuse, at)) = first_misuse(&processes_of(&all, program), is_running) else {
+        let spec = &program.spec;
+        let own = processes_of(&all, program);
+        let Some((misuse, at)) = misuse_of(testbed, spec.node, spec.is_client, &own) else {
             continue;
         };
-        let allowed = misuse.allowed_by();
-        let is_up = testbed.nodes().daemon_state(program.spec.node) == Some(DaemonState::Up);
         // A `[[program]]` that never connects is taken for a helper, as long as another program has
         // connected.
-        let is_helper = allowed == Allowed::NoConnection
-            && program.spec.role == Role::Service
-            && any_has_connected;
-        if (!is_up && allowed != Allowed::UnreadEvents)
-            || is_helper
-            || scenario.allow.contains(&allowed)
-        {
+        if misuse == Misuse::NeverConnected && spec.role == Role::Service && any_has_connected {
             continue;
         }
         let name = format!("{}: {}", program.title(), misuse.rule());
