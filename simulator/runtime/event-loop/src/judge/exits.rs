@@ -101,7 +101,8 @@ impl Subject {
         let severity = match (crash, self.collection) {
             (Some(_), Uncollected) => Severity::Failure,
             (Some(_), Unseen) => warning,
-            (None, Uncollected) if self.must_succeed && (1..128).contains(&status) => {
+            // Other statuses above 127 stand for signals by which tests end their programs.
+            (None, Uncollected) if self.must_succeed && matches!(status, 1..128 | 141 | 255) => {
                 Severity::Warning(Allowed::Restart)
             }
             _ => return None,
@@ -310,11 +311,11 @@ fn examine_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u
     // was running then.
     let has_reported = ends().any(|end| end.kinship == ProcessRole::First);
     let has_lost_corosync = clients.iter().any(|(id, _)| lost.contains(id));
-    let (status, report) = if is_uncollected {
-        let status = zombie_status(id);
-        (status, note.output.as_deref().and_then(printed_report))
-    } else {
-        (spawned.status.or(note.status), None)
+    let printed = || note.output.as_deref().and_then(printed_report);
+    let (status, report) = match (collection, spawned.status.or(note.status)) {
+        (Collection::Uncollected, _) => (zombie_status(id), printed()),
+        (Collection::Unseen, Some(status @ 1..)) => (Some(status), printed()),
+        (_, status) => (status, None),
     };
     let name = is_uncollected.then(|| process::name(id));
     Subject {
@@ -392,7 +393,9 @@ mod tests {
             (Some(0),   false, [None,  None,  None]),
             (Some(3),   false, [error, None,  None]),
             (Some(134), false, [fails, crash, None]),
+            (Some(141), false, [error, None,  None]),
             (Some(143), false, [None,  None,  None]),
+            (Some(255), false, [error, None,  None]),
             (None,      true,  [fails, crash, crash]),
             (Some(0),   true,  [fails, fails, fails]),
             (Some(1),   true,  [fails, crash, None]),

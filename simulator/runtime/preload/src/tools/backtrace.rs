@@ -5,6 +5,9 @@
 //! [`BacktraceFile`]. The signal handler only stands in for the default action: a program that asks
 //! sees `SIG_DFL`, and the program's own handlers replace this handler. Sanitizers and debuggers
 //! make better backtraces, so no handler is installed under them.
+//!
+//! In a process that reports its own failures, the handler also stands in for the default action of
+//! SIGPIPE. That death is no crash, and is reported like an exit with an error.
 
 use std::cell::Cell;
 use std::ffi::{CStr, c_int, c_void};
@@ -74,11 +77,13 @@ pub(crate) fn after_reset(number: c_int) {
     if CRASH_SIGNALS.contains(&number) && IS_ENABLED.load(Relaxed) {
         HAS_RESET.set(true);
         watch(number);
+    } else if number == libc::SIGPIPE && exits::are_reported() {
+        watch(number);
     }
 }
 
 /// Installs the crash handler for a signal if the signal has its default action.
-fn watch(number: c_int) {
+pub(crate) fn watch(number: c_int) {
     if kernel_action(number).sa_sigaction == libc::SIG_DFL {
         install(number, handler());
     }
@@ -121,8 +126,12 @@ unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut
         }
         // If the unwinder faults, this handler must run again, and not one of the program's.
         install(libc::SIGSEGV, handler());
-        crashes::report_own_crash(&*info);
-        turns::unscheduled(|| write_from_caller(&*info, context));
+        if number == libc::SIGPIPE {
+            exits::report_exit_status(128 + number);
+        } else {
+            crashes::report_own_crash(&*info);
+            turns::unscheduled(|| write_from_caller(&*info, context));
+        }
         // The signal arrives when this handler returns, so the core dump shows the instruction that
         // has crashed.
         install(number, libc::SIG_DFL);
