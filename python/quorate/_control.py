@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import select
 import socket
 import threading
 from pathlib import Path
@@ -47,7 +48,10 @@ class Connection:
         with self._lock:
             line = b""
             try:
-                with self.send(request, **fields).makefile("rb") as stream:
+                connection = self.send(request, **fields)
+                if request == "stop":
+                    self._wait_while_stopping(connection)
+                with connection.makefile("rb") as stream:
                     line = stream.readline()
             except OSError as error:
                 raise Error(f"the cluster has ended: {error}") from None
@@ -61,6 +65,15 @@ class Connection:
         if reply["reply"] == "refused":
             raise _REFUSALS.get(reply["kind"], Error)(reply["text"])
         return reply
+
+    def _wait_while_stopping(self, connection: socket.socket) -> None:
+        """Programs may take longer to stop than the limit allows. Meanwhile the server answers other connections."""
+        reply = select.poll()
+        reply.register(connection, select.POLLIN)
+        with contextlib.suppress(Error), contextlib.closing(Connection(self.directory)) as other:
+            other.limit = self.limit
+            while not reply.poll(self.limit and self.limit * 1000):
+                other.status()
 
     def status(self) -> dict[str, Any]:
         return self.ask("status")

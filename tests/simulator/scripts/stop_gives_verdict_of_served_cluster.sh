@@ -38,3 +38,19 @@ for row in '123 0' '0 3'; do
     exits "${row%% *}" ctl stop
 done
 test ! -s out
+
+# A program may take longer to stop than a reply may take, but a suspended server is given up.
+echo "trap 'sleep 5; exit' TERM; touch began; while :; do sleep 1; done" > slow
+printf '%s\n' 'cluster.nodes = 1' "program = [{ command = ['sh', 'slow'], stop_timeout = '2m' }]" > slow.toml
+for signal in CONT STOP; do
+    rm -f began
+    quorate serve --name "verdict-$$" --pace real --scenario slow.toml > /dev/null &
+    await test -e began
+    kill -$signal $!
+    QUORATE_TIMEOUT_MS=2000 ctl stop &> "after-$signal" || echo failed >> "after-$signal"
+    kill -CONT $! 2> /dev/null || :
+    kill $! 2> /dev/null || :
+    wait
+done
+lacks failed after-CONT
+has 'no reply' after-STOP

@@ -30,8 +30,8 @@ pub(crate) struct Ctl {
     command: Command,
 }
 
-/// How long `quorate ctl stop` waits for its reply, unless `QUORATE_TIMEOUT_MS` is set. The reply
-/// is slow, because the cluster first waits for its programs to end.
+/// How long the cluster may be silent during `quorate ctl stop`, unless `QUORATE_TIMEOUT_MS` is set.
+/// It answers nothing while it kills its programs and resolves their backtraces.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
 const HELP: &str = "\

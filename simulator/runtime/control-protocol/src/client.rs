@@ -90,6 +90,8 @@ pub struct Client {
     is_answered: bool,
     /// The cluster's failures and warnings, from the reply to [`Request::Stop`].
     summary: Summary,
+    /// The connection on which the status was requested at the last timeout of [`Request::Stop`].
+    probe: Option<Box<Client>>,
 }
 
 impl Client {
@@ -175,6 +177,7 @@ impl Client {
             received: Vec::new(),
             is_answered: false,
             summary: Summary::default(),
+            probe: None,
         }))
     }
 
@@ -367,11 +370,31 @@ impl Client {
 
     /// Handles an error of `send` or `recv`. Returns `Ok(false)` if the call can be retried and the
     /// request's timeout has not expired, and otherwise fails.
-    fn not_ready(&self, error: Errno) -> Result<bool, ClientError> {
-        match error {
-            Errno::AGAIN | Errno::INTR => self.deadline.check().map(|_| false),
-            error => Err(io::Error::from(error).into()),
+    fn not_ready(&mut self, error: Errno) -> Result<bool, ClientError> {
+        match (error, self.deadline.check()) {
+            (Errno::AGAIN | Errno::INTR, Ok(_)) => Ok(false),
+            (Errno::AGAIN | Errno::INTR, Err(timeout)) => {
+                self.extend_stop().and(Some(false)).ok_or(timeout)
+            }
+            (error, _) => Err(io::Error::from(error).into()),
         }
+    }
+
+    /// Handles a timeout. Programs may take any time to stop, and their server answers other
+    /// connections meanwhile. So a stop gets another timeout, in which the server must tell its
+    /// status. Returns `None` to give up.
+    fn extend_stop(&mut self) -> Option<()> {
+        let has_answered =
+            |mut probe: Box<Self>| probe.receive().is_ok() && !probe.received.is_empty();
+        if self.request != Some(Request::Stop) || !self.probe.take().is_none_or(has_answered) {
+            return None;
+        }
+        let mut probe = Self::try_connect(&self.directory, None).ok()??;
+        probe.start(&Request::Status { events_after: 0 }).ok()?;
+        probe.send().ok()?;
+        self.probe = Some(probe.into());
+        self.deadline = Deadline::after(self.timeout);
+        Some(())
     }
 
     /// Returns how long the reply to a request may take, or `None` if there is no limit. A request
@@ -412,7 +435,17 @@ impl Client {
         }
     }
 
-    /// Stops the cluster, and blocks until the cluster has removed all its files.
+    /// Tells the cluster that the test has collected these programs without expecting their end.
+    /// Returns the failures that have not been reported yet. This method is internal to Quorate.
+    #[doc(hidden)]
+    pub fn judge_unseen(&mut self, programs: &[u32]) -> Result<Summary, ClientError> {
+        self.unsent = protocol::judge_line(programs);
+        self.block_on(|client| Ok((client.send()? && client.receive()?).then_some(())))?;
+        Ok(protocol::parse_summary(&std::mem::take(&mut self.received)))
+    }
+
+    /// Stops the cluster, and blocks until the cluster has removed all its files. The timeout does
+    /// not end the call while the cluster is still waiting for its programs to exit.
     ///
     /// # Errors
     ///

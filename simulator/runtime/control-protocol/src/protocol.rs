@@ -25,7 +25,7 @@
 use std::io;
 
 use serde::Serialize;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use quorate_scenario::message::{Connection, ErrorKind, Reply, Request, Status};
 
@@ -109,6 +109,12 @@ pub(crate) fn request_line(request: &Request, version: Version) -> io::Result<Ve
         }
     }
     Ok(json_line(&object))
+}
+
+/// Encodes the request `judge`, with a [`Note`] that the test has not seen these programs end.
+pub(crate) fn judge_line(unseen: &[u32]) -> Vec<u8> {
+    let note = |id| json!({ "process": id, "is_unseen": true });
+    json_line(&json!({ "request": "judge", "programs": Vec::from_iter(unseen.iter().map(note)) }))
 }
 
 /// Returns whether a reply is the refusal by which a server of version 0 rejects a newer request.
