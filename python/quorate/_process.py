@@ -100,7 +100,8 @@ class Process(Spawned):
     """A program on a node. Virtual time passes in `wait`, in `communicate`, and while its pipes are read.
 
     Timeouts are virtual seconds. What is not redirected goes to `output`. A crash or a sanitizer's report fails the
-    test, unless it has collected a status other than 0 by `wait`, `poll` or `communicate`.
+    test, unless it has collected a status other than 0 by `wait`, `poll` or `communicate`. If you `terminate` or
+    `kill` the dead program before `wait` or `communicate`, you get a warning.
     """
 
     def __init__(self, server: Server, node: int, args: Any, **options: Any) -> None:
@@ -138,7 +139,7 @@ class Process(Spawned):
     def wait(self, timeout: float | None = None) -> int:
         """Advances virtual time until the program has exited."""
         __tracebackhide__ = True
-        self._advance_until(lambda: self.poll() is not None, timeout)
+        self._advance_until(self._has_exited, timeout)
         return super().wait()
 
     def communicate(self, input: Any = None, timeout: float | None = None) -> tuple[Any, Any]:
@@ -158,7 +159,7 @@ class Process(Spawned):
         # Time must not pass while the program waits for the test.
         while self._send() | self._receive():
             self._server.connection.advance(0)
-        return all(getattr(self, name).closed for name in self._received) and self.poll() is not None
+        return all(getattr(self, name).closed for name in self._received) and self._has_exited()
 
     def _send(self) -> bool:
         if self.stdin is None or self.stdin.closed:
@@ -205,7 +206,7 @@ class Process(Spawned):
                 stdout, stderr = (bytes(self._received.get(name, b"")) or None for name in ("stdout", "stderr"))
                 raise subprocess.TimeoutExpired(self.args, timeout or 0, stdout, stderr)
             # A descendant may have the pipes for longer.
-            exit = self.pid if self.poll() is None else None
+            exit = None if self._has_exited() else self.pid
             # Time skips while a program waits for space in a pipe.
             if (length := sum(map(len, self._received.values()))) > received:
                 received, silent_since = length, now

@@ -22,9 +22,13 @@ from ._errors import Error, InvalidError, NeedsSimulationError, NotExaminedWarni
 from ._spawned import Spawned
 
 _USAGE = 64
-#: The real time after which a server that does not stop is given up.
+#: The real time after which a stopping server that does not answer is given up.
 _STOP_SECONDS = 60
 _TOO_OLD = "not examined: the end of this cluster: the command quorate is too old to judge it; use 0.1.4 or later"
+_HOW_TO_PASS_KEYS = (
+    "To set a key of a scenario, write it into a TOML file that also has `cluster.nodes = 3` or `cluster.config`, "
+    "and pass that file by `@pytest.mark.cluster(scenario=FILE)` or `Cluster(scenario=FILE)`."
+)
 _numbers = itertools.count()
 
 #: Its attribute `active` is true while a thread starts a process that no `with node` block may move to its node.
@@ -148,6 +152,8 @@ class Server:
         with contextlib.suppress(Error), contextlib.closing(self.connection):
             reply = self.connection.ask("stop")
         status = self._end()
+        if reply.get("warnings"):
+            reply["warnings"].append(_HOW_TO_PASS_KEYS)
         if of_stop := _failures(reply):
             failures += [*of_stop, *reply["warnings"]]
         elif status != 0:

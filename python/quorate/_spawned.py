@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import signal
 import subprocess
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
@@ -21,26 +22,34 @@ class Spawned(_Popen):
     """A program on a node.
 
     `Popen` also collects a status in `terminate` and at the end of a `with` block. A test that only tidies up in these
-    ways has not seen its program crash.
+    ways has not seen its program crash. Nor has a test that waits for a dead program which it has just tried to end.
     """
 
     #: The file with what the program prints, unless that is redirected.
     _output_file: str | None = None
     _is_unseen = False
     _is_signalled = False
+    _was_ended_too_late = False
 
     def poll(self) -> int | None:
-        self._is_unseen = False
+        self._is_unseen = self._was_ended_too_late = False
         return super().poll()
 
     def wait(self, timeout: float | None = None) -> int:
-        self._is_unseen = False
+        self._is_unseen = self._was_ended_too_late
         return super().wait(timeout)
 
+    def _has_exited(self) -> bool:
+        """Polls as a part of `wait` or `communicate`."""
+        self._is_unseen = self._was_ended_too_late
+        return super().poll() is not None
+
     def send_signal(self, sig: int) -> None:
-        self._is_signalled |= peek(self) is None
-        with self._tidying():
+        is_alive = peek(self) is None
+        self._is_signalled |= is_alive
+        with self._tidying() as was_seen:
             self._signal(sig)
+        self._was_ended_too_late = sig in (signal.SIGTERM, signal.SIGKILL) and not is_alive and not was_seen
 
     def _signal(self, sig: int) -> None:
         super().send_signal(sig)
@@ -51,10 +60,10 @@ class Spawned(_Popen):
             super().__exit__(*exception)
 
     @contextlib.contextmanager
-    def _tidying(self) -> Iterator[None]:
+    def _tidying(self) -> Iterator[bool]:
         was_seen = self.returncode is not None and not self._is_unseen
         try:
-            yield
+            yield was_seen
         finally:
             self._is_unseen = self.returncode is not None and not was_seen
 
@@ -77,7 +86,9 @@ class Spawned(_Popen):
 def as_spawned(process: _Popen) -> Spawned:
     """Adds the methods of `Spawned` to a `Popen` that the test has created in a `with node` block."""
     if not isinstance(process, Spawned):
-        process.__class__ = type(type(process).__name__, (Spawned, type(process)), {})
+        # The methods of a subclass come first, because they may have other parameters.
+        bases = (Spawned,) if type(process) is _Popen else (type(process), Spawned)
+        process.__class__ = type(type(process).__name__, bases, {})
     assert isinstance(process, Spawned)
     return process
 

@@ -110,3 +110,17 @@ assert not select.select([stand_in], [], [], 0)[0]
 def test_corosync_of_the_machine_is_not_reached():
     """A socket in a new network namespace stands in for it."""
     subprocess.run(["unshare", "--map-root-user", "--net", sys.executable, "-c", BESIDE_COROSYNC], check=True)
+
+
+def test_subclass_of_popen_keeps_its_methods(cluster):
+    class Checked(subprocess.Popen):
+        def wait(self, timeout=None, expected=0):
+            return super().wait(timeout) == expected
+
+    class Limited(subprocess.Popen):
+        def wait(self):
+            return super().wait(60)
+
+    with cluster.node(1):
+        assert Checked(["false"]).wait(expected=1)
+        assert Limited(["true"]).wait() == 0

@@ -144,12 +144,46 @@ def test_crash_that_only_tidying_has_collected_warns():
         subprocess.Popen(CRASH, shell=True).terminate()
 
 
+@pytest.mark.parametrize("in_block", [False, True])
+@pytest.mark.parametrize(("end", "collect"), [("terminate", "wait"), ("kill", "communicate")])
+def test_crash_warns_although_test_ends_and_collects_dead_program(in_block, end, collect):
+    with pytest.warns(quorate.NotExaminedWarning, match="SIGSEGV"), quorate.Cluster() as cluster, cluster.node(1):
+        program = (subprocess.Popen if in_block else cluster.node(1).spawn)(CRASH, shell=True, stdout=subprocess.PIPE)
+        getattr(program, end)()
+        getattr(program, collect)()
+
+
+@pytest.mark.parametrize("real", [False, True])
+def test_sanitizer_report_warns_although_test_ends_and_collects_dead_program(real):
+    Path("freed.c").write_text("#include <stdlib.h>\nint main(void) { char *p = malloc(1); free(p); return *p; }")
+    subprocess.run(["cc", "-w", "-fsanitize=address", "freed.c"], check=True)
+    with pytest.warns(quorate.NotExaminedWarning, match="heap-use-after-free"), quorate.Cluster(1, real=real) as cluster:
+        program = cluster.node(1).spawn(["./a.out"])
+        os.waitid(os.P_PID, program.pid, os.WEXITED | os.WNOWAIT)
+        program.terminate()
+        program.wait()
+
+
+@pytest.mark.filterwarnings("error")
+def test_stop_waits_for_program_beyond_its_own_limit(monkeypatch):
+    monkeypatch.setattr("quorate._server._STOP_SECONDS", 2)
+    Path("slow").write_text("trap 'sleep 5; touch stopped; exit' TERM; touch began; while :; do sleep 1; done")
+    Path("slow.toml").write_text("cluster.nodes = 1\nprogram = [{ command = ['sh', 'slow'], stop_timeout = '2m' }]")
+    with quorate.Cluster(scenario="slow.toml", options=["--pace=real"]) as cluster:
+        cluster.wait_until(Path("began").exists)
+    assert Path("stopped").exists()
+
+
 @pytest.mark.filterwarnings("error")
 def test_crash_that_test_has_asked_for_or_allowed_is_silent():
     with quorate.Cluster() as cluster, cluster.node(1):
         program = subprocess.Popen(CRASH, shell=True)
-        program.terminate()
         assert program.wait() == subprocess.call(CRASH, shell=True) == -signal.SIGSEGV
+        program.terminate()
+        program.wait()
+        polled = subprocess.Popen(CRASH, shell=True)
+        polled.terminate()
+        assert polled.poll() == -signal.SIGSEGV
     Path("allowed.toml").write_text("cluster.nodes = 1\nexpect.allow = ['worker-crash']")
     with quorate.Cluster(scenario="allowed.toml") as cluster, cluster.node(1).spawn(CRASH, shell=True):
         pass

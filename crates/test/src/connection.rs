@@ -22,6 +22,8 @@ pub(crate) struct Connection {
     /// virtual time also advances with real time.
     follower: Mutex<Option<Client>>,
     spawned: Mutex<Vec<Spawned>>,
+    /// The ids of the dead programs that the test has tried to end, and has then waited for.
+    pub(crate) unseen: Mutex<Vec<u32>>,
     server: TestCluster,
 }
 
@@ -31,6 +33,7 @@ impl Connection {
             client: server.client()?.into(),
             follower: None.into(),
             spawned: Mutex::default(),
+            unseen: Mutex::default(),
             server,
         })
     }
@@ -74,7 +77,15 @@ impl Connection {
     /// Stops the cluster and reaps its programs. Returns a message for each failure that must fail
     /// the test.
     pub(crate) fn stop(&mut self) -> Vec<String> {
-        let failures = self.server.stop();
+        let mut failures = Vec::new();
+        if !lock(&self.unseen).is_empty() {
+            // The request fails only if another client has stopped the cluster.
+            let summary = lock(&self.client).judge_unseen(&lock(&self.unseen));
+            let summary = summary.unwrap_or_default();
+            eprint!("{}", summary.evidence);
+            failures = summary.failures;
+        }
+        failures.extend(self.server.stop());
         self.spawned().drain(..).for_each(Spawned::reap);
         failures
     }

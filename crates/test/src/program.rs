@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use quorate_control::Request;
 use quorate_scenario::Signal;
-use rustix::process::Pid;
+use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 
-use crate::connection::Connection;
+use crate::connection::{Connection, lock};
 use crate::error::Result;
 
 /// How much virtual time [`Program::wait`] asks the cluster to advance at once. It repeats the
@@ -22,11 +22,14 @@ const TIME_PER_REQUEST: Duration = Duration::from_secs(10);
 ///
 /// If the program crashes, or a sanitizer reports an error in it, the test fails when the cluster
 /// is dropped. To expect such a failure, collect the program's failing exit status with
-/// [`wait`](Self::wait), [`wait_timeout`](Self::wait_timeout) or [`try_wait`](Self::try_wait).
+/// [`wait`](Self::wait), [`wait_timeout`](Self::wait_timeout) or [`try_wait`](Self::try_wait). If you
+/// [`signal`](Self::signal) the dead program to end, and then wait for it, you get a warning.
 #[derive(Debug)]
 pub struct Program<'a> {
     connection: &'a Connection,
     child: Child,
+    /// Whether the test has tried to end the program after its death, and so has not expected that.
+    was_ended_too_late: bool,
     /// The pipe to the program's standard input, if the command has requested one.
     pub stdin: Option<ChildStdin>,
     /// The pipe from the program's standard output, if the command has requested one.
@@ -50,6 +53,7 @@ impl<'a> Program<'a> {
             stdout: child.stdout.take(),
             stderr: child.stderr.take(),
             child,
+            was_ended_too_late: false,
         })
     }
 
@@ -61,9 +65,13 @@ impl<'a> Program<'a> {
 
     /// Sends a signal to the program. Does nothing if the program has exited.
     pub fn signal(&mut self, signal: Signal) -> Result {
+        // Ask before the signal, which may kill the program at once.
+        let process = Pid::from_child(&self.child);
+        let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        let is_dead = matches!(waitid(WaitId::Pid(process), peek), Ok(Some(_)));
+        self.was_ended_too_late = is_dead && matches!(signal, Signal::Term | Signal::Kill);
         // Look the process up instead of calling `try_wait`. That call would collect the exit
         // status, and a crash would then count as expected by the test.
-        let process = Pid::from_child(&self.child);
         let spawned = self.connection.spawned();
         if let Some(program) = spawned.iter().find(|it| it.process == process) {
             program.signal(signal)?;
@@ -94,6 +102,9 @@ impl<'a> Program<'a> {
     pub fn wait_timeout(&mut self, timeout: Duration) -> Result<Option<ExitStatus>> {
         let has_exited = self.connection.advance(timeout, Some(self.id()))?;
         let status = has_exited.then(|| self.child.wait()).transpose()?;
+        if self.was_ended_too_late {
+            lock(&self.connection.unseen).push(self.id());
+        }
         Ok(status.inspect(|_| self.forget()))
     }
 

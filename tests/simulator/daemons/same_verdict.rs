@@ -29,11 +29,13 @@ const TESTS: [(&str, i32, i32); 4] = [
 ];
 
 /// The bugs of `service.c`, whether each fails a test, and a part of the message.
-const BUGS: [(&str, bool, &str); 7] = [
+const BUGS: [(&str, bool, &str); 9] = [
     ("loss", true, "#0 "),
     ("stop", true, "SIGABRT"),
     ("overflow", true, "sanitizer's report"),
     ("error", false, "ended with 3"),
+    ("minus", false, "ended with 255"),
+    ("pipe", false, "ended with 141"),
     ("hang", false, "had not stopped 10s after SIGTERM"),
     (
         "resigns",
@@ -50,6 +52,21 @@ const SHAPES: [(&str, &str); 6] = [
     ("double_fork", "./service forks-twice"),
     ("master_with_workers", "./service master"),
     ("start_script", "./script.sh"),
+];
+
+/// What else a test does with a program in the foreground: the way, its variables for `start.sh`, the
+/// bug, and a part of the warning if there must be one.
+#[rustfmt::skip]
+const HABITS: [(&str, &str, &str, Option<&str>); 9] = [
+    ("pytest", "TIDIES=1", "none", None),
+    ("pytest", "TIDIES=1", "loss", Some("SIGABRT")),
+    ("rust", "TIDIES=1", "none", None),
+    ("rust", "TIDIES=1", "loss", Some("SIGABRT")),
+    ("real_pytest", "TIDIES=1", "loss", Some("SIGABRT")),
+    ("pytest", "", "error", Some("cluster(scenario=FILE)")),
+    ("serve", "", "dozes", Some("stopped reading its events; if it is only slow, raise `settle`")),
+    ("serve", "RESTARTS=1 PROGRAM_KEYS='client = true'", "resigns", None),
+    ("serve", "PROGRAM_KEYS='client = true'", "deaf", None),
 ];
 
 fn rust_test() -> PathBuf {
@@ -107,6 +124,22 @@ fn tests(suite: &mut Suite) {
                 }
             });
         }
+    }
+}
+
+#[quorate_testkit::test_table]
+fn habits(suite: &mut Suite) {
+    for (way, variables, bug, warning) in HABITS {
+        let start = format!(
+            "{variables} {} -b {bug}",
+            command(way, "./service foreground")
+        );
+        let result = warning.map_or("is_silent", |_| "warns");
+        let name = format!("bug_{bug}_by_{way}_{result}");
+        suite.test_with(&name, &requirements(way), move || {
+            let output = super::inputs().expect(&start, 0, warning.as_slice());
+            assert_eq!(output.contains("warning"), warning.is_some(), "{output}");
+        });
     }
 }
 

@@ -2,8 +2,9 @@
  * service [-b BUG] SHAPE: a classic daemon with a pidfile and syslog, which follows the membership.
  * With -DSDK it is built on libncssdk, and otherwise on libvotequorum.
  *
- * When a member is lost, it aborts with the BUG "loss", exits with 3 with "error", and with 0 with
- * "quit". Other bugs are "stop" (it aborts at SIGTERM), "start" (it exits with 3 before it connects)
+ * When a member is lost, it aborts with the BUG "loss", exits with 3 with "error", with -1 with
+ * "minus", and with 0 with "quit", dies of SIGPIPE with "pipe", and sleeps for a day with "dozes".
+ * Other bugs are "stop" (it aborts at SIGTERM), "start" (it exits with 3 before it connects)
  * and "evicted" (it does not register again after Members == 0). With "hang" it ignores SIGTERM, with
  * "resigns" it does not connect again, with "deaf" it reads no events, and with "overflow" it has
  * undefined behaviour when a member is lost.
@@ -28,12 +29,19 @@ static int is(const char *one, const char *other)
 static void on_members(unsigned count)
 {
     static unsigned before;
+    int ends[2];
 
     syslog(LOG_INFO, "%u members", count);
     if (count < before && is(bug, "loss"))
         abort();
     if (count < before && (is(bug, "error") || is(bug, "quit")))
         exit(is(bug, "error") ? 3 : 0);
+    if (count < before && is(bug, "minus"))
+        exit(-1);
+    if (count < before && is(bug, "pipe") && pipe(ends) == 0 && close(ends[0]) == 0)
+        _exit(write(ends[1], "", 1) < 0);
+    if (count < before && is(bug, "dozes"))
+        sleep(86400);
     if (count < before && is(bug, "overflow"))
         syslog(LOG_INFO, "%d", INT_MAX + (int)count);
     before = count;

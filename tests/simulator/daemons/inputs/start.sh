@@ -23,7 +23,7 @@ in_c() {
 served() {
     local ctl=(quorate ctl --name "verdict-$$")
     echo "cluster.nodes = 3
-        program = [{ nodes = [1], command = [$words] }]" > served.toml
+        program = [{ nodes = [1], command = [$words]${PROGRAM_KEYS:+, $PROGRAM_KEYS} }]" > served.toml
     quorate serve --detach --name "verdict-$$" --owner $$ --pace manual --scenario served.toml > /dev/null &&
         "${ctl[@]}" wait --connected 1 && "${ctl[@]}" leave 3 && "${ctl[@]}" wait || return
     test -z "$RESTARTS" || { "${ctl[@]}" restart 1 && "${ctl[@]}" wait; } || return
