@@ -23,3 +23,9 @@ setpriv --reuid 65534 --regid 65534 --clear-groups quorate run -q --pace real --
 echo 'int main() { for (int i = 0; i < 4; i++) puts("line"), sleep(60); }' |
     cc -include stdio.h -include unistd.h -x c - -o slow
 quorate run -q --pace idle -- bash -o pipefail -c 'quorate exec -- ./slow | grep -q line'
+
+# The manual's idiom does not wait for a writer that never ends, so hardly any virtual time passes.
+echo ready > log
+# shellcheck disable=SC2016 # The inner shell expands it.
+exits 0 quorate run -q --pace idle -- bash -c 'grep -q ready < <(quorate exec -- tail -f log) && echo "after $SECONDS s"'
+has 'after 0 s'
