@@ -43,7 +43,7 @@ const MAX_OBSERVERS: usize = 32;
 /// register.
 const PLACES: usize = MEMBERS_MAX - 1;
 
-/// How long `observe` tries to get into the group. It outlasts a failover with corosync's default
+/// How long `observe` waits for a working ring. It outlasts a failover with corosync's default
 /// timeouts.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
@@ -137,7 +137,7 @@ fn processes_without_observers(options: &Options) -> Result<Vec<Address>, Error>
 
 /// Tries once to fetch the lock table: joins libncssdk's CPG group, asks the processes in it, and
 /// leaves. Returns `None` if the group is full or no process has answered. The first attempt that
-/// gets into the group before `end` sets `answer_by`.
+/// gets into the group sets `answer_by`.
 fn attempt(
     options: &Options,
     end: Instant,
@@ -150,7 +150,9 @@ fn attempt(
     let observers = next_members(&among_observers, Some(Instant::now() + TIME_TO_JOIN))?;
     // Each earlier observer may be about to take a place.
     let places = (PLACES + 1).saturating_sub(observers.len());
-    let Some((cpg, own)) = join(options, GROUP, NEW_RINGS, places, Some(end))? else {
+    // The second test of the ring has its own limit, because a congested node needs seconds for each.
+    let limit = Instant::now() + TIME_LIMIT;
+    let Some((cpg, own)) = join(options, GROUP, NEW_RINGS, places, Some(limit))? else {
         return Ok(None);
     };
     let end = *answer_by.get_or_insert(Instant::now() + TIME_TO_ANSWER);

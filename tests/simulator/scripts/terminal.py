@@ -1,7 +1,7 @@
 """usage: terminal.py COMMAND...
 
-Runs a command on a terminal, and types Ctrl-C, or the variable KEYS, once the file `ready` exists.
-Then creates the file `typed`, and exits with the command's status.
+Runs a command on a terminal, and types Ctrl-C once the file `ready` exists. Then creates the file
+`typed`, and exits with the command's status.
 """
 
 import contextlib
@@ -18,7 +18,7 @@ if process == 0:
 with contextlib.suppress(OSError):
     while True:
         if Path("ready").exists() and not Path("typed").exists():
-            os.write(terminal, os.environb.get(b"KEYS", b"\x03"))
+            os.write(terminal, b"\x03")
             Path("typed").touch()
         if select.select([terminal], [], [], 0.02)[0]:
             os.write(sys.stdout.fileno(), os.read(terminal, 4096))
