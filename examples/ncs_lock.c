@@ -4,16 +4,17 @@
  *   cc ncs_lock.c $(pkg-config --cflags --libs ncssdk) -o ncs_lock
  *   ./ncs_lock KEY COMMAND [ARGUMENT...]
  *
- * The command gets the fencing token in NCS_TOKEN, and a process group of its own. It gets the
- * terminal once it asks for input there. The lock is released only after these processes have ended:
- * - When the command exits, its group gets ten seconds to finish, as the gzip of >(gzip) needs. The
+ * The command gets the fencing token in NCS_TOKEN. It runs in a process group of its own, so it can
+ * write to the terminal, but is stopped with a message if it reads there. The lock is released only
+ * after these processes have ended:
+ * - When the command ends, its group gets ten seconds to finish, as the gzip of >(gzip) needs. The
  *   rest then gets SIGTERM, and SIGKILL ten seconds later. A daemon that has left the group stays.
- * - At SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1 or SIGUSR2, and if a signal kills the command, all
- *   its descendants get SIGTERM, and SIGKILL ten seconds later.
+ * - At SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1 or SIGUSR2, all descendants of the command get
+ *   SIGTERM, and SIGKILL ten seconds later. Without /proc, only its group does.
  * - When the node leaves the cluster (Members == 0), they get SIGKILL at once. The cluster does not
  *   wait for that before it passes the lock on, so your storage must check the token. Stop ncs_lock
  *   before you stop corosync, or the next holder can get the same token.
- * The status is 128 + N if signal N has cut the command or its group short, 127 if the command
+ * The status is 128 + N if signal N has cut the command or its output short, 127 if the command
  * cannot start, and 125 if ncs_lock fails. After a SIGINT, ncs_lock dies of that signal.
  *
  * ncs_lock has two processes. The first holds the lock. Its child, the supervisor, starts the command
@@ -21,14 +22,12 @@
  * any child that ncs_lock has inherited from a shell, such as the cat of > >(cat).
  *
  * What ncs_lock cannot do:
- * - After its own SIGKILL, or another fatal signal, the lock is free before the command has ended.
- *   The next holder can even get the same token. If the supervisor is killed, the command runs on.
+ * - After its own SIGKILL, or another fatal signal, the lock is free before the command has ended,
+ *   and the next holder can get the same token. So never kill ncs_lock without its command.
  * - With two_node, both nodes get the lock when the network splits, and their tokens can be equal.
  *   Use three nodes, or let Pacemaker start ncs_lock on one node after fencing the other.
- * - It does not notice a question on the terminal that is asked under timeout(1).
  */
 #include <err.h>
-#include <fcntl.h>
 #include <glob.h>
 #include <poll.h>
 #include <signal.h>
@@ -49,15 +48,12 @@ enum { OWN_FAILURE = 125, CANNOT_START = 127, MAX_KEY = 32, GRACE_SECONDS = 10, 
 #define LOCK_LOST SIGRTMIN
 
 static sigset_t caught, original_mask;
-
-/* The state of the process that holds the lock. */
 static bool is_evicted, is_interrupted;
 
-/* The state of the supervisor. */
+/* The supervisor's state. A scope is P_PID for the command, P_PGID for its group, or P_ALL. */
 static pid_t command;
 static int command_status = -1; /* As from waitpid(), once the command has ended. */
-static int terminal;
-static bool has_lent_terminal;
+static idtype_t widest_scope = P_ALL;
 
 /* Called by ncs_dispatch(), on this program's only thread. */
 static void epoch_changed(NCS_HANDLE handle, UINT32 epoch, UINT32 members, UINT32 failed, UINT32 master)
@@ -106,20 +102,7 @@ static void catch_signals(void)
     sigprocmask(SIG_BLOCK, &caught, &original_mask);
 }
 
-/* A terminal stops a background group that reads from it, and the foreground group at Ctrl-Z. */
-static void handle_stop(int number)
-{
-    bool needs_terminal = number == SIGTTIN || number == SIGTTOU;
-
-    if (needs_terminal && tcgetpgrp(terminal) != getpgrp()) {
-        warnx("the command waits for the terminal; end ncs_lock, and run it in the foreground");
-    } else if (needs_terminal || (number == SIGTSTP && has_lent_terminal)) {
-        has_lent_terminal = tcsetpgrp(terminal, command) == 0;
-        kill(-command, SIGCONT);
-    }
-}
-
-/* Reaps all that has ended. The scope is P_PID for the command, P_PGID for its group, or P_ALL. */
+/* Reaps all children that have ended, and tells whether none is left in the scope. */
 static bool has_ended(idtype_t scope)
 {
     siginfo_t info;
@@ -128,7 +111,7 @@ static bool has_ended(idtype_t scope)
 
     while ((child = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
         if (child == command && WIFSTOPPED(status))
-            handle_stop(WSTOPSIG(status));
+            warnx("the command is stopped; if it needs input, use a pipe, as it cannot read from the terminal");
         else if (child == command)
             command_status = status;
     }
@@ -150,14 +133,14 @@ static int await_end(idtype_t scope)
     return 0;
 }
 
-/* Lists all descendants first, so that the signal spares what their handlers start. */
-static void signal_descendants(int number)
+/* Lists the processes first, so that the signal spares what their handlers start. */
+static void send_to(idtype_t scope, int number)
 {
     static pid_t found[MAX_PROCESSES];
     size_t count = 1;
 
     found[0] = getpid();
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; scope == P_ALL && i < count; i++) {
         char pattern[64];
         glob_t threads = {0};
 
@@ -180,41 +163,21 @@ static void signal_descendants(int number)
     }
 }
 
-/* Ends the group of a command that has exited. Returns 0, or the signal that interrupts that. */
-static int finish_group(void)
+/* Ends a scope because of the signal `received`: by SIGTERM unless the lock is lost, then by SIGKILL. */
+static void end(idtype_t scope, int received)
 {
-    int received;
-
-    alarm(GRACE_SECONDS);
-    if ((received = await_end(P_PGID)) != SIGALRM)
-        return received;
-    warnx("ending the processes that the command has left behind for %d seconds", GRACE_SECONDS);
-    kill(-command, SIGTERM);
-    kill(-command, SIGCONT); /* A stopped process could not handle SIGTERM. */
-    alarm(GRACE_SECONDS);
-    if ((received = await_end(P_PGID)) != SIGALRM)
-        return received;
-    kill(-command, SIGKILL);
-    return await_end(P_PGID);
-}
-
-static void end_descendants(int received)
-{
-    bool is_urgent = received == LOCK_LOST || received == SIGALRM;
-
-    /* The command may have succeeded, but its group has not finished the output. */
-    if (!has_ended(P_PGID) && command_status == 0)
-        command_status = W_EXITCODE(0, is_urgent ? SIGKILL : SIGTERM);
-    if (!is_urgent) {
-        signal_descendants(SIGTERM);
-        signal_descendants(SIGCONT);
+    if (received != LOCK_LOST) {
+        send_to(scope, SIGTERM);
+        send_to(scope, SIGCONT); /* A stopped process could not handle SIGTERM. */
         alarm(GRACE_SECONDS);
-        while (received != 0 && received != LOCK_LOST && received != SIGALRM)
-            received = await_end(P_ALL);
+        while ((received = await_end(scope)) && received != SIGALRM) {
+            if (scope != widest_scope || received == LOCK_LOST)
+                end(widest_scope, received);
+        }
     }
     /* A process may fork just before it is killed. */
-    for (; !has_ended(P_ALL); usleep(10000))
-        signal_descendants(SIGKILL);
+    for (; !has_ended(scope); usleep(10000))
+        send_to(scope, SIGKILL);
 }
 
 static int exit_status(int status)
@@ -225,6 +188,12 @@ static int exit_status(int status)
 /* The supervisor's main function. */
 static int supervise(char **words)
 {
+    char own_children[64];
+
+    /* This path is also missing if /proc belongs to another PID namespace. */
+    snprintf(own_children, sizeof(own_children), "/proc/self/task/%d/children", getpid());
+    if (access(own_children, R_OK) < 0)
+        widest_scope = P_PGID;
     if (prctl(PR_SET_CHILD_SUBREAPER, 1) < 0 || prctl(PR_SET_PDEATHSIG, LOCK_LOST) < 0)
         err(OWN_FAILURE, "cannot prepare for %s", words[0]);
     command = fork();
@@ -233,20 +202,21 @@ static int supervise(char **words)
     if (command <= 0)
         err(CANNOT_START, "cannot start %s", words[0]);
     setpgid(command, command); /* The child may not have run yet. */
-    terminal = open("/dev/tty", O_RDWR);
-    signal(SIGTTOU, SIG_IGN); /* Or taking the terminal back would stop this process. */
-    signal(SIGPIPE, SIG_IGN); /* Or a message that nobody reads would release the lock. */
+    signal(SIGPIPE, SIG_IGN);  /* Or a message that nobody reads would release the lock. */
 
     int received = await_end(P_PID);
-    if (!received)
-        received = WIFSIGNALED(command_status) ? SIGTERM : finish_group();
-    if (received)
-        end_descendants(received);
-    if (has_lent_terminal) {
-        tcsetpgrp(terminal, getpgrp());
-        /* Ctrl-C has reached only the command, but is meant for the calling script too. */
-        if (WIFSIGNALED(command_status) && WTERMSIG(command_status) == SIGINT)
-            kill(0, SIGINT);
+    if (!received) {
+        alarm(GRACE_SECONDS);
+        received = await_end(P_PGID);
+    }
+    if (received == SIGALRM) {
+        warnx("ending the processes that the command has left behind");
+        end(P_PGID, received);
+    } else if (received) {
+        /* The command may have succeeded while its group has not finished the output. */
+        if (!has_ended(P_PGID) && command_status == 0)
+            command_status = W_EXITCODE(0, received == LOCK_LOST ? SIGKILL : SIGTERM);
+        end(widest_scope, received);
     }
     return exit_status(command_status);
 }

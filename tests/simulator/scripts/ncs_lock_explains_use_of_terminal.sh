@@ -4,29 +4,20 @@ cc "$SOURCE/examples/ncs_lock.c" -Isdk/include -Lsdk/lib -Wl,-rpath,"$PWD/sdk/li
 quorate serve --detach --name "terminal-$$" --owner $$ --pace real > /dev/null
 eval "$(quorate env --name "terminal-$$")"
 
-# typing KEYS SCRIPT: runs a script on a terminal, and types the keys once the file `ready` exists.
-typing() {
-    rm -f ready typed
-    echo "$2" > script
-    KEYS=$1 python3 terminal.py bash script
-}
-cat > ask <<'EOF'
-stty -echo < /dev/tty; touch ready; read -r answer < /dev/tty; stty echo < /dev/tty; echo "answer $answer"
-EOF
+# Each script runs on a terminal, and gets Ctrl-C once the file `ready` exists.
+cat > writes << 'END'
+./ncs_lock job sh -c 'echo written > /dev/tty; touch ready; exec sleep 600'
+echo continued
+END
+exits 130 python3 terminal.py bash writes
+has written
+lacks continued
 
-# The script can use the terminal again afterwards.
-exits 0 typing $'one\ntwo\n' './ncs_lock job sh ask; sh ask'
-has 'answer one'
-has 'answer two'
+rm ready typed
+cat > asks << 'END'
+./ncs_lock job sh -c 'read -r answer' 2> >(head -n 1; touch ready)
+END
+exits 130 python3 terminal.py bash asks
+has 'it cannot read from the terminal'
 
-exits 0 typing $'\032one\n' './ncs_lock job sh ask'
-has 'answer one'
-
-for command in 'sh ask' 'sh -c "touch ready; exec sleep 600"'; do
-    exits 130 typing $'\003' "./ncs_lock job $command; echo continued"
-    lacks continued
-done
-
-# shellcheck disable=SC2016 # The script expands it.
-exits 143 typing '' 'set -m; ./ncs_lock job sh ask 2> errors & until test -s errors; do sleep 0.1; done; kill $!; wait $!'
-has 'run it in the foreground' errors
+echo y | exits 0 ./ncs_lock job sh -c 'read -r answer'

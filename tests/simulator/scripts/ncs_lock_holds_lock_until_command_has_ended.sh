@@ -37,7 +37,10 @@ for wrapper in '' 'timeout 1h' 'setsid --wait' 'setsid --fork'; do
     in_order "SIGKILL $wrapper" "$wrapper sh stubborn & sleep 60" 'kill $first' 'stubborn second status 143'
 done
 in_order 'stopped command' 'sh worker & sleep 0.5; kill -STOP 0' 'kill -USR1 $first' 'worker second status 143'
-in_order 'killed command' 'setsid sh worker & sleep 3; kill -KILL $$' : 'worker second status 137'
+in_order 'daemon of a killed command' 'setsid sh -c "sleep 5; echo daemon >> order" & sleep 3; kill 0' : \
+    'second status 143 daemon'
+in_order 'signal while leftovers end' 'setsid sh worker & (trap "" TERM; sleep 60) &' 'sleep 10; kill $first' \
+    'worker second status 0'
 in_order 'killed ncs_lock' 'sh stubborn; :' 'kill -KILL $first' 'second status 137'
 in_order 'orphan is reaped' '(setsid true & echo $! > orphan); sleep 5' \
     'test -e /proc/$(cat orphan) || echo reaped >> order' 'reaped second status 0'
@@ -49,6 +52,12 @@ exits 0 quorate run -q --pace idle -- bash -c '
 has 'status 143 line'
 lacks 'line spared'
 test -e spared
+
+# Without /proc, ncs_lock cannot find the daemon, and must not wait for it.
+exits 0 quorate run -q --pace idle -- bash -c '
+    unshare --map-root-user --mount sh -c "mount -t tmpfs none /proc; exec ./ncs_lock job sh -c \"setsid sleep 60 & sleep 60\"" &
+    sleep 5; kill $!; wait $!; echo "status $? after $SECONDS s"'
+has 'status 143 after 5 s'
 
 # The first job ignores SIGTERM, has a second process group, and must end as soon as its node has lost quorum.
 cat > s.toml << 'END'
