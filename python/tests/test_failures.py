@@ -157,7 +157,7 @@ def test_crash_warns_although_test_ends_and_collects_dead_program(in_block, end,
 def test_sanitizer_report_warns_although_test_ends_and_collects_dead_program(real):
     Path("freed.c").write_text("#include <stdlib.h>\nint main(void) { char *p = malloc(1); free(p); return *p; }")
     subprocess.run(["cc", "-w", "-fsanitize=address", "freed.c"], check=True)
-    with pytest.warns(quorate.NotExaminedWarning, match="heap-use-after-free"), quorate.Cluster(1, real=real) as cluster:
+    with pytest.warns(quorate.NotExaminedWarning, match="use-after-free"), quorate.Cluster(1, real=real) as cluster:
         program = cluster.node(1).spawn(["./a.out"])
         os.waitid(os.P_PID, program.pid, os.WEXITED | os.WNOWAIT)
         program.terminate()

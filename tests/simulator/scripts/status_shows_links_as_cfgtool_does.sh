@@ -1,5 +1,6 @@
 #!/bin/bash
 # requires: user-namespaces corosync ip corosync-cfgtool
+# shellcheck disable=SC2016 # The commands are expanded on the nodes.
 {
     printf 'totem {\nversion: 2\ncluster_name: c\n}\nquorum {\nprovider: corosync_votequorum\n}\nnodelist {\n'
     for n in 1 2 3; do
