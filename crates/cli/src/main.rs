@@ -167,16 +167,15 @@ fn run_command() -> Result<Exit, CommandError> {
     if words().next().is_some_and(|verb| verb == launch::LAUNCH) {
         return run_launch(&launch::Launch::parse_from(words()));
     }
-    // The children that this process has inherited must not affect a cluster.
+    // Neither the ignored signals nor the children that this process has inherited may affect a
+    // cluster.
+    let ignores_interrupt = signals::reset_ignored();
     quorate_schedule::process::disown_children();
     preloaded::consume_variables()?;
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
         Err(error) => return Ok(print_help_or_error(error)),
     };
-    // A program that replaces this process would have nobody to end it at an ignored SIGINT.
-    let is_exec = matches!(&arguments.command, Command::Exec(exec) if exec.in_place.is_none());
-    signals::reset_ignored(is_exec);
     match arguments.command {
         Command::Run(arguments) => run::run(arguments),
         Command::Search(arguments) => search::run(arguments),
@@ -187,7 +186,7 @@ fn run_command() -> Result<Exit, CommandError> {
         Command::Check(arguments) => check::run(&arguments),
         Command::Record(arguments) => record::run(&arguments).map_err(Into::into),
         Command::Serve(arguments) => serve::run(&arguments),
-        Command::Exec(arguments) => control::exec(&arguments),
+        Command::Exec(arguments) => control::exec(&arguments, ignores_interrupt),
         Command::Env(arguments) => control::env(&arguments),
         Command::Ctl(arguments) => control::ctl(&arguments),
         Command::Fence(arguments) => fence::run(&arguments),

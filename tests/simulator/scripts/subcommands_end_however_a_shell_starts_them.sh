@@ -104,16 +104,28 @@ done
 # A program of exec that handles a signal gets it, also if the caller ignores that signal.
 cat > handler.py << 'END'
 import pathlib, signal, sys, time
-signal.signal(int(sys.argv[1]), lambda *_: sys.exit(7))
+number = int(sys.argv[1])
+signal.signal(number, lambda *_: sys.exit(7))
 pathlib.Path("ready").touch()
 time.sleep(600)
 END
+cat > sigwait.py << 'END'
+import pathlib, signal, sys, time
+number = int(sys.argv[1])
+signal.pthread_sigmask(signal.SIG_BLOCK, [number])
+pathlib.Path("ready").touch()
+signal.sigwait([number])
+time.sleep(0.5)
+sys.exit(7)
+END
 for N in 1 2; do
-    echo "exec with a handler of the ignored signal $N"
-    rm -f ready
-    nohup quorate exec --name "shells-$$" -- python3 handler.py $N &> out &
-    signal_and_wait $!
-    test "$status" = 7
+    for program in handler.py sigwait.py; do
+        echo "exec of $program for the ignored signal $N"
+        rm -f ready
+        nohup quorate exec --name "shells-$$" -- python3 $program $N &> out &
+        signal_and_wait $!
+        test "$status" = 7
+    done
 done
 
 echo "exec in the background of a script that survives Ctrl-C"

@@ -37,7 +37,7 @@ pub(crate) struct Exec {
     libraries: Option<Libraries>,
     /// Replace this process by the program, under this name; the caller ends what it leaves behind
     #[arg(long, hide = true, value_name = "ARGV0")]
-    pub(crate) in_place: Option<OsString>,
+    in_place: Option<OsString>,
     /// The program and its arguments
     #[arg(last = true, required = true, value_name = "PROGRAM")]
     words: Vec<OsString>,
@@ -87,8 +87,8 @@ fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf,
 }
 
 /// Runs `quorate exec`: starts the user's program on a node of a running cluster, and returns the
-/// program's exit status.
-pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
+/// program's exit status. `ignores_interrupt` says whether the caller has ignored SIGINT.
+pub(crate) fn exec(arguments: &Exec, ignores_interrupt: bool) -> Result<Exit, CommandError> {
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = cluster_directory(&run_dir);
     let entry = NodeEntry::new(&run_dir, arguments.libraries)?;
@@ -118,6 +118,9 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
         Libraries::Quorate => CorosyncLibraryUsers::record_from_now(cluster).ok(),
         Libraries::Installed => None,
     };
+    if ignores_interrupt {
+        quorate_programs::signals::ignore_interrupt();
+    }
     output::relayed(|| {
         let code = entry.run(&arguments.words, &Terminal);
         originals

@@ -8,25 +8,27 @@ use anyhow::Context as _;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd, siginfo};
-use quorate_real::signals::{is_ignored, restore_default};
+use quorate_real::signals::{ignore, is_ignored, restore_default};
 
 /// Restores the default actions of SIGINT, SIGTERM and SIGCHLD, in case the command's parent has
 /// ignored them.
 ///
 /// A shell ignores SIGINT in its background jobs, but scripts send that signal to them all the
 /// same. While SIGCHLD is ignored, children leave no exit status. An ignored SIGHUP stays ignored,
-/// because that is what `nohup` asks for.
-///
-/// With `keeps_interrupt`, an ignored SIGINT stays ignored too, so that programs inherit that and
-/// survive Ctrl-C. The signal is then blocked, which makes the kernel keep it for a signalfd.
-pub fn reset_ignored(keeps_interrupt: bool) {
-    restore_default(Signal::SIGTERM);
-    restore_default(Signal::SIGCHLD);
-    if keeps_interrupt && is_ignored(Signal::SIGINT) {
-        let _ = SigSet::from(Signal::SIGINT).thread_block();
-    } else {
-        restore_default(Signal::SIGINT);
-    }
+/// because that is what `nohup` asks for. Returns whether SIGINT was ignored.
+pub fn reset_ignored() -> bool {
+    let ignored_interrupt = is_ignored(Signal::SIGINT);
+    [Signal::SIGINT, Signal::SIGTERM, Signal::SIGCHLD]
+        .into_iter()
+        .for_each(restore_default);
+    ignored_interrupt
+}
+
+/// Ignores SIGINT, so that the programs of this process inherit that and survive Ctrl-C. The signal
+/// is blocked too, because the kernel then keeps it for a signalfd.
+pub fn ignore_interrupt() {
+    let _ = SigSet::from(Signal::SIGINT).thread_block();
+    ignore(Signal::SIGINT);
 }
 
 /// Returns the signals that ask the command to terminate: SIGINT, SIGTERM and SIGHUP. An ignored

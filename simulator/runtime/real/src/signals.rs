@@ -1,4 +1,4 @@
-//! Safe wrappers that read and reset the action of a signal, for crates that forbid unsafe code.
+//! Safe wrappers that read and set the action of a signal, for crates that forbid unsafe code.
 
 use std::ptr;
 
@@ -20,4 +20,10 @@ pub fn is_ignored(signal: Signal) -> bool {
 pub fn restore_default(signal: Signal) {
     // SAFETY: `SIG_DFL` installs no handler, so no code of this process runs in a signal's context.
     unsafe { libc::signal(signal as i32, libc::SIG_DFL) };
+}
+
+/// Makes this process ignore a signal.
+pub fn ignore(signal: Signal) {
+    // SAFETY: `SIG_IGN` installs no handler, so no code of this process runs in a signal's context.
+    unsafe { libc::signal(signal as i32, libc::SIG_IGN) };
 }

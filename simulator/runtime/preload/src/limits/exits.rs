@@ -62,7 +62,6 @@ extern "C" fn start() {
         on_exit(at_exit, std::ptr::null_mut());
     }
     ARE_REPORTED.store(true, Relaxed);
-    crate::tools::backtrace::watch(libc::SIGPIPE);
 }
 
 /// Returns whether this process has to report its own failure to the cluster: it runs on a
@@ -127,7 +126,7 @@ pub(super) fn omit_exit() {
 }
 
 /// Reports that this process exits with `status`, unless that is a success.
-pub(crate) fn report_exit_status(status: c_int) {
+fn report_exit_status(status: c_int) {
     // The kernel keeps only the lowest byte of an exit status.
     let status = status & 0xff;
     if status != 0 && !IS_EXIT_OMITTED.load(Relaxed) {

@@ -344,8 +344,9 @@ fn run(
             Some(KILL) => remaining.kill(),
             // Forward any other signal to the first process, or after its exit to the daemons.
             Some(signal) if !is_ending && !is_orphaned() && !is_from_terminal => {
-                is_interrupted = parent.is_some() && is_lost_interrupt(first_process, signal);
-                is_ending = is_interrupted;
+                // Ask first, because a handler may go on to ignore its signal.
+                let is_ignored =
+                    signal == Signal::SIGINT && inherits_ignored_interrupt(first_process);
                 // A receiver may have ended meanwhile. That is safe, because its process id is not
                 // reused until it has been waited for.
                 let receivers = match first_code {
@@ -355,17 +356,33 @@ fn run(
                 for process in receivers {
                     let _ = kill(Pid::from_raw(process as i32), signal);
                 }
+                is_interrupted =
+                    is_ignored && parent.is_some() && discards_interrupt(first_process);
+                is_ending = is_interrupted;
             }
             Some(_) => {}
         }
     }
 }
 
-/// Returns whether `signal` is a SIGINT that the program ignores only because the caller of
-/// `quorate exec` does, as a script does for its background jobs. The launcher then ends the program.
-fn is_lost_interrupt(program: u32, signal: Signal) -> bool {
-    let ignores = |process| has_signal(process, process, "SigIgn", signal as u32);
-    signal == Signal::SIGINT && ignores(std::process::id()) && ignores(program)
+/// Returns whether the program ignores SIGINT because the caller of `quorate exec` does, as a script
+/// does for its background jobs.
+fn inherits_ignored_interrupt(program: u32) -> bool {
+    has_interrupt(std::process::id(), "SigIgn") && has_interrupt(program, "SigIgn")
+}
+
+/// Returns whether a program that ignores SIGINT has lost the one that was just sent. A program that
+/// blocks the signal receives it by sigwait(3) or a signalfd. But a shell blocks it too, for a moment
+/// at each fork, so look several times.
+fn discards_interrupt(program: u32) -> bool {
+    (0..20).any(|_| {
+        std::thread::sleep(Duration::from_millis(5));
+        !has_interrupt(program, "ShdPnd") && !has_interrupt(program, "SigBlk")
+    })
+}
+
+fn has_interrupt(process: u32, set: &str) -> bool {
+    has_signal(process, process, set, Signal::SIGINT as u32)
 }
 
 /// Collects and reports the exit status of each child that has ended, without blocking. The status
