@@ -126,7 +126,7 @@ pub(super) fn omit_exit() {
 }
 
 /// Reports that this process exits with `status`, unless that is a success.
-fn report_exit_status(status: c_int) {
+pub(crate) fn report_exit_status(status: c_int) {
     // The kernel keeps only the lowest byte of an exit status.
     let status = status & 0xff;
     if status != 0 && !IS_EXIT_OMITTED.load(Relaxed) {

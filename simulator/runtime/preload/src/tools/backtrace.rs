@@ -31,6 +31,7 @@ use crate::tools::sanitizers::find_death_callback_setter;
 const MAX_FRAMES: usize = 48;
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
+static REPORTS_SIGPIPE: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     /// The signal for which this thread is writing a backtrace, or 0.
@@ -59,6 +60,11 @@ extern "C" fn start() {
     if !is_wanted || variable(DEBUG_SOCKET).is_some() {
         return;
     }
+    // ThreadSanitizer would keep the handler from restoring the default action.
+    // SAFETY: the name is a NUL-terminated string.
+    let has_tsan = !unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"__tsan_init".as_ptr()) }.is_null();
+    REPORTS_SIGPIPE.store(variable(BACKTRACE).is_none() && !has_tsan, Relaxed);
+    after_reset(libc::SIGPIPE);
     if find_death_callback_setter().is_null() {
         IS_ENABLED.store(true, Relaxed);
         CRASH_SIGNALS.into_iter().for_each(watch);
@@ -77,13 +83,13 @@ pub(crate) fn after_reset(number: c_int) {
     if CRASH_SIGNALS.contains(&number) && IS_ENABLED.load(Relaxed) {
         HAS_RESET.set(true);
         watch(number);
-    } else if number == libc::SIGPIPE && exits::are_reported() {
+    } else if number == libc::SIGPIPE && REPORTS_SIGPIPE.load(Relaxed) {
         watch(number);
     }
 }
 
 /// Installs the crash handler for a signal if the signal has its default action.
-pub(crate) fn watch(number: c_int) {
+fn watch(number: c_int) {
     if kernel_action(number).sa_sigaction == libc::SIG_DFL {
         install(number, handler());
     }
@@ -127,6 +133,8 @@ unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut
         // If the unwinder faults, this handler must run again, and not one of the program's.
         install(libc::SIGSEGV, handler());
         if number == libc::SIGPIPE {
+            // A child of vfork(2) shares this variable with its parent.
+            CRASH.set(0);
             exits::report_exit_status(128 + number);
         } else {
             crashes::report_own_crash(&*info);
