@@ -70,10 +70,15 @@ class Connection:
         """Programs may take longer to stop than the limit allows. Meanwhile the server answers other connections."""
         reply = select.poll()
         reply.register(connection, select.POLLIN)
-        with contextlib.suppress(Error), contextlib.closing(Connection(self.directory)) as other:
+        with contextlib.closing(Connection(self.directory)) as other:
             other.limit = self.limit
-            while not reply.poll(self.limit and self.limit * 1000):
-                other.status()
+            try:
+                while not reply.poll(self.limit and self.limit * 1000):
+                    other.status()
+            except Error:
+                # The server may have replied and ended just now.
+                if not reply.poll(0):
+                    raise
 
     def status(self) -> dict[str, Any]:
         return self.ask("status")

@@ -136,6 +136,11 @@ class Process(Spawned):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self.pid, sig)
 
+    def _has_exited(self) -> bool:
+        """Polls as a part of `wait` or `communicate`."""
+        self._is_unseen = self._was_ended_too_late
+        return subprocess.Popen.poll(self) is not None
+
     def wait(self, timeout: float | None = None) -> int:
         """Advances virtual time until the program has exited."""
         __tracebackhide__ = True

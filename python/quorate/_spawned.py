@@ -17,6 +17,8 @@ else:
 #: The most characters of a program's arguments that a message repeats.
 _TITLE_LENGTH = 200
 
+_ENDING = (signal.SIGTERM, signal.SIGKILL)
+
 
 class Spawned(_Popen):
     """A program on a node.
@@ -28,31 +30,33 @@ class Spawned(_Popen):
     #: The file with what the program prints, unless that is redirected.
     _output_file: str | None = None
     _is_unseen = False
-    _is_signalled = False
     _was_ended_too_late = False
+    #: The signals that the test has sent while the program was alive.
+    _sent_signals: frozenset[object] = frozenset()
 
-    def poll(self) -> int | None:
+    # These methods precede those of the user's own subclass of `Popen`, which may have other parameters.
+
+    def poll(self, *arguments: Any, **options: Any) -> int | None:
         self._is_unseen = self._was_ended_too_late = False
-        return super().poll()
+        return super().poll(*arguments, **options)
 
-    def wait(self, timeout: float | None = None) -> int:
+    def wait(self, *arguments: Any, **options: Any) -> int:
         self._is_unseen = self._was_ended_too_late
-        return super().wait(timeout)
+        return super().wait(*arguments, **options)
 
-    def _has_exited(self) -> bool:
-        """Polls as a part of `wait` or `communicate`."""
-        self._is_unseen = self._was_ended_too_late
-        return super().poll() is not None
-
-    def send_signal(self, sig: int) -> None:
-        is_alive = peek(self) is None
-        self._is_signalled |= is_alive
+    def send_signal(self, *arguments: Any, **options: Any) -> None:
+        number = arguments[0] if arguments else options.get("sig")
+        status = peek(self)
+        was_too_late = self._was_ended_too_late
         with self._tidying() as was_seen:
-            self._signal(sig)
-        self._was_ended_too_late = sig in (signal.SIGTERM, signal.SIGKILL) and not is_alive and not was_seen
+            self._signal(*arguments, **options)
+        if status is None:
+            self._sent_signals |= {number}
+        elif not was_seen and not self._sent_signals & {-status, *_ENDING}:
+            self._was_ended_too_late = was_too_late or number in _ENDING
 
-    def _signal(self, sig: int) -> None:
-        super().send_signal(sig)
+    def _signal(self, *arguments: Any, **options: Any) -> None:
+        super().send_signal(*arguments, **options)
 
     def __exit__(self, *exception: Any) -> None:
         __tracebackhide__ = True
@@ -76,7 +80,7 @@ class Spawned(_Popen):
             "output": self._output_file,
             "status": status if status is None or status >= 0 else 128 - status,
             "is_unseen": self._is_unseen,
-            "is_signalled": self._is_signalled,
+            "is_signalled": bool(self._sent_signals),
         }
 
     def _needs_note(self) -> bool:
@@ -86,9 +90,7 @@ class Spawned(_Popen):
 def as_spawned(process: _Popen) -> Spawned:
     """Adds the methods of `Spawned` to a `Popen` that the test has created in a `with node` block."""
     if not isinstance(process, Spawned):
-        # The methods of a subclass come first, because they may have other parameters.
-        bases = (Spawned,) if type(process) is _Popen else (type(process), Spawned)
-        process.__class__ = type(type(process).__name__, bases, {})
+        process.__class__ = type(type(process).__name__, (Spawned, type(process)), {})
     assert isinstance(process, Spawned)
     return process
 

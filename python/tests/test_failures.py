@@ -184,6 +184,11 @@ def test_crash_that_test_has_asked_for_or_allowed_is_silent():
         polled = subprocess.Popen(CRASH, shell=True)
         polled.terminate()
         assert polled.poll() == -signal.SIGSEGV
+        aborted = cluster.node(1).spawn(["sleep", "1000"])
+        aborted.send_signal(signal.SIGABRT)
+        cluster.wait_idle()
+        aborted.kill()
+        aborted.wait()
     Path("allowed.toml").write_text("cluster.nodes = 1\nexpect.allow = ['worker-crash']")
     with quorate.Cluster(scenario="allowed.toml") as cluster, cluster.node(1).spawn(CRASH, shell=True):
         pass

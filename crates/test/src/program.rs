@@ -28,8 +28,9 @@ const TIME_PER_REQUEST: Duration = Duration::from_secs(10);
 pub struct Program<'a> {
     connection: &'a Connection,
     child: Child,
-    /// Whether the test has tried to end the program after its death, and so has not expected that.
-    was_ended_too_late: bool,
+    /// Whether the program was dead when the test first tried to end it, so that the test has not
+    /// expected its death.
+    was_ended_too_late: Option<bool>,
     /// The pipe to the program's standard input, if the command has requested one.
     pub stdin: Option<ChildStdin>,
     /// The pipe from the program's standard output, if the command has requested one.
@@ -53,7 +54,7 @@ impl<'a> Program<'a> {
             stdout: child.stdout.take(),
             stderr: child.stderr.take(),
             child,
-            was_ended_too_late: false,
+            was_ended_too_late: None,
         })
     }
 
@@ -69,7 +70,9 @@ impl<'a> Program<'a> {
         let process = Pid::from_child(&self.child);
         let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
         let is_dead = matches!(waitid(WaitId::Pid(process), peek), Ok(Some(_)));
-        self.was_ended_too_late = is_dead && matches!(signal, Signal::Term | Signal::Kill);
+        if matches!(signal, Signal::Term | Signal::Kill) {
+            self.was_ended_too_late.get_or_insert(is_dead);
+        }
         // Look the process up instead of calling `try_wait`. That call would collect the exit
         // status, and a crash would then count as expected by the test.
         let spawned = self.connection.spawned();
@@ -102,7 +105,7 @@ impl<'a> Program<'a> {
     pub fn wait_timeout(&mut self, timeout: Duration) -> Result<Option<ExitStatus>> {
         let has_exited = self.connection.advance(timeout, Some(self.id()))?;
         let status = has_exited.then(|| self.child.wait()).transpose()?;
-        if self.was_ended_too_late {
+        if self.was_ended_too_late == Some(true) {
             lock(&self.connection.unseen).push(self.id());
         }
         Ok(status.inspect(|_| self.forget()))

@@ -146,7 +146,7 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
             Severity::Warning(allowed) => {
                 let is_spawned = testbed.attached.spawned.contains_key(&subject.process);
                 let wait = if is_spawned {
-                    "call `wait` for it, or "
+                    "call `wait` for it before you end it, or "
                 } else {
                     ""
                 };
