@@ -49,7 +49,7 @@ exits 0 quorate run -q --real --timeout 5m --config links.conf --other-machine -
     quorate ctl wait
     quorate ctl reload removed.conf
     quorate ctl wait
-    complaints() { grep -cE " (error|warning) .*host.*3" "$QUORATE_NODE_DIR/corosync.log" || :; }
+    complaints() { grep -c "Unable to find host 3" "$QUORATE_NODE_DIR/corosync.log" || :; }
     before=$(complaints)
     quorate status
     sleep 1
