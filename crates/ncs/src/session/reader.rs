@@ -14,7 +14,7 @@ use super::connections::{Connections, Start, leaving_nodes, quorum_input};
 use super::core::{Core, Membership, Registration};
 use super::survey::{addresses, survey};
 use crate::group::address;
-use crate::{Address, Code, Input, Machine, Reason};
+use crate::{Address, Code, Input, JoinCounts, Machine, Reason};
 use quorate_client::raw::{CpgAddress, CpgBuffer, CpgEvent, EventBuffer, QuorumBuffer};
 use quorate_client::{Error, IpcError, Options, ReplyError};
 use quorate_proto::ncs_report::ReportKind;
@@ -81,6 +81,8 @@ struct Reader<C: 'static> {
     progressed: Instant,
     /// When the reader last looked for results that no thread has fetched.
     checked: Instant,
+    /// The join counts at which the addresses of the nodes were last read.
+    addressed_joins: JoinCounts,
     /// The ring in which the machine waits to hear from its peers, and since when.
     peer_wait: Option<(u64, Instant)>,
 }
@@ -184,6 +186,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
             transfer_progress: None,
             progressed: Instant::now(),
             checked: Instant::now(),
+            addressed_joins: JoinCounts::new(),
             peer_wait: None,
             is_busy: false,
             connections,
@@ -234,8 +237,12 @@ impl<C: Copy + Send + 'static> Reader<C> {
     fn take_survey(&mut self, ring: u64) -> Result<(), Error> {
         let cmap = &self.connections.cmap;
         let survey = survey(ring, cmap, &self.connections.votes)?;
-        for (node, ip) in addresses(cmap, &survey.joins)? {
-            self.sdk.receive(Input::NodeAddress { node, ip });
+        // A new address matters only once its node joins, so a failover need not wait for these calls.
+        if self.addressed_joins != survey.joins {
+            for (node, ip) in addresses(cmap, &survey.joins)? {
+                self.sdk.receive(Input::NodeAddress { node, ip });
+            }
+            self.addressed_joins.clone_from(&survey.joins);
         }
         // If another ring has formed meanwhile, the machine must know, because the survey may be of
         // that ring.
