@@ -7,12 +7,15 @@
 #include <unistd.h>
 
 /*
- * Whether the daemon in service.pid sleeps. If it has inherited its connection, the cluster does not
- * know it before that, and would not wait for it.
+ * Waits until the daemon in service.pid sleeps or has ended. If it has inherited its connection, the
+ * cluster does not know it while it runs, and would not wait for it. Returns 0 on success.
  */
-static int is_asleep(void)
+static int await_daemon(void)
 {
-    return system("test -s service.pid && grep -qs '^State:.S' /proc/$(cat service.pid)/status") == 0;
+    for (int attempt = 0; attempt < 5000; attempt++)
+        if (system("test -s service.pid && ! grep -qs '^State:.[RD]' /proc/$(cat service.pid)/status") == 0)
+            return 0;
+    return -1;
 }
 
 int main(int count, char **arguments)
@@ -23,12 +26,9 @@ int main(int count, char **arguments)
         return 2;
     if (fork() == 0)
         _exit(execvp(arguments[1], arguments + 1));
-    if (quorate_wait_connected(cluster, 1, 1, 60000))
+    if (quorate_wait_connected(cluster, 1, 1, 60000) || await_daemon())
         return 2;
-    for (int attempt = 0; !is_asleep(); attempt++)
-        if (attempt == 5000)
-            return 2;
-    if (quorate_leave(cluster, 3) || quorate_wait_idle(cluster, 60000))
+    if (quorate_leave(cluster, 3) || quorate_wait_idle(cluster, 60000) || await_daemon())
         return 2;
     if (getenv("RESTARTS") && (quorate_restart(cluster, 1) || quorate_wait_idle(cluster, 60000)))
         return 2;
