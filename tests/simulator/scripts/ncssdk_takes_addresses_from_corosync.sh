@@ -44,3 +44,23 @@ for daemons in --pace=idle --real; do
     rm -f master-?
     exits 0 quorate run -q $daemons --scenario names.toml
 done
+
+# Node 3 returns with the highest address, while corosync still publishes its first one.
+conf 1 2 > two.conf
+sed 's/host3/192.0.2.20/' three.conf > renumbered.conf
+cat > renumbered.toml << 'EOF'
+cluster = { config = "three.conf", hosts = "hosts", other_machine = true }
+program = [{ nodes = [2], command = "exec ./master > master-2" }]
+step = [
+    { check = "grep 'members 7 master 1' master-2", within = "60s" },
+    { kill = 3 },
+    { reload = "two.conf" },
+    { reload = "renumbered.conf" },
+    { up = 3 },
+    { check = "tail -n 1 master-2 | grep 'members 7'", within = "60s" },
+    { kill = 1 },
+    { check = "grep 'members 6 master 4' master-2", within = "60s" },
+]
+EOF
+rm -f master-?
+exits 0 quorate run -q --scenario renumbered.toml
