@@ -26,6 +26,7 @@
  *   and the next holder can get the same token. So never kill ncs_lock without its command.
  * - With two_node, both nodes get the lock when the network splits, and their tokens can be equal.
  *   Use three nodes, or let Pacemaker start ncs_lock on one node after fencing the other.
+ * - It does not notice that a process under timeout(1) is stopped for reading from the terminal.
  */
 #include <err.h>
 #include <glob.h>
