@@ -484,8 +484,14 @@ static int signal_c11(void *unused)
 static void threads_of_c11(void)
 {
 	thrd_t thread;
+	pthread_t setter;
 	int result;
 
+	assert(pthread_create(&setter, NULL, set_flag_at_once, NULL) == 0);
+	while (!flag) {
+		thrd_yield();
+	}
+	flag = 0;
 	assert(mtx_init(&c11_mutex, mtx_plain) == thrd_success && cnd_init(&c11_condition) == thrd_success);
 	mtx_lock(&c11_mutex);
 	assert(thrd_create(&thread, signal_c11, NULL) == thrd_success);

@@ -107,6 +107,15 @@ fn seed_alone_decides_order() {
     }
 }
 
+#[quorate_testkit::test("cc")]
+fn thread_that_wakes_in_twin_function_waits_for_its_turn() {
+    let program = build("twins", "twins", &["-O0"]);
+    for way in ways_of(&program) {
+        let output = run_scenario(SEEDED, &[], &[&program, &way]);
+        assert!(output.status.success(), "{way}: {output:?}");
+    }
+}
+
 #[quorate_testkit::test("cc /usr/bin/python3")]
 fn timed_waits_are_right_in_turns() {
     let mut wrong = Vec::new();

@@ -1,4 +1,4 @@
-//! Interposes `read` and `readv`.
+//! Interposes `read`, `readv` and `eventfd_read`.
 //!
 //! With a seeded schedule, a read must not take data outside its thread's turn, so the thread first
 //! waits until its descriptor is readable. These functions also apply a socket's timeout in virtual
@@ -143,6 +143,13 @@ interpose! {
     fn __read_chk(fd: c_int, buffer: *mut c_void, size: size_t, capacity: size_t) -> ssize_t {
         // SAFETY: the program's arguments are valid for `read`, and are passed on unchanged.
         (size <= capacity).then(|| unsafe { read(fd, buffer, size) })
+    }
+
+    fn eventfd_read(fd: c_int, value: *mut u64) -> c_int {
+        turns::clock()?;
+        // SAFETY: the program passes a writable `eventfd_t`.
+        let size = unsafe { read(fd, value.cast(), size_of::<u64>()) };
+        Some(if size == size_of::<u64>() as ssize_t { 0 } else { -1 })
     }
 
     fn readv(fd: c_int, parts: *const iovec, count: c_int) -> ssize_t {

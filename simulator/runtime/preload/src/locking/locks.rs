@@ -222,6 +222,16 @@ interpose_locks! {
 }
 
 interpose! {
+    missing ();
+
+    fn thrd_yield() -> () {
+        // SAFETY: `sched_yield` has no arguments.
+        unsafe { sched_yield() };
+        Some(())
+    }
+}
+
+interpose! {
     missing 0;
 
     fn pthread_mutex_lock(mutex: *mut pthread_mutex_t) -> c_int {

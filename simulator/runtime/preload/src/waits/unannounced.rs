@@ -46,7 +46,7 @@ fn is_watched() -> bool {
 macro_rules! interpose_unannounced {
     ($($name:ident($($argument:ident: $type:ty),*) -> $result:ty;)*) => {
         interpose! {
-            missing 0;
+            missing 0_usize;
             $(fn $name($($argument: $type),*) -> $result {
                 let original = turns::clock().and($name::original())?;
                 // SAFETY: the program's arguments are valid for the original, and are passed on
@@ -66,24 +66,26 @@ interpose_unannounced! {
     sigwait(set: *const sigset_t, number: *mut c_int) -> c_int;
     flock(fd: c_int, operation: c_int) -> c_int;
     lockf(fd: c_int, operation: c_int, length: off_t) -> c_int;
+    lockf64(fd: c_int, operation: c_int, length: off_t) -> c_int;
+    eventfd_write(fd: c_int, value: u64) -> c_int;
     semop(set: c_int, operations: *mut sembuf, count: size_t) -> c_int;
     mq_receive(queue: c_int, message: *mut c_char, size: size_t, priority: *mut c_uint) -> ssize_t;
+    mq_send(queue: c_int, message: *const c_char, size: size_t, priority: c_uint) -> c_int;
     getline(line: *mut *mut c_char, size: *mut size_t, stream: *mut FILE) -> ssize_t;
     getc(stream: *mut FILE) -> c_int;
     fgetc(stream: *mut FILE) -> c_int;
+    getchar() -> c_int;
+    getc_unlocked(stream: *mut FILE) -> c_int;
+    fgetc_unlocked(stream: *mut FILE) -> c_int;
+    getchar_unlocked() -> c_int;
+    _IO_getc(stream: *mut FILE) -> c_int;
     __uflow(stream: *mut FILE) -> c_int;
     getdelim(line: *mut *mut c_char, size: *mut size_t, end: c_int, stream: *mut FILE) -> ssize_t;
     __getdelim(line: *mut *mut c_char, size: *mut size_t, end: c_int, stream: *mut FILE) -> ssize_t;
-}
-
-interpose! {
-    missing std::ptr::null_mut();
-
-    fn fgets(line: *mut c_char, size: c_int, stream: *mut FILE) -> *mut c_char {
-        let original = turns::clock().and(fgets::original())?;
-        // SAFETY: the program's arguments are valid for `fgets`, and are passed on unchanged.
-        Some(call(|| unsafe { original(line, size, stream) }))
-    }
+    fgets(line: *mut c_char, size: c_int, stream: *mut FILE) -> *mut c_char;
+    fgets_unlocked(line: *mut c_char, size: c_int, stream: *mut FILE) -> *mut c_char;
+    __fgets_chk(line: *mut c_char, capacity: size_t, size: c_int, stream: *mut FILE) -> *mut c_char;
+    __fgets_unlocked_chk(line: *mut c_char, capacity: size_t, size: c_int, stream: *mut FILE) -> *mut c_char;
 }
 
 interpose! {
