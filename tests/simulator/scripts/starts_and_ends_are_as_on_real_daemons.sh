@@ -25,7 +25,7 @@ for daemons in --real --seed={1,2,3}; do
     exits 0 quorate run "$daemons" --scenario send.toml --timeout 2m -- sh send.sh
     test "$(grep -c leave received)" = 5000
     test "$(grep -c exit received)" -lt 5000
-    test "$daemons" = --real || has 'call cpg_finalize before the process exits'
+    test "$daemons" = --real || has 'of sender, because it reads nothing from a closed connection; call cpg_finalize'
 
     exits 0 quorate run "$daemons" --scenario alone.toml -- \
         sh -c 'corosync-quorumtool -e 1; corosync-quorumtool -s'

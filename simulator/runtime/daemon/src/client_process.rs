@@ -66,6 +66,8 @@ pub(crate) struct ClientProcesses {
     /// ancestors, by process id. They are read before the handshake is answered, because the
     /// process may exit afterwards.
     admitted: BTreeMap<u32, Vec<u32>>,
+    /// The command name of each process, which may be gone when a message needs the name.
+    names: BTreeMap<u32, String>,
     /// The processes that have connected for the first time since the last
     /// [`SimDaemons::take_new_processes`].
     new: Vec<NewProcess>,
@@ -83,7 +85,14 @@ impl ClientProcesses {
         };
         if !all.iter().any(|process| process.id == id) {
             self.admitted.insert(id, lineage_of(id));
+            if let Ok(name) = std::fs::read_to_string(format!("/proc/{id}/comm")) {
+                self.names.insert(id, name.trim_end().to_owned());
+            }
         }
+    }
+
+    pub(crate) fn name(&self, id: u32) -> &str {
+        self.names.get(&id).map_or("a program", String::as_str)
     }
 
     pub(crate) fn connected(&mut self, connection: &Connection, now: Duration) {

@@ -86,9 +86,9 @@ impl SimDaemons {
             _ => format!("the last {lost} multicasts"),
         };
         let text = format!(
-            "corosync has dropped {what} of client {}, because it reads nothing from a closed \
+            "corosync has dropped {what} of {}, because it reads nothing from a closed \
              connection; call cpg_finalize before the process exits",
-            connection.number
+            self.processes.name(connection.process)
         );
         let at = self.cluster.now();
         self.last_loss = Some(format!("node {}: at {at:?}, {text}", connection.node));
