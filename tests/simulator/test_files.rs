@@ -1,7 +1,8 @@
 //! Runs the files that are tests by themselves. Each runs in a copy of its directory.
 //!
 //! * `quorate run` runs each `scenarios/*.toml`. By default the run must pass without a warning.
-//! * `bash -e` runs each `scripts/*.sh`, with the helpers of `scripts/functions.sh`.
+//! * `bash -e` runs each `scripts/*.sh`, with the helpers of `scripts/functions.sh`. If the script
+//!   defines functions `case_NAME`, each is a test of its own, and runs after the rest of the script.
 //!
 //! Comments at the start of a line say more:
 //!
@@ -23,6 +24,7 @@ pub(crate) struct TestFile {
     directory: &'static str,
     file: String,
     text: String,
+    case: Option<String>,
 }
 
 impl TestFile {
@@ -34,11 +36,12 @@ impl TestFile {
                 let file = entry.file_name().to_string_lossy().into_owned();
                 if file.ends_with(extension) && file != "functions.sh" {
                     let text = fs::read_to_string(entry.path()).expect("a test is text");
-                    tests.push(Self {
+                    tests.extend(cases_of(&text).into_iter().map(|case| Self {
                         directory,
-                        file,
-                        text,
-                    });
+                        file: file.clone(),
+                        text: text.clone(),
+                        case,
+                    }));
                 }
             }
         }
@@ -47,7 +50,13 @@ impl TestFile {
     }
 
     pub(crate) fn name(&self) -> String {
-        format!("{}/{}", self.directory, self.file)
+        let case = self.case.as_ref().map(|case| format!("/{case}"));
+        format!(
+            "{}/{}{}",
+            self.directory,
+            self.file,
+            case.unwrap_or_default()
+        )
     }
 
     pub(crate) fn needs(&self) -> Requirements {
@@ -69,11 +78,9 @@ impl TestFile {
         };
         let parts = self.comments("prints");
         if self.is_script() {
-            let script = format!(
-                "SOURCE={:?}; . ./functions.sh; . ./{}",
-                source_root(),
-                self.file
-            );
+            let (source, file) = (source_root(), &self.file);
+            let mut script = format!("SOURCE={source:?}; . ./functions.sh; . ./{file}");
+            script.extend(self.case.as_ref().map(|case| format!("; case_{case}")));
             shell.expect(&script, status, &parts);
             return;
         }
@@ -98,4 +105,11 @@ impl TestFile {
         let values = self.text.lines().filter_map(|it| it.strip_prefix(&prefix));
         values.map(str::trim).collect()
     }
+}
+
+/// Returns the name of each function `case_NAME` in a script, or one `None` if there is none.
+fn cases_of(text: &str) -> Vec<Option<String>> {
+    let name = |line: &str| Some(line.strip_prefix("case_")?.split_once("()")?.0.to_owned());
+    let cases = Vec::from_iter(text.lines().filter_map(name).map(Some));
+    if cases.is_empty() { vec![None] } else { cases }
 }
