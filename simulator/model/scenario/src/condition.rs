@@ -16,8 +16,8 @@ pub(super) const WITHIN: Duration = Duration::from_secs(10);
 /// `check` after that command has failed.
 pub const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The virtual time that one attempt of a scenario's shell command may take. That is a step's
-/// `check`, or a property such as `invariant`.
+/// The virtual time that one attempt of a property may take. A step's `check` gets at least as
+/// much, and more if the step's `within` lasts longer.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Something that a scenario step waits for: that programs have connected, or that a shell command

@@ -16,7 +16,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_engine::NodeId;
-use quorate_scenario::{COMMAND_TIMEOUT, Check, CheckCommand, CommandResult, ConditionKind, Nodes};
+use quorate_scenario::{
+    COMMAND_TIMEOUT, Check, CheckCommand, CommandResult, ConditionKind, Failure, Nodes,
+};
 
 use super::{Attempt, Awaiting, Due, ScenarioPlayer};
 
@@ -148,14 +150,31 @@ impl<'a> ScenarioPlayer<'a> {
                 *attempt = Attempt::Due;
                 return;
             }
-            (ConditionKind::Command(_), Attempt::Running(_)) => {
-                format!("it was still running{}", after(COMMAND_TIMEOUT))
+            (ConditionKind::Command(_), Attempt::Running(since)) => {
+                let within = condition.within;
+                return self.end_overdue_command(now, since, within);
             }
             (ConditionKind::Connected(_), _) => {
                 format!("there was no connection{}", after(condition.within))
             }
         };
         self.end_condition(now, Some(failure), None);
+    }
+
+    /// Fails a `check` whose attempt has run `since` some time, and has not ended in time.
+    fn end_overdue_command(&mut self, now: Duration, since: Duration, within: Duration) {
+        let text = |time: Duration| format!("it was still running{}", after(time));
+        let waited = since.saturating_sub(self.times.previous);
+        let waited = Duration::from_millis(waited.as_millis() as u64);
+        let time = within.saturating_sub(waited).max(COMMAND_TIMEOUT);
+        self.end_condition(now, Some(text(time)), None);
+        // A search compares the causes of failures, which must not depend on when an attempt began.
+        if let Some(check) = self.checks.last_mut() {
+            check.cause = Some(Failure::Check {
+                name: check.name.clone(),
+                difference: text(within.max(COMMAND_TIMEOUT)),
+            });
+        }
     }
 }
 

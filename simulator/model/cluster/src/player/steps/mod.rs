@@ -226,7 +226,7 @@ impl<'a> ScenarioPlayer<'a> {
         match (&condition.kind, attempt) {
             (ConditionKind::Connected(_), _) => Due::At(end),
             (_, Attempt::Due) => Due::Command,
-            (_, Attempt::Running(since)) => Due::At(since + COMMAND_TIMEOUT),
+            (_, Attempt::Running(since)) => Due::At(end.max(since + COMMAND_TIMEOUT)),
             (_, Attempt::Failed(at) | Attempt::Outdated(at)) => {
                 Due::At(end.min(at + RETRY_INTERVAL))
             }
