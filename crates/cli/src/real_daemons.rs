@@ -40,6 +40,13 @@ impl RealArguments {
         found.map(Some).context("--real")
     }
 
+    /// Removes the key `own_network` with `--real`, because each real node has a network anyway.
+    pub(crate) fn adapt(&self, scenario: &mut Scenario) {
+        if self.real {
+            scenario.own_network = None;
+        }
+    }
+
     /// Returns the options that make a `quorate run` use the same kind of daemons as this command.
     /// With simulated daemons, the options also let the run skip idle time.
     pub(crate) fn run_options(&self) -> Vec<OsString> {

@@ -137,7 +137,7 @@ mod tests {
             name: name.to_owned(),
             place: Some(Place {
                 file: "a #.toml".to_owned(),
-                line: 3,
+                line: Some(3),
             }),
             at: Duration::from_millis(1500),
             failure: failure.map(str::to_owned),

@@ -201,6 +201,7 @@ fn start_server(
         let reason = "[[program]]: only 'quorate run', 'search' and 'serve' start programs";
         return Err(io::Error::other(format!("{}: {reason}", scenario.file)).into());
     }
+    scenario.ensure_shared_network().map_err(io::Error::other)?;
     let mut nodes = Simulated::new(scenario, Some(&name))?;
     nodes.0.record_client_processes(|process| vec![process]);
     let scheduler = nodes.scheduler(scenario, pace)?;

@@ -3,6 +3,8 @@
 //! Making the plan reads all files and finds all mistakes in the arguments, before any node or
 //! program starts.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -171,6 +173,8 @@ pub(super) struct Plan {
     pub(super) pace: quorate_schedule::Pace,
     /// The corosync executable for `--real`, or `None` if the nodes are simulated.
     pub(super) corosync: Option<quorate_real::Corosync>,
+    /// The local addresses of the run's own network, or `None` if it uses the machine's network.
+    pub(super) own_addresses: Option<BTreeSet<IpAddr>>,
     pub(super) options: RunOptions,
     /// The program to which `--debug` attaches a debugger, and when it does so.
     pub(super) debugging: Option<Debugging>,
@@ -250,7 +254,9 @@ impl Arguments {
         };
         // Fix the date here, so that both runs of `--check-determinism` start at the same date.
         scenario.date.get_or_insert_with(SystemTime::now);
+        self.real.adapt(&mut scenario);
         Ok(Plan {
+            own_addresses: scenario.own_addresses()?,
             corosync: self.real.corosync(&scenario)?,
             options: RunOptions {
                 node: main_node,

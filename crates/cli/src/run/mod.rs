@@ -57,14 +57,6 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         } = &mut arguments;
         files::change_directory(directory, [log, tap, junit, keep]).map_err(CommandError::usage)?;
     }
-    output::relayed(|| run_plan(&arguments, &plan).map_err(CommandError::internal))
-}
-
-/// Runs the plan once, or twice for `--check-determinism`, reports the verdict, and returns the
-/// exit status.
-fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
-    let reports = Reports::open(arguments)?;
-    let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
     // A search has confined its runs already. Real nodes need no confinement, because they have
     // their own network namespaces.
     if !arguments.in_search
@@ -73,6 +65,20 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     {
         arguments.confinement.apply();
     }
+    // This must follow the look for the machine's corosync, whose sockets the new network hides,
+    // and precede the relay's thread.
+    if let Some(addresses) = &plan.own_addresses {
+        let entered = quorate_real::enter_own_network(addresses).context("own_network");
+        entered.map_err(CommandError::internal)?;
+    }
+    output::relayed(|| run_plan(&arguments, &plan).map_err(CommandError::internal))
+}
+
+/// Runs the plan once, or twice for `--check-determinism`, reports the verdict, and returns the
+/// exit status.
+fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
+    let reports = Reports::open(arguments)?;
+    let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
     // A search reads the verdict from standard output, so nothing else may be printed there.
     let search_channel = arguments
         .in_search

@@ -95,6 +95,8 @@ impl Arguments {
             _ => {
                 self.cluster.refuse_second_cluster()?;
                 self.real.corosync(&loaded.scenario)?;
+                self.real.adapt(&mut loaded.scenario);
+                loaded.scenario.own_addresses()?;
                 self.properties
                     .add_to(&mut loaded.scenario, directory.as_deref())?;
                 let name = loaded.scenario.file.clone();

@@ -132,6 +132,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
             let error = anyhow!("{}: {reason}", scenario.file);
             return Err(CommandError::usage(error));
         }
+        arguments.real.adapt(&mut scenario);
+        scenario
+            .ensure_shared_network()
+            .map_err(CommandError::usage)?;
         let programs = specs(&scenario, Vec::new()).map_err(CommandError::usage)?;
         if let (Some(files), Some(_)) = (&arguments.owners_files, scenario.simulated_only()) {
             // If `--real` refuses the scenario below, this marker file tells the owner why. The

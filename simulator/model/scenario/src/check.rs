@@ -45,13 +45,16 @@ pub struct Check {
 pub struct Place {
     /// The file's name as given by the user.
     pub file: String,
-    /// The line number, counted from 1.
-    pub line: usize,
+    /// The line number, counted from 1. It is `None` if a search has generated the text that ran.
+    pub line: Option<usize>,
 }
 
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.file, self.line)
+        match self.line {
+            Some(line) => write!(f, "{}:{line}", self.file),
+            None => f.write_str(&self.file),
+        }
     }
 }
 

@@ -93,6 +93,9 @@ pub struct Scenario {
     /// Whether the event log is also written to the directory that all nodes share, so that the
     /// shell commands of checks and properties can read it.
     pub shares_log: bool,
+    /// The place of `own_network = true`, if the run is to have a network namespace in which the
+    /// nodes' addresses are local.
+    pub own_network: Option<Place>,
     /// The steps, in the order in which they run.
     pub steps: Vec<Step>,
     /// The exit code that the main program is expected to end with, if the scenario states one.
@@ -155,17 +158,18 @@ pub enum Allowed {
     /// A cluster with votequorum's option `two_node` splits into two quorate nodes, and reunites
     /// before the programs have had time to fence one of them.
     BriefSplit,
+    /// A program ends by SIGABRT, as some do on purpose when they lose quorum.
+    Abort,
 }
 
 impl Allowed {
     /// Returns the misbehaviours that a run tolerates if the user has given no scenario file, and
-    /// hence no key `allow`. These are all but `WorkerCrash` and `BriefSplit`, so the programs may
-    /// use corosync in any way.
+    /// hence no key `allow`. The programs may then use corosync in any way, but must not crash.
     #[must_use]
     pub fn without_scenario() -> Vec<Self> {
         Self::ALL
             .into_iter()
-            .filter(|it| !matches!(it, Self::WorkerCrash | Self::BriefSplit))
+            .filter(|it| !matches!(it, Self::WorkerCrash | Self::BriefSplit | Self::Abort))
             .collect()
     }
 
@@ -184,7 +188,7 @@ impl Allowed {
     }
 
     /// Every behaviour that a scenario can allow.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::NoConnection,
         Self::LostConnection,
         Self::UnreadEvents,
@@ -192,6 +196,7 @@ impl Allowed {
         Self::DeviceOverlap,
         Self::WorkerCrash,
         Self::BriefSplit,
+        Self::Abort,
     ];
 
     /// Returns the word for this behaviour in a scenario's key `allow`.
@@ -205,6 +210,7 @@ impl Allowed {
             Self::DeviceOverlap => "device-overlap",
             Self::WorkerCrash => "worker-crash",
             Self::BriefSplit => "brief-split",
+            Self::Abort => "abort",
         }
     }
 }
@@ -326,8 +332,16 @@ impl Scenario {
     pub fn place(&self, line: usize) -> Place {
         Place {
             file: self.file.clone(),
-            line,
+            line: Some(line),
         }
+    }
+
+    /// Returns whether an exit status, as a shell shows it, stands for an abort that the scenario
+    /// allows. Such an exit counts as an excused error, and not as a crash.
+    #[must_use]
+    pub fn allows_abort(&self, status: i32) -> bool {
+        const ABORTED: i32 = 128 + 6;
+        status == ABORTED && self.allow.contains(&Allowed::Abort)
     }
 
     /// Returns whether any step or the table `[expect]` has an expectation about events or

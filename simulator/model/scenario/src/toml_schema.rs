@@ -39,6 +39,7 @@ pub(super) struct RawScenario {
     pub(super) stalls: Option<bool>,
     pub(super) slow_children: Option<bool>,
     pub(super) share_log: Option<bool>,
+    pub(super) own_network: Option<Spanned<bool>>,
     pub(super) lose_writes: Option<Spanned<Losses>>,
     pub(super) libraries: Option<Spanned<Word>>,
     pub(super) date: Option<Spanned<Value>>,
@@ -239,7 +240,7 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
 /// The keys that a scenario file may have only before its first table header. They are listed so
 /// that a misplaced one can be reported. TOML would assign it to the table above it, and
 /// `[cluster.quorum]` and `[files]` would silently accept it.
-const TOP_LEVEL_KEYS: [&str; 15] = [
+const TOP_LEVEL_KEYS: [&str; 16] = [
     "default_node",
     "invariant",
     "progress",
@@ -249,6 +250,7 @@ const TOP_LEVEL_KEYS: [&str; 15] = [
     "random",
     "stalls",
     "share_log",
+    "own_network",
     "slow_children",
     "progress_while_ended",
     "progress_while_stopped",

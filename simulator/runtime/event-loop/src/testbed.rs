@@ -188,7 +188,10 @@ impl<'a> Testbed<'a> {
         let mut refusals = Vec::new();
         for Report { node, fact } in lines.lines().filter_map(Report::parse) {
             let (at, node) = (self.now(), NodeId(node));
-            self.state.limits.note(node, fact, self.backend.nodes());
+            let scenario = self.state.scenario;
+            if !matches!(fact, Fact::Crash { signal, .. } if scenario.allows_abort(128 + signal)) {
+                self.state.limits.note(node, fact, self.backend.nodes());
+            }
             if let (Fact::Ends(ending), true) = (fact, self.observed.is_served) {
                 self.observe_ending(node, ending);
             }

@@ -20,12 +20,13 @@ use core::net::{IpAddr, SocketAddr};
 pub const REPORTS: &str = "reports";
 
 /// The file in the cluster's directory that says which addresses programs must not reach. Both the
-/// cluster and the preload library append to the file. There are two kinds of lines:
+/// cluster and the preload library append to the file. There are three kinds of lines:
 ///
 /// | line | meaning |
 /// |---|---|
 /// | `host ADDRESS` or `host NAME` | corosync.conf names this machine |
 /// | `machine NAMESPACE` | the cluster runs in this PID namespace |
+/// | `own network` | no other programs than the cluster's are at the local addresses |
 pub const ADDRESSES: &str = "addresses";
 
 /// The file in the cluster's directory that lists the ports at which the cluster's programs listen.

@@ -34,6 +34,12 @@ impl Error {
         let reason = format!("{}{}", errno.desc(), remedy.unwrap_or_default());
         Self::new(format_args!("cannot {action}"), reason)
     }
+
+    /// Converts the error of a write to a file such as `/proc/PID/uid_map`.
+    pub(crate) fn of_id_map(error: io::Error) -> Self {
+        let errno = Errno::from_raw(error.raw_os_error().unwrap_or_default());
+        Self::refused(Stage::Privileges, "map the user in a namespace", errno)
+    }
 }
 
 impl From<Error> for io::Error {
@@ -54,6 +60,8 @@ pub(crate) enum Stage {
     Privileges,
     /// Mounting a new `/proc`, which container runtimes prevent by masking parts of their own.
     Proc,
+    /// A step for which root uses its own capabilities, without a user namespace.
+    AsRoot,
     /// Any other part of the setup, such as a bind mount. No setting of the host explains such a
     /// failure.
     Other,
@@ -80,7 +88,7 @@ fn remedy(stage: Stage, errno: Errno, read: impl Fn(&str) -> Option<String>) -> 
     let has_filter = read("/proc/self/status").is_some_and(|text| text.contains("Seccomp:\t2"));
     // The first matching arm wins. A setting that is known to apply precedes the general guesses.
     Some(match (stage, errno) {
-        (Stage::Create, Errno::ENOSPC | Errno::EUSERS) => {
+        (Stage::Create | Stage::AsRoot, Errno::ENOSPC | Errno::EUSERS) => {
             let names = LIMITS.map(|kind| format!("user.max_{kind}_namespaces"));
             match names.iter().find(|name| is(name, "0")) {
                 Some(name) => set(name, "10000"),
@@ -98,6 +106,9 @@ fn remedy(stage: Stage, errno: Errno, read: impl Fn(&str) -> Option<String>) -> 
             "parts of /proc are masked; Docker requires '--security-opt systempaths=unconfined', \
              Podman '--security-opt unmask=ALL'"
                 .into()
+        }
+        (Stage::AsRoot, _) => {
+            "Docker requires '--cap-add SYS_ADMIN --cap-add NET_ADMIN' for root".into()
         }
         (Stage::Create, _) if is(debian, "0") => set(debian, "1"),
         (Stage::Create, _) if has_filter => {

@@ -34,6 +34,7 @@ mod namespaces;
 mod network;
 mod node;
 mod nsenter;
+mod own_network;
 #[allow(unsafe_code, reason = "system calls")]
 pub mod signals;
 mod stability;
@@ -55,3 +56,4 @@ pub use mounts::Mount;
 pub use namespaces::{Namespaces, Setup};
 pub use network::{Network, Rules};
 pub use nsenter::{Kind, OpenNamespaces};
+pub use own_network::enter_own_network;

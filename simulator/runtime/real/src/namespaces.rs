@@ -94,10 +94,7 @@ impl Namespaces {
             children: Mutex::default(),
         };
         if !setup.privileged {
-            map_ids(first).map_err(|error| {
-                let errno = Errno::from_raw(error.raw_os_error().unwrap_or_default());
-                Error::refused(Stage::Privileges, "map the user in a namespace", errno)
-            })?;
+            map_ids(first).map_err(Error::of_id_map)?;
         }
         // The first process has waited for its user id. Let it make the calls, and read which call
         // has failed and with which errno, where 0 means that all have succeeded.

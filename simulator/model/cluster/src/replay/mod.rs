@@ -65,7 +65,7 @@ impl Deviation {
         Check {
             place: Some(Place {
                 file: file.to_owned(),
-                line: self.line,
+                line: Some(self.line),
             }),
             ..Check::new(
                 "the simulation reproduces the recording".to_owned(),

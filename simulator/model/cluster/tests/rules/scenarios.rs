@@ -49,7 +49,7 @@ fn failures(text: &str) -> Vec<String> {
     let line = |check: &quorate_scenario::Check| {
         format!(
             "{:?} {}: {}",
-            check.place.as_ref().map(|place| place.line),
+            check.place.as_ref().and_then(|place| place.line),
             check.name,
             check.failure.as_deref().unwrap_or("")
         )

@@ -62,7 +62,7 @@ pub(super) fn add(
 }
 
 /// Validates the top-level keys that say how programs run, and stores them in `scenario`. They
-/// select the scheduling of threads, the random numbers, the client libraries and the date.
+/// select the scheduling of threads, the random numbers, the network, the libraries and the date.
 /// `progress_while_stopped`, `progress_while_ended` and `share_log` are stored here too.
 fn set_environment(
     source: &Source<'_>,
@@ -84,6 +84,9 @@ fn set_environment(
     scenario.progress_while_stopped = raw.progress_while_stopped == Some(true);
     scenario.progress_while_ended = raw.progress_while_ended == Some(true);
     scenario.shares_log = raw.share_log == Some(true);
+    if let Some(key) = raw.own_network.as_ref().filter(|key| *key.get_ref()) {
+        scenario.own_network = Some(scenario.place(source.line(&key.span())));
+    }
     scenario.libraries = scenario.default_libraries();
     if let Some(word) = &raw.libraries {
         let libraries = word.get_ref().parse();

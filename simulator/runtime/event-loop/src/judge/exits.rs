@@ -124,6 +124,9 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
         let Some((end, severity)) = subject.judge() else {
             continue;
         };
+        if matches!(end, ProgramEnd::Status(status, _) if scenario.allows_abort(status)) {
+            continue;
+        }
         let title = format!("node {}: {}", subject.node, subject.name);
         let words = match &end {
             ProgramEnd::Status(_, Some(signal)) => format!("was killed by {signal}"),

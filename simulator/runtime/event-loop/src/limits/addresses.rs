@@ -10,6 +10,7 @@ use std::path::Path;
 
 use quorate_conf::ClusterConfig;
 use quorate_preload_protocol::reports::ADDRESSES;
+use quorate_scenario::Scenario;
 
 use super::report_file::create_shared;
 
@@ -25,14 +26,17 @@ pub(super) struct Addresses {
 }
 
 impl Addresses {
-    pub(super) fn create(cluster: &Path, config: &ClusterConfig) -> io::Result<Self> {
+    pub(super) fn create(cluster: &Path, scenario: &Scenario) -> io::Result<Self> {
         let namespace = fs::metadata("/proc/self/ns/pid").map_or(0, |it| it.ino());
         let mut addresses = Self {
             file: create_shared(&cluster.join(ADDRESSES))?,
             hosts: BTreeSet::new(),
             unwritten: format!("machine {namespace}\n"),
         };
-        addresses.add(config);
+        if scenario.own_network.is_some() {
+            addresses.unwritten += "own network\n";
+        }
+        addresses.add(&scenario.config);
         addresses.flush()?;
         Ok(addresses)
     }

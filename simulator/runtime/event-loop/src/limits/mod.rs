@@ -73,12 +73,13 @@ impl Limit {
             Self::NodeAddress => [
                 "connections to the addresses of corosync.conf",
                 "simulated nodes have no addresses, and connections to a live cluster are refused; \
-                 pass --real to give the nodes a private network with these addresses",
+                 `own_network = true` gives the nodes their addresses, and --real their names too",
             ],
             Self::SharedPorts => [
                 "a network for each node",
                 "simulated nodes and the jobs of a search share this machine's ports, which outlast a \
-                 power cut; pass --real, or give each node its own port and search with --jobs 1",
+                 power cut; set `own_network = true` and let each node bind its own address, \
+                 or pass --real",
             ],
             Self::OutsideServer => [
                 "answers from a server outside the run",
@@ -101,8 +102,8 @@ pub(crate) struct Limits {
     reports: ReportFile,
     addresses: Addresses,
     network: ProgramNetwork,
-    /// Whether virtual time skips ahead as soon as all programs are blocked.
-    skips_time: bool,
+    /// Whether programs can reach a server outside the run, and virtual time does not wait for it.
+    outruns_servers: bool,
     pub(crate) crashes: Crashes,
     /// For each node, the last port that a program found in use by something outside the cluster.
     /// The program may only be looking for a free port, so the run warns only if the program fails.
@@ -121,9 +122,9 @@ impl Limits {
         create_shared(&cluster.join(PORTS))?;
         Ok(Self {
             reports: ReportFile::create(cluster)?,
-            addresses: Addresses::create(cluster, &scenario.config)?,
+            addresses: Addresses::create(cluster, scenario)?,
             network: ProgramNetwork::new(cluster),
-            skips_time: pace == Pace::Idle,
+            outruns_servers: pace == Pace::Idle && scenario.own_network.is_none(),
             crashes: Crashes::default(),
             ports_in_use: BTreeMap::new(),
             met: BTreeMap::new(),
@@ -201,9 +202,7 @@ impl Limits {
         if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
             self.meet(Limit::UncutTraffic, now, occasion);
         }
-        // A server outside the run matters only if virtual time skips, because a client's timeout
-        // can then expire before the server answers.
-        if self.skips_time {
+        if self.outruns_servers {
             if let Some(occasion) = self.network.look_for_outside_server(node, socket) {
                 self.meet(Limit::OutsideServer, now, occasion);
             }

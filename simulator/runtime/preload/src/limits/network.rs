@@ -3,7 +3,7 @@
 //!
 //! A simulated node has no address. The address that cmap shows is either made up, or belongs to a
 //! live node. So a program may use such an address only if it leads to another program of this
-//! cluster.
+//! cluster, or if the run has its own network.
 //!
 //! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
 //! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
@@ -56,12 +56,11 @@ pub(crate) unsafe fn refuse_or_report(
         // Without the list, the address might be that of a live node, so fail the call.
         return Some(fail(error));
     }
-    // Refuse an address of corosync.conf, unless it belongs to this machine and a program of the
-    // cluster listens at the port.
+    // Refuse an address of corosync.conf, unless it is local and can lead only to the cluster.
     let is_configured = listed == Ok(true);
-    if is_configured
-        && !(protocol.is_some_and(|it| addresses::has_port(it, peer)) && is_local(host))
-    {
+    let is_ours =
+        || protocol.is_some_and(|it| addresses::has_port(it, peer)) || addresses::has_own_network();
+    if is_configured && !(is_ours() && is_local(host)) {
         let host = Text::new(format_args!("{host}"));
         report_refusal(Fact::Unreachable(host.as_str()), host.as_str());
         return Some(fail(libc::ENETUNREACH));

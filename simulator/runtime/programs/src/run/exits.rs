@@ -50,10 +50,10 @@ struct JudgedExit<'a> {
 /// reported as 0 unless the program has failed.
 pub(super) fn exit_of_main(main: &Program, has_stopped_programs: bool) -> Option<Ended> {
     let mut ended = main.failure.or(main.ended())?;
-    if has_stopped_programs && main.failure.is_none() {
+    if (has_stopped_programs && main.failure.is_none()) || main.has_aborted_on_purpose() {
         ended.code = 0;
     }
-    if main.was_ended_by_step() {
+    if main.was_ended_by_step() || main.has_aborted_on_purpose() {
         ended.steps_left = 0;
     }
     Some(ended)

@@ -126,13 +126,13 @@ impl Program {
         let is_service = self.spec.role == Role::Service;
         let is_followed = self.spec.leftovers == Leftovers::Follow;
         // If the run follows the program's daemons, a crash of any orphan counts.
-        if is_followed && ended.signal().is_some_and(is_crash) {
+        if is_followed && ended.signal().is_some_and(is_crash) && !ended.is_allowed_abort {
             return true;
         }
         // A signal that is no crash is an error only if the run has killed the program for not
         // stopping.
-        let is_error =
-            ended.code != 0 && (ended.signal().is_none() || self.life.has_outlasted_stop);
+        let is_error = ended.is_allowed_abort
+            || (ended.code != 0 && (ended.signal().is_none() || self.life.has_outlasted_stop));
         // Apart from that, only the first process's own status counts while it runs.
         if background.first_status.is_none() {
             if is_error && background.clients.contains(&process) {

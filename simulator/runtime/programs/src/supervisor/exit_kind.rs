@@ -54,6 +54,8 @@ impl ExitKind {
             (_, Some(signal), _) if shutdown_signals.contains(&signal) => Self::Finished,
             (_, _, Some(SIGKILL)) => Self::Interrupted,
             (_, None | Some(SIGTERM), Some(SIGTERM)) => Self::Finished,
+            (_, _, Some(SIGTERM)) if ended.is_allowed_abort => Self::Finished,
+            _ if ended.is_allowed_abort => Self::Interrupted,
             (code, ..) if NOT_EXECUTED.contains(&code) => Self::FailedForGood,
             // Like systemd's Restart=on-failure, the run does not restart a program that SIGTERM
             // has killed.

@@ -639,12 +639,17 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Returns a warning (a skipped check) for each program that the scenario cannot have tested,
-    /// because it never started, or exited with 0 before the scenario's first step. The main
-    /// program is left out.
+    /// because it never started, exited with 0 before the scenario's first step, or has aborted
+    /// without ever connecting. Only the last applies to the main program.
     pub(crate) fn untested(&self, now: Duration) -> impl Iterator<Item = Check> {
         let main_count = usize::from(self.main().is_some());
-        self.all.iter().skip(main_count).filter_map(move |program| {
-            let (at, reason) = if program.starts == 0 {
+        self.all.iter().enumerate().filter_map(move |(index, program)| {
+            let has_only_aborted = program.has_aborted_on_purpose() && !program.has_ever_connected;
+            let (at, reason) = if has_only_aborted && !self.environments.has_real_daemons {
+                (now, "it has aborted before it ever connected to corosync")
+            } else if index < main_count {
+                return None;
+            } else if program.starts == 0 {
                 (now, "it was never started")
             } else {
                 let ended = program.first_end?;

@@ -139,6 +139,7 @@ pub(crate) struct Ended {
     /// Whether the status comes from a process in the background, and not from the program's first
     /// process.
     pub(crate) is_of_orphan: bool,
+    pub(crate) is_allowed_abort: bool,
 }
 
 impl Ended {
@@ -149,6 +150,7 @@ impl Ended {
             steps: testbed.player().position(),
             steps_left: testbed.player().steps_left(),
             is_of_orphan: false,
+            is_allowed_abort: testbed.state.scenario.allows_abort(code),
         }
     }
 
@@ -230,6 +232,11 @@ impl Program {
             return false;
         };
         ended.signal().is_none_or(|signal| signal == step_signal) || step_signal == Signal::SIGKILL
+    }
+
+    /// Returns whether the program has ended by an abort that the scenario allows.
+    pub(crate) fn has_aborted_on_purpose(&self) -> bool {
+        self.failure.is_none() && self.life.ended.is_some_and(|ended| ended.is_allowed_abort)
     }
 
     /// Returns whether a step has ended the program, and its automatic restart is still to come.
