@@ -91,7 +91,7 @@ pub(crate) struct Arguments {
         hide_short_help = true
     )]
     pub(super) always: bool,
-    /// The number of parallel runs [default: by the number of processors; 1 with --check]
+    /// The most runs at once [default: by the number of processors; 1 with --check]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024), help_heading = "Histories", hide_short_help = true)]
     jobs: Option<u16>,
     /// A run hangs if it stands still for this real time; a number is seconds [default: 30; with --real, 600]

@@ -78,6 +78,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let runner = HistoryRunner::new(
         run_options,
         options.timeout,
+        options.jobs,
         Arc::clone(&interrupt),
         |notice| progress::report(notice),
     );

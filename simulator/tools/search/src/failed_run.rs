@@ -6,7 +6,7 @@ use quorate_timeline::{ListedStep, Synopsis};
 
 use crate::command;
 use crate::histories::History;
-use crate::signature::signature;
+use crate::signature::{message, signature};
 
 /// The number of last lines of output that an error about a run quotes.
 const LAST_LINES: usize = 20;
@@ -88,10 +88,28 @@ impl FailedRun {
     /// Returns the message of the failed program or command, without the words that differ from run
     /// to run, such as process ids. The search compares these texts to recognize the same bug.
     pub(crate) fn signature(&self) -> String {
+        signature(self.failed_output())
+    }
+
+    fn failed_output(&self) -> &str {
         match (self.program_at_fault(), &self.first_failed_check().command) {
-            (Some(program), _) => signature(&program.last_line),
-            (None, Some(command)) => signature(&command.output),
-            (None, None) => String::new(),
+            (Some(program), _) => &program.last_line,
+            (None, Some(command)) => &command.output,
+            (None, None) => "",
+        }
+    }
+
+    /// Returns whether this run has failed with the message of `known`, and with any crash at the
+    /// same place.
+    pub(crate) fn has_symptom_of(&self, known: &Self) -> bool {
+        self.signature() == known.signature() && self.crash_site() == known.crash_site()
+    }
+
+    /// Returns the failure and the first line of its message.
+    pub(crate) fn headline(&self) -> String {
+        match message(self.failed_output()).lines().next() {
+            Some(line) => format!("{}: {}", self.failure, line.trim()),
+            None => self.failure.to_string(),
         }
     }
 

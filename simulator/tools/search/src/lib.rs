@@ -18,7 +18,8 @@
 //! | [`runner`] | runs one history, and returns its verdict |
 //! | `failed_run` | pairs a history with a failed verdict |
 //! | `explore` | runs many histories in parallel |
-//! | `reduce` | shrinks, replays and confirms a failure |
+//! | `reduce` | shrinks and replays a failure |
+//! | `confirm` | tries a find on real daemons |
 //! | `shortcuts` | makes the runs of shrinking cheaper |
 //! | [`stored`] | decides what a stored find and the present command each contribute to a run |
 //! | `retry` | runs a stored history with other seeds and timings |
@@ -33,6 +34,7 @@
 pub mod base_scenario;
 mod campaign;
 mod command;
+mod confirm;
 mod context;
 mod error;
 mod explore;
@@ -55,6 +57,7 @@ pub mod stored;
 mod time_limit;
 
 pub use campaign::Campaign;
+pub use confirm::Confirmation;
 pub use error::SearchError;
 pub use failed_run::{FailedRun, synopsis_of};
 pub use find::description::Description;
@@ -65,5 +68,5 @@ pub use observer::{Activity, Event, Observer, Progress};
 pub use options::{Options, Shard};
 pub use retry::Passed;
 pub use search::Search;
-pub use statistics::{Confirmation, Explored, Replays};
+pub use statistics::{Explored, Replays};
 pub use time_limit::TimeLimit;

@@ -1,9 +1,10 @@
 //! Defines how a search reports its progress and its results to the command, which prints them.
 
+use crate::confirm::Confirmation;
 use crate::failed_run::FailedRun;
 use crate::find::Find;
 use crate::histories::{Generator, History};
-use crate::statistics::{Confirmation, Explored, Replays};
+use crate::statistics::{Explored, Replays};
 
 /// Shows the progress of a search to the user. Several threads call it at once.
 pub trait Observer: Sync {

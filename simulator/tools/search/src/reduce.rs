@@ -1,4 +1,4 @@
-//! Shrinks a history that fails, replays the result, and tries it on real daemons.
+//! Shrinks a history that fails, and replays the result.
 //!
 //! To *shrink* a history (a scenario with random steps) is to remove the steps that its failure
 //! does not need. A history is *seeded* if its threads are scheduled from a seed, so that its runs
@@ -13,29 +13,23 @@
 
 use std::ffi::OsString;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::time::Duration;
 
-use anyhow::anyhow;
-use quorate_scenario::{Failure, Scenario, Schedule, Timeliness, Verdict};
+use quorate_scenario::{Timeliness, Verdict};
 
 use crate::context::Context;
 use crate::error::SearchError;
 use crate::failed_run::FailedRun;
-use crate::histories::{History, RunSettings, shrink, shrink_losses, without_triggers};
+use crate::histories::{History, shrink, shrink_losses, without_triggers};
 use crate::observer::{Activity, Event, Progress};
 use crate::parallel;
 use crate::runner::IsObsolete;
 use crate::shortcuts::{self, Shortcuts};
-use crate::statistics::{Confirmation, Replays};
+use crate::statistics::Replays;
 
 /// How often a failure is replayed, to see how reliably it appears.
 const REPLAYS: usize = 10;
 /// How often a failure is replayed if each run takes long, because it hangs or uses real daemons.
-const SLOW_REPLAYS: usize = 3;
-
-/// The least time that a run gets before it counts as hanging, when `--confirm` repeats a simulated
-/// failure on real corosync daemons. A longer `--timeout` takes precedence.
-const REAL_TIMEOUT: Duration = Duration::from_secs(600);
+pub(crate) const SLOW_REPLAYS: usize = 3;
 
 /// Says how closely the failure of a shortened scenario must match the original failure to count as
 /// the same bug.
@@ -161,11 +155,8 @@ impl Shrinker<'_> {
         is_obsolete: IsObsolete<'_>,
     ) -> Result<Option<FailedRun>, SearchError> {
         let known = &*self.found;
-        let has_symptom = |failed: &FailedRun| {
-            self.likeness == Likeness::Failure
-                || (failed.signature() == known.signature()
-                    && failed.crash_site() == known.crash_site())
-        };
+        let has_symptom =
+            |failed: &FailedRun| self.likeness == Likeness::Failure || failed.has_symptom_of(known);
         let Evidence {
             mut failures,
             mut runs,
@@ -342,71 +333,20 @@ fn fails_like(
 /// Replays a failing history several times, and counts how often the same failure appears.
 pub(crate) fn replay(cx: Context<'_>, found: &FailedRun) -> Result<Replays, SearchError> {
     let runs = if found.hangs() { SLOW_REPLAYS } else { REPLAYS };
-    let replays = count_failures(cx.for_failure(found), found, runs)?;
-    cx.observer.notify(Event::Replayed(replays));
-    Ok(replays)
-}
-
-/// Runs a failing history on real daemons, and counts how often the same failure appears.
-pub(crate) fn confirm(cx: Context<'_>, found: &FailedRun) -> Result<Confirmation, SearchError> {
-    let scenario = found.history.scenario();
-    let scenario = scenario.map_err(|error| anyhow!(error.render()))?;
-    let confirmation = if let Some(part) = simulated_only(&scenario, &found.failure) {
-        Confirmation::SimulatedOnly(part)
-    } else {
-        // Ignore the timeout of the stored find, which is too short for real daemons.
-        let settings = RunSettings {
-            timeout: None,
-            ..found.history.settings().clone()
-        };
-        let found = &FailedRun {
-            history: found.history.clone().with_settings(settings),
-            ..found.clone()
-        };
-        let timeout = cx.options.timeout.max(REAL_TIMEOUT);
-        let real = Context {
-            runner: &cx.runner.with(vec!["--real".into()], timeout),
-            jobs: 1,
-            ..cx
-        };
-        match count_failures(real, found, SLOW_REPLAYS) {
-            Ok(replays) => Confirmation::Tried(replays),
-            Err(SearchError::Broken(reason)) => Confirmation::Broken(format!("{reason:#}")),
-            Err(error) => return Err(error),
-        }
-    };
-    cx.observer.notify(Event::Confirmed(&confirmation));
-    Ok(confirmation)
-}
-
-/// Returns why `failure` cannot be reproduced on real corosync daemons: the name of a feature that
-/// it needs and that only the simulator has, such as `stalls`. Returns `None` if real daemons can
-/// try the scenario.
-fn simulated_only(scenario: &Scenario, failure: &Failure) -> Option<String> {
-    match failure {
-        Failure::Misuse { misuse, .. } => {
-            Some(format!("the check that a program {}", misuse.rule()))
-        }
-        Failure::ClusterInvariant => Some("the check of the cluster's invariants".to_owned()),
-        _ if scenario.schedule == Schedule::SeededWithStalls => Some("stalls".to_owned()),
-        _ if scenario.has_slow_children => Some("slow_children".to_owned()),
-        _ => scenario.simulated_only().map(|part| part.key),
-    }
-}
-
-/// Runs a failing history `runs` times, and counts the runs that show the same failure.
-fn count_failures(cx: Context<'_>, found: &FailedRun, runs: usize) -> Result<Replays, SearchError> {
     let progress = cx.observer.begin(None);
     let failures = AtomicUsize::new(0);
     // No attempt yields a value, so all `runs` take place.
-    parallel::first(cx, runs, |_, is_obsolete| {
+    parallel::first(cx.for_failure(found), runs, |_, is_obsolete| {
         let failed = fails_like(cx, &found.history, &[], found, is_obsolete)?;
         failures.fetch_add(failed.is_some().into(), Relaxed);
         progress.advance(Activity::Replaying(runs));
         Ok(None::<()>)
     })?;
-    Ok(Replays {
+    drop(progress);
+    let replays = Replays {
         failed: failures.into_inner(),
         runs,
-    })
+    };
+    cx.observer.notify(Event::Replayed(replays));
+    Ok(replays)
 }

@@ -2,6 +2,7 @@
 //! confirming.
 
 use crate::campaign::Campaign;
+use crate::confirm::confirm;
 use crate::context::Context;
 use crate::error::SearchError;
 use crate::explore::explore;
@@ -112,7 +113,7 @@ impl<'a> Search<'a> {
             return Ok(());
         };
         if cx.options.confirms {
-            reduce::confirm(cx, found)?;
+            confirm(cx, found)?;
         }
         cx.observer.notify(Event::Reduced(found));
         save_node_files(cx, found)
@@ -144,7 +145,7 @@ impl<'a> Search<'a> {
         let found = self.found.insert(found);
         cx.observer.notify(Event::RetryFailed(found));
         if cx.options.confirms {
-            reduce::confirm(cx, found)?;
+            confirm(cx, found)?;
         }
         save_node_files(cx, found)
     }

@@ -13,18 +13,23 @@
 /// The number of words after which a signature is cut off.
 const MAX_WORDS: usize = 12;
 
-/// Reduces the output of a failure to the words that are the same in every run. The words come from
-/// the message of a Python traceback, or else from the first line that has a word without digits.
-/// Words with digits become `#`, and equal neighbours count once.
-pub(crate) fn signature(text: &str) -> String {
-    let has_digit = |word: &str| word.contains(|letter: char| letter.is_ascii_digit());
+fn has_digit(word: &str) -> bool {
+    word.contains(|letter: char| letter.is_ascii_digit())
+}
+
+/// Returns the part of a failure's output that says what is wrong: the message of a Python
+/// traceback, or else the first line that has a word without digits.
+pub(crate) fn message(text: &str) -> &str {
     let first_line = text
         .lines()
         .find(|line| !line.split_whitespace().all(has_digit));
-    let words = python_message(text)
-        .or(first_line)
-        .unwrap_or_default()
-        .split_whitespace();
+    python_message(text).or(first_line).unwrap_or_default()
+}
+
+/// Reduces the [`message`] in the output of a failure to the words that are the same in every run.
+/// Words with digits become `#`, and equal neighbours count once.
+pub(crate) fn signature(text: &str) -> String {
+    let words = message(text).split_whitespace();
     let mut words = Vec::from_iter(words.map(|word| if has_digit(word) { "#" } else { word }));
     words.dedup();
     words[..words.len().min(MAX_WORDS)].join(" ")

@@ -58,34 +58,8 @@ pub struct Replays {
     pub runs: usize,
 }
 
-/// The result of `--confirm`, which tries a simulated find on real daemons.
-#[derive(Clone, Debug)]
-pub enum Confirmation {
-    /// The find has run on real daemons, with the given numbers of runs and failures.
-    Tried(Replays),
-    /// The find cannot run on real daemons, because it needs the named feature of the simulation.
-    SimulatedOnly(String),
-    /// The real daemons could not run, for the given reason.
-    Broken(String),
-}
-
 impl fmt::Display for Replays {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {} replays failed", self.failed, self.runs)
-    }
-}
-
-impl fmt::Display for Confirmation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Tried(Replays { failed, runs }) => {
-                write!(f, "{failed} of {runs} runs on real daemons failed")
-            }
-            Self::SimulatedOnly(key) => write!(
-                f,
-                "not tried on real daemons: only the simulation has {key}"
-            ),
-            Self::Broken(reason) => write!(f, "not tried on real daemons: {reason}"),
-        }
     }
 }

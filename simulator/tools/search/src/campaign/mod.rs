@@ -27,6 +27,7 @@ use std::{fs, io};
 use anyhow::{Context as _, anyhow, bail};
 use quorate_scenario::find_files::SCENARIO;
 
+use crate::confirm::{Confirmation, confirm};
 use crate::context::Context;
 use crate::error::SearchError;
 use crate::failed_run::FailedRun;
@@ -38,7 +39,7 @@ use crate::histories::Generator;
 use crate::identity::Identity;
 use crate::observer::Event;
 use crate::reduce::{self, Likeness};
-use crate::statistics::{Confirmation, Replays};
+use crate::statistics::Replays;
 use crate::stored::Given;
 
 /// The collection of saved failing scenarios (finds) in the directory of `--finds`. A search runs
@@ -378,7 +379,7 @@ impl Campaign {
         if !cx.options.confirms || find.description.real.is_some() {
             return Ok(());
         }
-        match self.spend(cx, |cx| reduce::confirm(cx, found))? {
+        match self.spend(cx, |cx| confirm(cx, found))? {
             None | Some(Confirmation::Broken(_)) => Ok(()),
             Some(confirmation) => {
                 let find = &mut self.finds[index];

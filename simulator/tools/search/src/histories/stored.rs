@@ -46,6 +46,22 @@ impl History {
         self.base.is_complete && self.base_scenario().checks().next().is_some()
     }
 
+    /// Returns the user's scenario alone, or `None` if this history adds no step to it. Where the
+    /// number of the user's steps is unknown, they end at the first step with an operation.
+    pub(crate) fn without_generated_steps(&self) -> Option<Self> {
+        if !self.base.is_complete {
+            return (!self.is_empty()).then(|| self.up_to(0));
+        }
+        let scenario = self.base_scenario();
+        let first_operation = || scenario.steps.iter().position(|it| it.operation.is_some());
+        let own = self.own_steps().or_else(first_operation)?;
+        let mut table = self.base.table.clone();
+        let steps = table.get_mut("step")?.as_array_mut()?;
+        steps.drain(own.min(steps.len())..).next()?;
+        let own = Self::complete(&table, Some(own)).ok()?;
+        Some(own.with_settings(self.settings().clone()))
+    }
+
     pub(crate) fn with_settings(mut self, settings: RunSettings) -> Self {
         Arc::make_mut(&mut self.base).settings = settings;
         self

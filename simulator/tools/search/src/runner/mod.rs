@@ -2,6 +2,7 @@
 //! exactly what the search saw, and a program that damages its host process ends only one run.
 
 mod interrupt;
+mod places;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -24,6 +25,7 @@ use quorate_programs::{Tail, launch, sweep};
 use quorate_scenario::{Check, Timeliness, Verdict};
 
 pub use interrupt::Interrupt;
+use places::Places;
 
 use crate::error::SearchError;
 use crate::failed_run::last_lines;
@@ -67,6 +69,7 @@ pub struct HistoryRunner {
     options: Vec<OsString>,
     timeout: Duration,
     interrupt: Arc<Interrupt>,
+    places: Arc<Places>,
     /// A lock that parallel runs share. A run that must have the machine to itself takes the lock
     /// exclusively.
     machine: RwLock<()>,
@@ -82,10 +85,11 @@ pub struct HistoryRunner {
 
 impl HistoryRunner {
     /// Creates a runner that passes `options` to each `quorate run`. `timeout` is the real time
-    /// after which a run counts as hanging.
+    /// after which a run counts as hanging. At most `jobs` runs take place at once.
     pub fn new(
         options: Vec<OsString>,
         timeout: Duration,
+        jobs: usize,
         interrupt: Arc<Interrupt>,
         show_notice: fn(&str),
     ) -> Self {
@@ -93,6 +97,7 @@ impl HistoryRunner {
             options,
             timeout,
             interrupt,
+            places: Arc::new(Places::new(jobs)),
             machine: RwLock::new(()),
             long_runs: Mutex::default(),
             show_notice,
@@ -101,11 +106,14 @@ impl HistoryRunner {
     }
 
     /// Returns a second runner that passes other `options` to `quorate run` and has another
-    /// `timeout`, for example to repeat a simulated failure on real daemons. The same signals
-    /// interrupt both runners.
+    /// `timeout`, for example to repeat a simulated failure on real daemons. Both runners
+    /// share their jobs, and the same signals interrupt them.
     pub fn with(&self, options: Vec<OsString>, timeout: Duration) -> Self {
         let interrupt = Arc::clone(&self.interrupt);
-        Self::new(options, timeout, interrupt, self.show_notice)
+        Self {
+            places: Arc::clone(&self.places),
+            ..Self::new(options, timeout, 0, interrupt, self.show_notice)
+        }
     }
 
     /// Returns how many runs have passed only with more real time than `--timeout`.
@@ -164,7 +172,7 @@ impl HistoryRunner {
         options: &[OsString],
         is_obsolete: IsObsolete<'_>,
     ) -> Result<Verdict, SearchError> {
-        self.ensure_wanted(is_obsolete)?;
+        let _place = self.places.take(|| self.ensure_wanted(is_obsolete))?;
         // Write the scenario's text. `directory` goes first, because TOML needs top-level keys
         // before any table.
         let mut scenario = history.to_toml();
@@ -198,6 +206,10 @@ impl HistoryRunner {
             if is_new {
                 (self.show_notice)(notice);
             }
+        }
+        for place in verdict.checks.iter_mut().flat_map(|check| &mut check.place) {
+            place.file.clone_from(&history.base_scenario().file);
+            place.line = None;
         }
         verdict.output = printed;
         record_random_steps(history, &mut verdict);
