@@ -1,1 +1,0 @@
-../../a4977af/programs/locker.c

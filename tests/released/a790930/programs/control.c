@@ -1,1 +1,0 @@
-../../77765fc/programs/control.c
