@@ -54,7 +54,7 @@ wheel: $(VENV) ## build the Python package with the command in build/dist
 
 # Test the packages in a chroot; requires root and debootstrap.
 check-deb: deb
-	PROFILE=$(PACKAGE_PROFILE) tests/packaging/deb.sh
+	PROFILE=$(PACKAGE_PROFILE) tests/packaging/deb/check.sh
 
 # Install the packages under a running cluster in a virtual machine; requires root and x86-64.
 check-booted: deb

@@ -16,7 +16,7 @@ fn c_test_needs_only_the_directory() {
     // The shell stands in for pkg-config, which need not be installed.
     let script = r#"diff -r source/include out/include
         eval "$(sed -En '/^[a-z]+=/p; s/^(Libs|Cflags): (.*)/\1="\2"/p' out/lib/pkgconfig/quorate.pc)"
-        cc source/tests/packaging/control_program.c $Cflags $Libs
+        cc source/tests/packaging/programs/control.c $Cflags $Libs
         env -i LD_PRELOAD=$preload ./a.out"#;
     assert_eq!(shell.expect(script, 0, &[]), "3 1 3 3 3 1\n");
 }

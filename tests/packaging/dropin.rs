@@ -36,7 +36,7 @@ fn programs_start_without_library_path() {
     shell.expect("quorate export 'with space'", 0, &[]);
     for directory in ["with space/lib/pkgconfig", "source/build/pkgconfig"] {
         let script = format!(
-            r#"eval "cc source/tests/packaging/ncs_program.c $(PKG_CONFIG_LIBDIR='{directory}' pkg-config --cflags --libs ncssdk)"
+            r#"eval "cc source/tests/packaging/programs/ncs.c $(PKG_CONFIG_LIBDIR='{directory}' pkg-config --cflags --libs ncssdk)"
             env -i ./a.out"#
         );
         shell.expect(&script, 0, &["2 9 9 9 9 9 9 9 9 9\n"]);

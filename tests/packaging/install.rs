@@ -141,43 +141,43 @@ fn programs_compile_and_run(prefix: &Path) {
     for (packages, source, expected, linking) in [
         (
             &["libvotequorum >= 3.1", "libcorosync_common"][..],
-            "votequorum_program.c",
+            "programs/votequorum.c",
             "7 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9\n",
             &["", "-static"][..],
         ),
         (
             &["libquorum >= 3.1"],
-            "quorum_program.c",
+            "programs/quorum.c",
             "7 9 9 9 9 9 9 9 9\n",
             &["", "-static"],
         ),
         (
             &["libcmap >= 3.1"],
-            "cmap_program.c",
+            "programs/cmap.c",
             "7 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9\n",
             &["", "-static"],
         ),
         (
             &["libcfg >= 3.1"],
-            "cfg_program.c",
+            "programs/cfg.c",
             "7 9 9 9 9 9 9 9 9 9 9 9 9 9 9\n",
             &["", "-static"],
         ),
         (
             &["libcpg >= 3.1"],
-            "cpg_program.c",
+            "programs/cpg.c",
             "7 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 9 1 1\n",
             &["", "-static"],
         ),
         (
             &["ncssdk"],
-            "ncs_program.c",
+            "programs/ncs.c",
             "2 9 9 9 9 9 9 9 9 9\n",
             &["", "-static"],
         ),
-        (&["corosync >= 3.1"], "names.c", "", &[""]),
+        (&["corosync >= 3.1"], "headers/names.c", "", &[""]),
         // It finds the command that was installed with it.
-        (&["quorate"], "control_program.c", "3 1 3 3 3 1\n", &[""]),
+        (&["quorate"], "programs/control.c", "3 1 3 3 3 1\n", &[""]),
     ] {
         for linking in linking {
             let program = build_with_pkg_config(prefix, packages, source, linking);
@@ -225,7 +225,7 @@ fn pkg_config_names_build_tree() {
     let program = scratch.path().join("program");
     output_of(
         Command::new("cc")
-            .arg(root.join("tests/packaging/ncs_program.c"))
+            .arg(root.join("tests/packaging/programs/ncs.c"))
             .args(flags.split_whitespace())
             .arg("-o")
             .arg(&program),

@@ -14,17 +14,23 @@ fn header_accepts_types_of_program() {
     let [warnings @ .., _] = PEDANTIC;
     for own in ["-DNCS_OWN_TYPES", "-DOWN_TYPES_ALIKE"] {
         let flags = [&warnings[..], &["-Werror", own]].concat();
-        compile("cc", "-std=c11", "ncs_program.c", &flags, &include);
-        compile("c++", "-std=c++17", "ncs_program.c", &flags, &include);
+        compile("cc", "-std=c11", "programs/ncs.c", &flags, &include);
+        compile("c++", "-std=c++17", "programs/ncs.c", &flags, &include);
     }
     let flags = [&PEDANTIC[..], &["-DNCS_OWN_TYPES"]].concat();
-    compile("cc", "-std=c99", "ncs_program.c", &flags, &include);
+    compile("cc", "-std=c99", "programs/ncs.c", &flags, &include);
 }
 
 #[quorate_testkit::test("build cc c++")]
 fn layout() {
     let include = source_root().join("include");
-    compile("cc", "-std=gnu11", "ncs_layout.c", &PEDANTIC, &include);
+    compile(
+        "cc",
+        "-std=gnu11",
+        "headers/ncs_layout.c",
+        &PEDANTIC,
+        &include,
+    );
 }
 
 /// The comment before every declaration says whether it is Novell's or ours.

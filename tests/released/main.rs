@@ -12,7 +12,8 @@ use serde_json::Value;
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
     let root = source_root().join("tests/released");
-    for name in read(&root.join("releases")).lines() {
+    for line in read(&root.join("releases")).lines() {
+        let (name, _commit) = line.split_once(' ').expect("a version and a commit");
         let release = root.join(name);
         for commands in files(&release.join("commands")) {
             let group = commands.file_name().expect("a file has a name");

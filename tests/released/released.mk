@@ -7,7 +7,7 @@ add-release:
 	tests/released/add.sh "$(COMMIT)"
 
 # The trees of the releases from which check-ncs-upgrade upgrades libncssdk.
-RELEASE_TREES := $(addprefix $(abspath $(BUILD))/,$(shell sed -n '/539228f/,$$p' tests/released/releases))
+RELEASE_TREES := $(addprefix $(abspath $(BUILD))/,$(shell sed -n '/^0.1.0d /,$$s/.* //p' tests/released/releases))
 LAST_RELEASE := $(lastword $(RELEASE_TREES))
 
 $(RELEASE_TREES:%=%/Makefile):

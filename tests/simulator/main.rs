@@ -24,7 +24,7 @@ fn main() -> ExitCode {
 
 #[quorate_testkit::test_table]
 fn files(suite: &mut Suite) {
-    for test in test_files::TestFile::all() {
+    for test in test_files::TestFile::below("".as_ref()) {
         suite.test_with(&test.name(), &test.needs(), move || test.run());
     }
 }

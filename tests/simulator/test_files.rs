@@ -1,7 +1,7 @@
 //! Runs the files that are tests by themselves. Each runs in a copy of its directory.
 //!
 //! * `quorate run` runs each `scenarios/*.toml`. By default the run must pass without a warning.
-//! * `bash -e` runs each `scripts/*.sh`, with the helpers of `scripts/functions.sh`. If the script
+//! * `bash -e` runs each `*.test.sh`, beside the files of `tests/support/scripts`. If the script
 //!   defines functions `case_NAME`, each is a test of its own, and runs after the rest of the script.
 //!
 //! Comments at the start of a line say more:
@@ -14,35 +14,40 @@
 //! | `# prints: TEXT` | a part of the output; there may be several such lines |
 
 use std::fs;
+use std::path::{Path, PathBuf};
 
 use quorate_testkit::{Requirements, Shell, source_root};
+
+const SUITE: &str = "tests/simulator";
+const SCRIPT: &str = ".test.sh";
 
 /// What `functions.sh` and most scripts use.
 const SCRIPTS_NEED: &str = "user-namespaces addr2line cc corosync python3 corosync/quorum.h";
 
 pub(crate) struct TestFile {
-    directory: &'static str,
-    file: String,
+    /// The path below `tests/simulator`.
+    path: PathBuf,
     text: String,
     case: Option<String>,
 }
 
 impl TestFile {
-    pub(crate) fn all() -> Vec<Self> {
+    /// Returns the tests in a directory of `tests/simulator`, and in those below it.
+    pub(crate) fn below(directory: &Path) -> Vec<Self> {
         let mut tests = Vec::new();
-        for (directory, extension) in [("scenarios", ".toml"), ("scripts", ".sh")] {
-            let path = source_root().join("tests/simulator").join(directory);
-            for entry in fs::read_dir(path).expect("the directory exists").flatten() {
-                let file = entry.file_name().to_string_lossy().into_owned();
-                if file.ends_with(extension) && file != "functions.sh" {
-                    let text = fs::read_to_string(entry.path()).expect("a test is text");
-                    tests.extend(cases_of(&text).into_iter().map(|case| Self {
-                        directory,
-                        file: file.clone(),
-                        text: text.clone(),
-                        case,
-                    }));
-                }
+        let entries = fs::read_dir(source_root().join(SUITE).join(directory));
+        for entry in entries.expect("the directory exists").flatten() {
+            let path = directory.join(entry.file_name());
+            let is_scenario = directory == Path::new("scenarios") && has_end(&path, ".toml");
+            if entry.path().is_dir() {
+                tests.extend(Self::below(&path));
+            } else if is_scenario || has_end(&path, SCRIPT) {
+                let text = fs::read_to_string(entry.path()).expect("a test is text");
+                tests.extend(cases_of(&text).into_iter().map(|case| Self {
+                    path: path.clone(),
+                    text: text.clone(),
+                    case,
+                }));
             }
         }
         tests.sort_by_key(Self::name);
@@ -50,13 +55,9 @@ impl TestFile {
     }
 
     pub(crate) fn name(&self) -> String {
-        let case = self.case.as_ref().map(|case| format!("/{case}"));
-        format!(
-            "{}/{}{}",
-            self.directory,
-            self.file,
-            case.unwrap_or_default()
-        )
+        let mut name = self.path.display().to_string().replace(SCRIPT, "");
+        name.extend(self.case.as_ref().map(|case| format!("/{case}")));
+        name
     }
 
     pub(crate) fn needs(&self) -> Requirements {
@@ -69,22 +70,26 @@ impl TestFile {
     }
 
     pub(crate) fn run(&self) {
-        let directory = format!("tests/simulator/{}", self.directory);
+        let path = self.path.display().to_string();
+        let (directory, file) = path.rsplit_once('/').expect("a test is in a directory");
+        let directory = format!("{SUITE}/{directory}");
         let shell = Shell::with_inputs(&directory, &self.comments("before").join("\n"));
         let status = match self.comments("status")[..] {
             [] => 0,
             [status] => status.parse().expect("`# status:` is followed by a number"),
-            _ => panic!("{} has several lines `# status:`", self.file),
+            _ => panic!("{path} has several lines `# status:`"),
         };
         let parts = self.comments("prints");
         if self.is_script() {
-            let (source, file) = (source_root(), &self.file);
-            let mut script = format!("SOURCE={source:?}; . ./functions.sh; . ./{file}");
+            let mut script = format!(
+                "SOURCE={:?}; cp \"$SOURCE\"/tests/support/scripts/* .; . ./functions.sh; . ./{file}",
+                source_root()
+            );
             script.extend(self.case.as_ref().map(|case| format!("; case_{case}")));
             shell.expect(&script, status, &parts);
             return;
         }
-        let command = format!("quorate run --quiet --scenario {}", self.file);
+        let command = format!("quorate run --quiet --scenario {file}");
         let output = shell.expect(&command, status, &parts);
         for warning in output
             .lines()
@@ -96,7 +101,7 @@ impl TestFile {
     }
 
     fn is_script(&self) -> bool {
-        self.file.ends_with(".sh")
+        has_end(&self.path, SCRIPT)
     }
 
     /// Returns the value of each line `# KEY: VALUE`.
@@ -105,6 +110,10 @@ impl TestFile {
         let values = self.text.lines().filter_map(|it| it.strip_prefix(&prefix));
         values.map(str::trim).collect()
     }
+}
+
+fn has_end(path: &Path, end: &str) -> bool {
+    path.to_string_lossy().ends_with(end)
 }
 
 /// Returns the name of each function `case_NAME` in a script, or one `None` if there is none.

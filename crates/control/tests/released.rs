@@ -67,7 +67,8 @@ fn send_every_request(mut client: Client, config: Vec<u8>) {
 #[test]
 fn client_with_released_server_sends_every_request() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released");
-    for name in read(&root.join("releases")).lines() {
+    for line in read(&root.join("releases")).lines() {
+        let (name, _commit) = line.split_once(' ').unwrap();
         let release = root.join(name);
         let directory = std::env::temp_dir().join(format!("quorate-{name}-{}", std::process::id()));
         DirBuilder::new().mode(0o700).create(&directory).unwrap();

@@ -5,7 +5,7 @@ use std::fs;
 use quorate_testkit::compile::make;
 use quorate_testkit::{Requirements, Shell, Suite, source_root};
 
-const GUIDE: &str = include_str!("../../docs/callbacks.md");
+const GUIDE: &str = include_str!("../../../docs/callbacks.md");
 
 #[quorate_testkit::test_table]
 fn cases(suite: &mut Suite) {
@@ -105,7 +105,7 @@ fn mistakes_fail_with_their_cause() {
     let shell = example();
     shell.expect(&format!("{export}; mv monitor.c correct.c"), 0, &[]);
     let mut failures = 0;
-    let mistakes = fs::read_dir(source_root().join("tests/packaging/mistakes"));
+    let mistakes = fs::read_dir(source_root().join("tests/packaging/callbacks_guide/mistakes"));
     for mistake in mistakes.expect("the directory exists").flatten() {
         let edit = fs::read_to_string(mistake.path()).expect("the script is text");
         shell.write("mistake.sed", &edit);

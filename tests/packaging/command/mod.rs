@@ -83,10 +83,10 @@ fn works_from_archive_with_its_libraries() {
     let quorate = scratch.path().join("a b:c/bin/quorate");
     does_its_job(&quorate);
     for (source, library, expected) in [
-        ("ncs_program", "ncssdk", "2 9 9 9 9 9 9 9 9 9\n"),
-        ("control_program", "quorate", "3 1 3 3 3 1\n"),
+        ("ncs", "ncssdk", "2 9 9 9 9 9 9 9 9 9\n"),
+        ("control", "quorate", "3 1 3 3 3 1\n"),
     ] {
-        let program = CProgram::new(source).source(&format!("tests/packaging/{source}.c"));
+        let program = CProgram::new(source).source(&format!("tests/packaging/programs/{source}.c"));
         let copy = scratch.path().join(source);
         fs::copy(program.ours().link(library).build(), &copy).expect("it was built");
         let script = format!("\"$1\" run -q -- {}", copy.display());
@@ -117,7 +117,7 @@ fn runs_program_with_address_sanitizer() {
         "install-command",
         &[format!("PREFIX={}", scratch.path().display())],
     );
-    let program = CProgram::new("start").source("tests/simulator/commands/confinement/start.c");
+    let program = CProgram::new("start").source("tests/simulator/commands/all/confinement/start.c");
     let program = program
         .flag("-fsanitize=address")
         .link("votequorum")

@@ -6,7 +6,7 @@
 # The chroot's shell and dpkg-query expand what is in single quotes.
 # shellcheck disable=SC2016
 set -eu
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 # The mounts below disappear with this mount namespace.
 [ "${MOUNTS:-}" = own ] || MOUNTS=own exec unshare --mount "$0" "$@"
 
@@ -99,7 +99,7 @@ done
 # Packages start no daemons.
 printf '#!/bin/sh\nexit 101\n' > "$root/usr/sbin/policy-rc.d"
 chmod +x "$root/usr/sbin/policy-rc.d"
-cp tests/packaging/deb_cluster.sh "$root"
+cp tests/packaging/deb/cluster.sh "$root/deb_cluster.sh"
 # unshare(1) requires the root directory to be a mount point.
 mount --bind "$root" "$root"
 mount -t proc proc "$root/proc"
@@ -109,7 +109,7 @@ apt_install dpkg-dev gcc iproute2 libc6-dev pkg-config
 
 make -s install DESTDIR="$root" > /dev/null
 inside ldconfig
-cp tests/packaging/clients_program.c "$root"
+for file in tests/packaging/programs/*.c; do cp "$file" "$root/$(basename "$file" .c)_program.c"; done
 inside sh -c 'gcc -o /clients /clients_program.c \
     $(pkg-config --cflags --libs libcfg libcmap libcpg libquorum libvotequorum libcorosync_common)'
 expect "no package of corosync is installed" "$(inside dpkg-query -W | grep -c -E 'corosync|libqb')" 0
@@ -120,7 +120,6 @@ inside ldconfig
 lib=/lib/$(inside gcc -print-multiarch)
 original="$lib/libcfg.so.7 $lib/libcmap.so.4 $lib/libquorum.so.5 $lib/libvotequorum.so.8"
 ours="$lib/quorate/cfg/libcfg.so.7 $lib/quorate/cmap/libcmap.so.4 $lib/quorate/quorum/libquorum.so.5 $lib/quorate/votequorum/libvotequorum.so.8"
-cp tests/packaging/{votequorum,quorum,cmap,cfg,cpg}_program.c "$root"
 mkdir "$root/deb"
 cp build/deb/*.deb "$root/deb"
 rm -f "$root"/deb/*-dbgsym_*
@@ -167,7 +166,6 @@ expect "a program compiles with libquorum's development files" "$(inside /quorum
 expect "a program compiles with libcmap's development files" "$(inside /cmap)" "7$(printf ' 9%.0s' {1..37})"
 expect "a program compiles with libcfg's development files" "$(inside /cfg)" "7$(printf ' 9%.0s' {1..14})"
 expect "a program compiles with libcpg's development files" "$(inside /cpg)" "7$(printf ' 9%.0s' {1..16}) 1 1"
-cp tests/packaging/ncs_program.c "$root/ncs_program.c"
 inside sh -c 'gcc -o /ncs_program /ncs_program.c $(pkg-config --cflags --libs ncssdk)'
 expect "the SDK as well" "$(inside /ncs_program)" "2 9 9 9 9 9 9 9 9 9"
 cp --parents packaging/smoke-test.sh examples/{watcher.c,ncs_worker.c,partition.toml} "$root"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Part of deb.sh, which runs it in the chroot and in new network, mount and PID namespaces: starts corosync and
+# Part of check.sh, which runs it in the chroot and in new network, mount and PID namespaces: starts corosync and
 # Pacemaker on one node, and prints 1 once Pacemaker has quorum. The daemons end with the namespaces.
 set -eu
 [ $$ = 1 ] || { echo "$0: requires its own PID namespace" >&2; exit 1; }

@@ -55,16 +55,16 @@ pub(crate) fn compile(
 #[quorate_testkit::test("build cc c++")]
 fn compile_in_every_c_and_cxx_version() {
     let include = source_root().join("include");
-    compile("cc", "-ansi", "ncs_program.c", &PEDANTIC, &include);
+    compile("cc", "-ansi", "programs/ncs.c", &PEDANTIC, &include);
     for source in [
-        "votequorum_program.c",
-        "quorum_program.c",
-        "cmap_program.c",
-        "cfg_program.c",
-        "cpg_program.c",
-        "ncs_program.c",
-        "control_program.c",
-        "names.c",
+        "programs/votequorum.c",
+        "programs/quorum.c",
+        "programs/cmap.c",
+        "programs/cfg.c",
+        "programs/cpg.c",
+        "programs/ncs.c",
+        "programs/control.c",
+        "headers/names.c",
     ] {
         for standard in ["-std=c99", "-std=c11", "-std=c17", "-std=c2x", "-std=gnu17"] {
             compile("cc", standard, source, &PEDANTIC, &include);
@@ -80,11 +80,11 @@ fn compile_programs_of_original() {
     // Strictly standard C is more than the original's header offers.
     let include = crate::original_headers();
     for source in [
-        "votequorum_program.c",
-        "quorum_program.c",
-        "cmap_program.c",
-        "cfg_program.c",
-        "cpg_program.c",
+        "programs/votequorum.c",
+        "programs/quorum.c",
+        "programs/cmap.c",
+        "programs/cfg.c",
+        "programs/cpg.c",
     ] {
         for (compiler, standard) in [("cc", "-std=gnu11"), ("c++", "-std=gnu++17")] {
             let flags = ["-Wall", "-Wextra", "-Werror"];
@@ -135,7 +135,7 @@ fn compile_without_corosync_and_libqb() {
         let options = system_headers_without(&["corosync", "qb"], compiler, language, &scratch);
         let mut flags: Vec<&str> = options.iter().map(String::as_str).collect();
         flags.extend(PEDANTIC);
-        compile(compiler, standard, "names.c", &flags, &include);
+        compile(compiler, standard, "headers/names.c", &flags, &include);
         for header in HEADERS {
             let source = scratch.path().join("alone.c");
             fs::write(&source, format!("#include <corosync/{header}>\n"))
@@ -153,7 +153,7 @@ fn names_work_as_with_original() {
         for (compiler, language, standard) in
             [("cc", "c", "-std=gnu11"), ("c++", "c++", "-std=gnu++20")]
         {
-            for source in ["names.c", "handle_database.c"] {
+            for source in ["headers/names.c", "headers/handle_database.c"] {
                 output_of(
                     Command::new(compiler)
                         .args([
@@ -200,7 +200,7 @@ fn types_have_layout_of_original() {
         compile(
             "cc",
             "-std=gnu11",
-            "layout.c",
+            "headers/layout.c",
             &["-Wall", "-Wextra", "-Werror"],
             include,
         );
@@ -210,7 +210,7 @@ fn types_have_layout_of_original() {
 #[quorate_testkit::test(NEEDS)]
 fn common_functions() {
     let program = CProgram::new("common")
-        .source("tests/packaging/libcorosync_common.c")
+        .source("tests/packaging/headers/libcorosync_common.c")
         .link("corosync_common");
     let program = program.build();
     let [original, ours] = Library::BOTH.map(|library| {

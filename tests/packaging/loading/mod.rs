@@ -134,13 +134,13 @@ fn plugin_finds_cs_strerror() {
     output_of(
         Command::new("cc")
             .args(["-shared", "-fPIC", "-Wl,--as-needed"])
-            .arg(source_root().join("tests/packaging/plugin.c"))
+            .arg(source_root().join("tests/packaging/loading/plugin.c"))
             .args(flags.split_whitespace())
             .arg("-o")
             .arg(&plugin),
     );
     let program = CProgram::new("packaging-load-plugin")
-        .source("tests/packaging/load_plugin.c")
+        .source("tests/packaging/loading/load_plugin.c")
         .build();
     for library in Library::BOTH {
         let mut command = Command::new(&program);

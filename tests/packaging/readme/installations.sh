@@ -4,7 +4,7 @@
 # shellcheck disable=SC2317 # WAY names one of the functions
 set -eu
 [ "${OVERLAYS_OF:-}" = $$ ] || OVERLAYS_OF=$$ exec unshare --mount "$0" "$@"
-source=$(realpath "$(dirname "$0")/../..")
+source=$(realpath "$(dirname "$0")/../../..")
 built=${CARGO_TARGET_DIR:-$source/target}/release
 variables=(PATH=/usr/local/bin:/usr/bin:/bin)
 

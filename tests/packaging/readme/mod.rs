@@ -2,7 +2,7 @@
 
 use quorate_testkit::{Requirements, Shell, Suite, source_root};
 
-const README: &str = include_str!("../../README.md");
+const README: &str = include_str!("../../../README.md");
 
 /// The functions of `installations.sh`, and what each requires.
 const INSTALLATIONS: [(&str, &str); 8] = [
@@ -45,7 +45,7 @@ fn passes(installation: &str) {
         "readme.sh",
         format!("{compile}\n{}", block("sh\nLD_PRELOAD")),
     );
-    let script = source_root().join("tests/packaging/installations.sh");
+    let script = source_root().join("tests/packaging/readme/installations.sh");
     shell.expect(
         &format!("{script:?} {installation} readme.sh"),
         0,

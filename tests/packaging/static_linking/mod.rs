@@ -10,7 +10,9 @@ use crate::output_of;
 const PRINTED: &str = "1 CS_ERR_LIBRARY 1\n";
 
 fn source(name: &str) -> std::path::PathBuf {
-    source_root().join("tests/packaging/static").join(name)
+    source_root()
+        .join("tests/packaging/static_linking")
+        .join(name)
 }
 
 /// `rustc` as cargo runs it, and that of the nightly toolchain if there is one.
@@ -74,7 +76,7 @@ fn c_program_with_rust_library_runs() {
                 Command::new("cc")
                     .arg("-I")
                     .arg(source_root().join("include"))
-                    .arg(source("main.c"))
+                    .arg(source("c_program.c"))
                     .args(libraries)
                     .arg("-o")
                     .arg(&program),
@@ -89,7 +91,7 @@ fn rust_program_runs() {
     for compiler in compilers() {
         let scratch = Scratch::new("static");
         let program = scratch.path().join("program");
-        compile(&compiler, &source("main.rs"), &program, &[]);
+        compile(&compiler, &source("rust_program.rs"), &program, &[]);
         assert_runs(&program, &format!("{compiler:?}"));
     }
 }

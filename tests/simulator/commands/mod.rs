@@ -1,37 +1,14 @@
-//! The command `quorate`: a file for each subcommand, and for what all of them must handle.
+//! The command `quorate`: a directory for each subcommand, and `all` for what they share.
 
-mod check;
-pub(crate) mod check_advice;
-mod check_down;
-pub(crate) mod check_edit;
-mod check_table;
-mod check_texts;
+mod all;
+pub(crate) mod check;
 mod completions;
-mod confinement;
 mod ctl;
 mod env;
-mod environment;
-mod escapes;
 mod fence;
-mod files;
-mod help;
-mod leftovers;
-mod libraries;
-mod manual;
-mod older_daemons;
-mod outputs;
-mod processes;
-mod real;
 mod record;
-mod replay;
 mod run;
-mod run_clients;
-mod run_find;
-mod run_resources;
-mod run_warnings;
 mod search;
-mod search_finds;
-mod search_stored_finds;
 pub(crate) mod serve;
 mod timeline;
 pub(crate) mod watch;

@@ -9,7 +9,7 @@ use quorate_testkit::random::is_long;
 use quorate_testkit::{Shell, Suite};
 use serde_json::Value;
 
-use crate::commands::check_edit::{edit_json, with_edit};
+use crate::commands::check::from::{edit_json, with_edit};
 use crate::programs::qnetd;
 
 /// An edit, and a command that succeeds on node 1 only while the edit is in effect.

@@ -8,7 +8,7 @@ use quorate_testkit::command::{printed, quorate_command};
 use quorate_testkit::{Cluster, Node, Signal};
 use serde_json::{Value, json};
 
-use crate::commands::check_advice::REFUSED;
+use crate::commands::check::advice::REFUSED;
 use crate::programs::qnetd::{QnetdCluster, VOTES, VOTES_NOT};
 
 const NEEDS: &str = "cluster corosync-qdevice corosync-qnetd corosync-quorumtool setpriv";

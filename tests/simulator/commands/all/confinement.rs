@@ -67,7 +67,7 @@ impl Machine {
 
 fn abstract_socket(flag: &str) -> PathBuf {
     let program =
-        CProgram::new("abstract").source("tests/simulator/commands/confinement/abstract.c");
+        CProgram::new("abstract").source("tests/simulator/commands/all/confinement/abstract.c");
     program.flag(flag).build()
 }
 
@@ -116,7 +116,7 @@ fn pcs_reads_simulated_cluster() {
 
 #[quorate_testkit::test("cluster corosync-cmapctl")]
 fn every_exec_keeps_node_and_virtual_time() {
-    let start = CProgram::new("start").source("tests/simulator/commands/confinement/start.c");
+    let start = CProgram::new("start").source("tests/simulator/commands/all/confinement/start.c");
     let start = start.link("votequorum").build();
     let machine = Machine::new();
     let forms = "clearenv system popen execl execlp execle execv execvp execvpe execve fexecve SYS_execve SYS_execveat \

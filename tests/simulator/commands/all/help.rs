@@ -6,7 +6,7 @@ use quorate_testkit::command::{config, executable, printed};
 use quorate_testkit::{Shell, source_root};
 
 /// Runs a script with the command in PATH.
-pub(super) fn in_source_tree(script: &str) -> String {
+pub(crate) fn in_source_tree(script: &str) -> String {
     let mut command = Command::new("bash");
     let script = format!("PATH=$(dirname \"$0\"):$PATH\n{script}");
     command

@@ -5,7 +5,7 @@ use std::fs;
 use quorate_testkit::check_files::{DEVICE, File, LMS, check, texts};
 use quorate_testkit::command::{errors, printed, quorate};
 
-use super::check_edit::{assert_procedure, edit_json, with_edit};
+use super::from::{assert_procedure, edit_json, with_edit};
 
 #[quorate_testkit::test]
 fn table_starts_from_failures() {

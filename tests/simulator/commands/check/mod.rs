@@ -1,5 +1,11 @@
 //! `quorate check`.
 
+pub(crate) mod advice;
+mod down;
+pub(crate) mod from;
+mod table;
+mod texts;
+
 use std::fs;
 use std::process::Output;
 

@@ -7,7 +7,7 @@ use quorate_testkit::{CProgram, Shell};
 pub(super) fn shell() -> Shell {
     let shell = Shell::new("fault");
     let client = CProgram::new("client")
-        .source("tests/simulator/commands/client.c")
+        .source("tests/simulator/commands/run/client.c")
         .link("cpg")
         .link("quorum");
     std::os::unix::fs::symlink(client.build(), shell.path("client"))

@@ -1,5 +1,14 @@
 //! `quorate run`: exit status, reports and cleanup.
 
+mod clients;
+mod find;
+mod libraries;
+mod processes;
+mod real;
+mod replay;
+mod resources;
+mod warnings;
+
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;

@@ -197,7 +197,7 @@ fn deviation_from_recording_is_reported() {
 
 #[quorate_testkit::test("corosync-quorumtool")]
 fn clocks_show_recorded_date() {
-    let file = source_root().join("tests/simulator/commands/recordings/restart.jsonl");
+    let file = source_root().join("tests/simulator/commands/run/recordings/restart.jsonl");
     let file = file.to_str().expect("text");
     let program = "corosync-quorumtool -s > /dev/null; date -u +%FT%T";
     let output = quorate(&["--quiet", "--replay", file, "--", "sh", "-c", program]);
@@ -230,7 +230,7 @@ fn invalid_recording_is_rejected() {
 /// A deviation from the recording is a failure, and so is a program that does not connect again.
 #[quorate_testkit::test("corosync-quorumtool")]
 fn restarts_and_growth_are_reproduced() {
-    let recordings = source_root().join("tests/simulator/commands/recordings");
+    let recordings = source_root().join("tests/simulator/commands/run/recordings");
     for (name, expected) in [
         ("restart", "Quorate:          Yes"),
         ("restart_with_new_config", "Quorate:          No"),

@@ -2,7 +2,7 @@
 
 use quorate_testkit::Library;
 
-use super::run_clients::shell;
+use super::clients::shell;
 
 /// A command line that runs `quorate` with a small file system on this directory.
 fn with_small(directory: &str, size: &str, arguments: &str) -> String {

@@ -1,5 +1,8 @@
 //! `quorate search` finds a failing history, shrinks it and prints it as a scenario.
 
+mod finds;
+mod stored_finds;
+
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};

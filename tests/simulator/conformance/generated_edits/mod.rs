@@ -22,7 +22,7 @@ use quorate_testkit::{Random, Shell, Suite, source_root};
 use serde_json::Value;
 
 use super::check_edits::{check_on, run_on_real_daemons, running_nodes, verifications};
-use crate::commands::check_edit::{check_edit, with_edit};
+use crate::commands::check::from::{check_edit, with_edit};
 use crate::programs::qnetd;
 use generate::Edit;
 

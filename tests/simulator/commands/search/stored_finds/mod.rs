@@ -1,6 +1,6 @@
 //! Takes a find through its life, and counts the runs of each search.
 //!
-//! The directories `539228f` and `a4977af` hold what those releases have stored for [`FIRST_SEARCH`],
+//! The directories `0.1.0d` and `0.1.1` hold what those releases have stored for [`FIRST_SEARCH`],
 //! without the log and the pages.
 
 use quorate_testkit::{Requirements, Shell, Suite, source_root};
@@ -42,7 +42,7 @@ const LIFE: [(&str, &str, i32, usize, &str); 14] = [
 #[quorate_testkit::test_table]
 fn cases(suite: &mut Suite) {
     let needs = Requirements::of("cc corosync/quorum.h");
-    for release in [None, Some("539228f"), Some("a4977af")] {
+    for release in [None, Some("0.1.0d"), Some("0.1.1")] {
         let name = format!("find_gets_true_verdicts/{}", release.unwrap_or("new"));
         suite.test_with(&name, &needs, move || find_gets_true_verdicts(release));
     }
@@ -50,7 +50,7 @@ fn cases(suite: &mut Suite) {
 
 fn find_gets_true_verdicts(release: Option<&str>) {
     let shell = Shell::new("life");
-    let inputs = source_root().join("tests/simulator/commands/search_stored_finds");
+    let inputs = source_root().join("tests/simulator/commands/search/stored_finds");
     shell.expect(
         &format!("cp -r {inputs:?}/* .; cc -w -o service service.c -lquorum; echo broken > build"),
         0,

@@ -1,0 +1,11 @@
+//! What every subcommand must handle.
+
+mod confinement;
+mod environment;
+mod escapes;
+mod files;
+pub(super) mod help;
+mod leftovers;
+mod manual;
+mod older_daemons;
+mod outputs;
