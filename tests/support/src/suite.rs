@@ -24,6 +24,7 @@ use std::process::{Command, ExitCode};
 use std::thread;
 
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
+use nix::sys::signal::Signal;
 use parking_lot::Mutex;
 
 use crate::cluster::{Cluster, SharedClusters};
@@ -206,6 +207,10 @@ impl Suite {
     pub fn run(self) -> ExitCode {
         // A cluster then ends with the last test that uses it.
         drop(self.clusters);
+        // The programs of the tests would inherit what `nohup` or a shell's `&` has ignored.
+        for signal in [Signal::SIGHUP, Signal::SIGINT, Signal::SIGQUIT] {
+            quorate_real::signals::restore_default(signal);
+        }
         let conclusion = libtest_mimic::run(&self.arguments, self.tests);
         for (reason, names) in &mut *SKIPPED.lock() {
             names.sort();
