@@ -201,7 +201,7 @@ fn address_of_node_works_where_program_listens() {
 #[quorate_testkit::test("user-namespaces cc ip")]
 fn port_of_other_node_or_job_is_explained() {
     let shell = peers(PARTITION);
-    let explained = ["found port 7009 in use", "set `own_network = true`"];
+    let explained = ["found port 7009 in use", "needs `own_network = true`"];
     let program = "env QUORATE_NODE=9 ./peer tcp";
     isolated(
         &shell,

@@ -23,7 +23,7 @@ impl Scenario {
     ///
     /// # Errors
     ///
-    /// If a node is private, or has a host name without a known address.
+    /// If a node is private, or its address is unknown.
     pub fn own_addresses(&self) -> Result<Option<BTreeSet<IpAddr>>, OwnNetworkError> {
         if let Some(program) = self.programs.iter().find(|it| it.private.is_some()) {
             self.refuse_own_network(format!(
@@ -35,6 +35,9 @@ impl Scenario {
         let mut addresses = BTreeSet::new();
         for config in self.configs() {
             for node in config.nodes() {
+                if node.links().next().is_none() {
+                    self.refuse_own_network(format!("node {} has no address", node.id))?;
+                }
                 for (link, address) in node.links() {
                     if let Some(Address::Unresolved(name)) = config.address(node, link) {
                         self.refuse_own_network(format!(

@@ -337,11 +337,11 @@ impl Scenario {
     }
 
     /// Returns whether an exit status, as a shell shows it, stands for an abort that the scenario
-    /// allows. Such an exit counts as an excused error, and not as a crash.
+    /// allows. Such an exit counts as an excused error, unless `exit_code` expects it.
     #[must_use]
     pub fn allows_abort(&self, status: i32) -> bool {
         const ABORTED: i32 = 128 + 6;
-        status == ABORTED && self.allow.contains(&Allowed::Abort)
+        status == ABORTED && self.allow.contains(&Allowed::Abort) && self.exit_code != Some(ABORTED)
     }
 
     /// Returns whether any step or the table `[expect]` has an expectation about events or

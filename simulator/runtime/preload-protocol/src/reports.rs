@@ -26,7 +26,7 @@ pub const REPORTS: &str = "reports";
 /// |---|---|
 /// | `host ADDRESS` or `host NAME` | corosync.conf names this machine |
 /// | `machine NAMESPACE` | the cluster runs in this PID namespace |
-/// | `own network` | no other programs than the cluster's are at the local addresses |
+/// | `own network` | the cluster's network namespace reaches no other machine |
 pub const ADDRESSES: &str = "addresses";
 
 /// The file in the cluster's directory that lists the ports at which the cluster's programs listen.

@@ -72,14 +72,13 @@ impl Limit {
             ],
             Self::NodeAddress => [
                 "connections to the addresses of corosync.conf",
-                "simulated nodes have no addresses, and connections to a live cluster are refused; \
-                 `own_network = true` gives the nodes their addresses, and --real their names too",
+                "simulated nodes have no addresses without `own_network = true`, and connections to a \
+                 live cluster are refused; pass --real to give the nodes their host names too",
             ],
             Self::SharedPorts => [
                 "a network for each node",
-                "simulated nodes and the jobs of a search share this machine's ports, which outlast a \
-                 power cut; set `own_network = true` and let each node bind its own address, \
-                 or pass --real",
+                "simulated nodes share their ports, which outlast a power cut; let each node bind its \
+                 own address, which needs `own_network = true`, or pass --real",
             ],
             Self::OutsideServer => [
                 "answers from a server outside the run",

@@ -56,11 +56,10 @@ pub(crate) unsafe fn refuse_or_report(
         // Without the list, the address might be that of a live node, so fail the call.
         return Some(fail(error));
     }
-    // Refuse an address of corosync.conf, unless it is local and can lead only to the cluster.
+    // Refuse an address of corosync.conf, unless it can lead only to a program of the cluster.
     let is_configured = listed == Ok(true);
-    let is_ours =
-        || protocol.is_some_and(|it| addresses::has_port(it, peer)) || addresses::has_own_network();
-    if is_configured && !(is_ours() && is_local(host)) {
+    let is_ours = || protocol.is_some_and(|it| addresses::has_port(it, peer)) && is_local(host);
+    if is_configured && !is_ours() && !addresses::has_own_network() {
         let host = Text::new(format_args!("{host}"));
         report_refusal(Fact::Unreachable(host.as_str()), host.as_str());
         return Some(fail(libc::ENETUNREACH));

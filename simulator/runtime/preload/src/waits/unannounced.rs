@@ -40,13 +40,16 @@ fn is_watched() -> bool {
     turns::are_enabled() || FIRST_PROCESS.get().is_some()
 }
 
+/// The result of a function that the C library lacks, which becomes 0 or a null pointer.
+const MISSING: usize = 0;
+
 /// Defines replacements for functions that block without a timeout, such as `pthread_join`. If the
 /// simulator runs threads one at a time, each waits for permission to run before and after the
 /// original, through [`call`].
 macro_rules! interpose_unannounced {
     ($($name:ident($($argument:ident: $type:ty),*) -> $result:ty;)*) => {
         interpose! {
-            missing 0_usize;
+            missing MISSING;
             $(fn $name($($argument: $type),*) -> $result {
                 let original = turns::clock().and($name::original())?;
                 // SAFETY: the program's arguments are valid for the original, and are passed on

@@ -112,9 +112,17 @@ impl Program {
         awaits_client: bool,
     ) -> bool {
         let background = &self.life.background;
-        // Only the program's first failure counts.
-        if background.status.is_some() || background.first_status.is_some_and(|code| code != 0) {
-            return false;
+        let is_followed = self.spec.leftovers == Leftovers::Follow;
+        // If the run follows the program's daemons, a crash of any orphan counts.
+        let has_crashed =
+            is_followed && ended.signal().is_some_and(is_crash) && !ended.is_allowed_abort;
+        // Only the program's first failure counts, but an allowed abort must not hide a crash.
+        let first_error = background.first_status.filter(|code| *code != 0);
+        if let Some(code) = background.status.or(first_error) {
+            return has_crashed && testbed.state.scenario.allows_abort(code);
+        }
+        if has_crashed {
+            return true;
         }
         let is_client = awaits_client || background.clients.contains(&process);
         // A *late* orphan has lost its parent only after the program was sent SIGTERM, and so is a
@@ -124,11 +132,6 @@ impl Program {
             .as_ref()
             .is_some_and(|all| !all.contains(&process));
         let is_service = self.spec.role == Role::Service;
-        let is_followed = self.spec.leftovers == Leftovers::Follow;
-        // If the run follows the program's daemons, a crash of any orphan counts.
-        if is_followed && ended.signal().is_some_and(is_crash) && !ended.is_allowed_abort {
-            return true;
-        }
         // A signal that is no crash is an error only if the run has killed the program for not
         // stopping.
         let is_error = ended.is_allowed_abort

@@ -639,25 +639,23 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Returns a warning (a skipped check) for each program that the scenario cannot have tested,
-    /// because it never started, exited with 0 before the scenario's first step, or has aborted
-    /// without ever connecting. Only the last applies to the main program.
+    /// because it never started, or exited with 0 or aborted before the scenario's first step. For
+    /// the main program, only an abort counts.
     pub(crate) fn untested(&self, now: Duration) -> impl Iterator<Item = Check> {
+        let has_steps = !self.scenario.steps.is_empty();
         let main_count = usize::from(self.main().is_some());
-        self.all.iter().enumerate().filter_map(move |(index, program)| {
-            let has_only_aborted = program.has_aborted_on_purpose() && !program.has_ever_connected;
-            let (at, reason) = if has_only_aborted && !self.environments.has_real_daemons {
-                (now, "it has aborted before it ever connected to corosync")
-            } else if index < main_count {
-                return None;
-            } else if program.starts == 0 {
-                (now, "it was never started")
-            } else {
-                let ended = program.first_end?;
-                if ended.code != 0 || ended.steps > 0 || self.scenario.steps.is_empty() {
-                    return None;
+        (0..).zip(&self.all).filter_map(move |(index, program)| {
+            let (at, reason) = match program.first_end.filter(|ended| ended.steps == 0) {
+                Some(ended) if ended.is_allowed_abort && (has_steps || !program.has_ever_connected) => {
+                    (ended.at, "it has aborted before the first step")
                 }
-                let reason = "it ended with 0 before the first step, as a daemon does whose pid file another node has taken";
-                (ended.at, reason)
+                _ if index < main_count => return None,
+                _ if program.starts == 0 => (now, "it was never started"),
+                Some(ended) if ended.code == 0 && has_steps => (
+                    ended.at,
+                    "it ended with 0 before the first step, as a daemon does whose pid file another node has taken",
+                ),
+                _ => return None,
             };
             let name = format!("{}: runs during the steps", program.title());
             Some(Check::skipped(name, at, reason))
