@@ -12,15 +12,15 @@ bench-client: dropin
 bench-ncssdk: dropin
 	@$(CARGO) bench --quiet --package quorate --bench client -- ncssdk
 
-# The command with which the benchmarks compare this one.
+# A thousand clients exceed the default limit of file descriptors.
+# Compare the simulated cluster with real daemons.
+bench-sim: libraries command
+	@ulimit -n $$(ulimit -H -n) && $(CARGO) bench --quiet --package quorate --bench simulation
+
+# The command with which bench-search compares this one.
 EARLIER ?= $(if $(wildcard .git),$(LAST_RELEASE)/target/release/quorate)
 WITH_EARLIER = QUORATE_EARLIER=$(abspath $(or $(EARLIER),$(warning without git's history the column "last release" \
 	repeats this build; set EARLIER to another quorate)$(QUORATE)))
-
-# A thousand clients exceed the default limit of file descriptors.
-# Compare the simulated cluster with real daemons and the last release.
-bench-sim: libraries command $(EARLIER)
-	@ulimit -n $$(ulimit -H -n) && $(WITH_EARLIER) $(CARGO) bench --quiet --package quorate --bench simulation
 
 # Measure the time to the shrunk find of each planted bug, beside the last release.
 bench-search: command $(EARLIER)

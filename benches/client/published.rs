@@ -11,7 +11,7 @@ use quorate_testkit::{Cluster, Transport};
 use crate::driver;
 use crate::figures::median;
 use crate::measure::Pair;
-use crate::report::{Bound, Row, Unit, summary_of};
+use crate::report::{Bound, Row, Unit, summary};
 
 /// Most rounds take milliseconds, so that many of them even out the noise.
 const ROUNDS: usize = 240;
@@ -26,7 +26,7 @@ pub(crate) fn run(program: &Path) -> Vec<Row> {
     rows.extend(single_messages(program));
     rows.extend(bursts_of_32_nodes(program));
     rows.extend(memory(program));
-    document::replace("client", &summary_of(&rows));
+    document::replace("client", &summary(&rows));
     rows
 }
 

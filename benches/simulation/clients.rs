@@ -1,9 +1,8 @@
 //! Many clients at once, with corosync and with a simulated node.
 
 use std::env;
-use std::fs;
 use std::io::{BufRead, BufReader, Read, Write, stdin, stdout};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::Barrier;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,7 +10,7 @@ use std::time::{Duration, Instant};
 use quorate_client::{Options, VoteQuorum};
 use quorate_testkit::{CProgram, Cluster, Library, Load};
 
-use crate::figures::{Ratio, median, percentile};
+use crate::figures::{Ratio, median};
 use crate::report::{Row, Unit};
 use crate::startup::quorate;
 
@@ -91,29 +90,18 @@ fn time_calls(client: &VoteQuorum, calls: usize, barrier: &Barrier) -> Vec<f64> 
     (0..calls).map(call).collect()
 }
 
-/// Results of a run, in nanoseconds and KiB.
-#[derive(Clone, Copy)]
+/// The nanoseconds of a run: the whole time divided by the calls, and the median of the calls.
 struct Figures {
     call: f64,
     median: f64,
-    tail: f64,
-    resident: f64,
-}
-
-fn resident(pid: u32) -> f64 {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("it runs");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kib = line.and_then(|line| line.split_whitespace().next());
-    kib.and_then(|kib| kib.parse().ok()).expect("in kB")
 }
 
 /// Starts the calls once all clients are connected.
-fn play(client: &mut Child, daemon: u32) -> Figures {
+fn play(client: &mut Child) -> Figures {
     let mut answers = BufReader::new(client.stdout.take().expect("it is piped"));
     let mut line = String::new();
     answers.read_line(&mut line).expect("it can be read");
     assert_eq!(line, "open\n", "the clients");
-    let resident = resident(daemon);
     let input = client.stdin.as_mut().expect("it is piped");
     writeln!(input, "go").expect("it is read");
     let mut text = String::new();
@@ -126,36 +114,11 @@ fn play(client: &mut Child, daemon: u32) -> Figures {
     Figures {
         call: elapsed / times.len() as f64,
         median: median(times),
-        tail: percentile(times, 0.99),
-        resident,
     }
 }
 
-/// Scheduling policy: corosync uses real-time scheduling, `quorate` does not.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Class {
-    Normal,
-    /// SCHED_RR, as corosync; not inherited by the clients.
-    RealTime,
-}
-
-const REAL_TIME: [&str; 3] = ["--reset-on-fork", "--rr", "1"];
-
-fn may_be_real_time() -> bool {
-    let status = Command::new("chrt").args(REAL_TIME).arg("true").status();
-    status.is_ok_and(|status| status.success())
-}
-
-fn simulated(count: usize, class: Class) -> Figures {
-    let mut command = match class {
-        Class::Normal => quorate(),
-        Class::RealTime => {
-            let mut command = Command::new("chrt");
-            command.args(REAL_TIME).arg(quorate().get_program());
-            command
-        }
-    };
-    let mut child = command
+fn simulated(count: usize) -> Figures {
+    let mut child = quorate()
         .args(["run", "--quiet", "--nodes", "3", "--"])
         .arg(env::current_exe().expect("this program has a path"))
         .args([MODE, &count.to_string()])
@@ -163,8 +126,7 @@ fn simulated(count: usize, class: Class) -> Figures {
         .stdout(Stdio::piped())
         .spawn()
         .expect("quorate can be run");
-    let daemon = child.id();
-    let figures = play(&mut child, daemon);
+    let figures = play(&mut child);
     assert!(child.wait().expect("own child").success());
     figures
 }
@@ -175,33 +137,28 @@ fn real(cluster: &Cluster, count: usize) -> Figures {
     let mut command = node.command(this).with_args([MODE, &count.to_string()]);
     command.stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut process = command.spawn().expect("it can be run");
-    let daemon = u32::try_from(node.daemon_pid().as_raw()).expect("a process id");
-    let figures = play(&mut process, daemon);
+    let figures = play(&mut process);
     assert!(process.wait().expect("own child").success());
     figures
 }
 
 pub(crate) fn measure() -> Vec<Row> {
     let cluster = Cluster::builder().system("sched_rr: yes").nodes(3).start();
-    let mut classes = vec![Class::Normal];
-    classes.extend(may_be_real_time().then_some(Class::RealTime));
-    let mut rows = Vec::new();
-    for count in [1, 1000] {
-        let (mut theirs, mut ours) = (Vec::new(), vec![Vec::new(); classes.len()]);
-        for _ in 0..ROUNDS {
-            theirs.push(real(&cluster, count));
-            for (class, ours) in classes.iter().zip(&mut ours) {
-                ours.push(simulated(count, *class));
-            }
-        }
-        for (class, ours) in classes.iter().zip(&ours) {
-            rows.extend(compare(count, *class, &theirs, ours));
-        }
-        if count == 1 {
-            rows.push(call_with_each_library());
-        }
-    }
-    rows
+    let compare = |what: &str, count, unit, of: fn(Figures) -> f64| {
+        let round = |_| (of(real(&cluster, count)), of(simulated(count)));
+        let (theirs, ours): (Vec<_>, Vec<_>) = (0..ROUNDS).map(round).unzip();
+        let ratio = Ratio::of(&ours, &theirs);
+        Row::new(what, unit, median(&theirs), median(&ours), ratio)
+    };
+    vec![
+        compare("a call of one client", 1, Unit::Microseconds, |it| {
+            it.median
+        }),
+        call_with_each_library(),
+        compare("calls of 1,000 clients", 1000, Unit::PerSecond, |it| {
+            it.call
+        }),
+    ]
 }
 
 /// A call of a C program on a simulated node, with the original library and with ours.
@@ -222,37 +179,10 @@ fn call_with_each_library() -> Row {
     let round = |_| (time(Library::Original), time(Library::Ours));
     let (theirs, ours): (Vec<_>, Vec<_>) = (0..8 * ROUNDS).map(round).unzip();
     Row::new(
-        "1 client: each library on a simulated node",
+        "a call on a simulated node, with each client library",
         Unit::Microseconds,
         median(&theirs),
         median(&ours),
         Ratio::of(&ours, &theirs),
     )
-}
-
-fn compare(count: usize, class: Class, theirs: &[Figures], ours: &[Figures]) -> Vec<Row> {
-    let clients = match count {
-        1 => "1 client".to_owned(),
-        _ => format!("{count} clients"),
-    };
-    let who = match class {
-        Class::Normal => clients,
-        Class::RealTime => format!("{clients}, both with real-time priority"),
-    };
-    let row = |what: &str, unit, of: fn(&Figures) -> f64| {
-        let [theirs, ours] = [theirs, ours].map(|all| all.iter().map(of).collect::<Vec<_>>());
-        let what = format!("{who}: {what}");
-        let ratio = Ratio::of(&ours, &theirs);
-        Row::new(&what, unit, median(&theirs), median(&ours), ratio)
-    };
-    let mut rows = vec![
-        row("getinfo, total", Unit::PerSecond, |f| f.call),
-        row("getinfo, median", Unit::Microseconds, |f| f.median),
-        row("getinfo, 99th percentile", Unit::Microseconds, |f| f.tail),
-    ];
-    if class == Class::Normal {
-        let what = "resident memory of the daemon";
-        rows.push(row(what, Unit::Kibibytes, |f| f.resident));
-    }
-    rows
 }

@@ -1,23 +1,22 @@
 //! CPG throughput of corosync and of a simulated cluster.
 
-use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Write as _};
-use std::panic;
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, ChildStdout, Command, Stdio};
 
 use quorate_testkit::{CProgram, Cluster, Process};
 
 use crate::figures::{Ratio, median};
-use crate::report::{Row, Unit, table};
+use crate::report::{Row, Unit};
 use crate::startup::quorate;
 
-const NODES: [usize; 2] = [3, 32];
-/// Size of a message in bytes, and total number of messages.
-const FLOODS: [(usize, usize); 3] = [(64, 9600), (1000, 9600), (10_000, 1920)];
+const NODES: usize = 3;
+const BYTES: usize = 1000;
+/// The number of messages that all members send together.
+const MESSAGES: usize = 9600;
 const ROUNDS: usize = 3;
-/// Token timeout in milliseconds. With many daemons on few processors the token takes longer than a
-/// second.
+/// Token timeout in milliseconds. With several daemons on few processors the token can take longer
+/// than a second.
 const TOKEN: u32 = 10_000;
 
 /// A group member in its own process.
@@ -56,30 +55,21 @@ fn ask_all(members: &mut [Member], command: &str) -> f64 {
     members.iter_mut().map(Member::result).fold(0.0, f64::max)
 }
 
-/// Nanoseconds per message of each size: with one member, then with one member per node.
-fn floods(nodes: usize, start: impl Fn(usize) -> Member) -> Vec<f64> {
-    let mut members = vec![start(1)];
-    let mut times = Vec::new();
-    for senders in [1, nodes] {
-        members.extend((members.len() + 1..=senders).map(&start));
-        ask_all(&mut members, &format!("members {senders}"));
-        for (size, count) in FLOODS {
-            let each = count / senders;
-            let all = each * senders;
-            let time = ask_all(&mut members, &format!("flood {size} {each} {all}"));
-            times.push(time / all as f64);
-        }
-    }
-    times
+/// Returns the nanoseconds per message, with one member on each node.
+fn flood(start: impl Fn(usize) -> Member) -> f64 {
+    let mut members = Vec::from_iter((1..=NODES).map(start));
+    ask_all(&mut members, &format!("members {NODES}"));
+    let each = MESSAGES / NODES;
+    ask_all(&mut members, &format!("flood {BYTES} {each} {MESSAGES}")) / MESSAGES as f64
 }
 
-fn real(nodes: usize, program: &Path) -> Vec<f64> {
+fn real(program: &Path) -> f64 {
     let cluster = Cluster::builder()
         .system("sched_rr: yes")
-        .nodes(nodes)
+        .nodes(NODES)
         .token(TOKEN)
         .start();
-    floods(nodes, |id| {
+    flood(|id| {
         let mut command = cluster.node(id as u32).command(program);
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         Member::new(command.spawn().expect("it can be run"))
@@ -93,11 +83,11 @@ struct ServedCluster {
 }
 
 impl ServedCluster {
-    fn start(nodes: usize) -> Self {
+    fn start() -> Self {
         let name = format!("bench-{}", std::process::id());
         let mut command = quorate();
         command.args(["serve", "--quiet", "--name", &name, "--nodes"]);
-        command.arg(nodes.to_string()).stdout(Stdio::piped());
+        command.arg(NODES.to_string()).stdout(Stdio::piped());
         let mut child = command.spawn().expect("quorate can be run");
         // It prints a line when it is ready.
         let output = child.stdout.take().expect("it was piped");
@@ -127,9 +117,9 @@ impl Drop for ServedCluster {
     }
 }
 
-fn simulated(nodes: usize, program: &Path) -> Vec<f64> {
-    let served = ServedCluster::start(nodes);
-    floods(nodes, |id| {
+fn simulated(program: &Path) -> f64 {
+    let served = ServedCluster::start();
+    flood(|id| {
         let mut command = served.command(id, program);
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         Member::new(Process::new(command.spawn().expect("it can be run")))
@@ -143,49 +133,15 @@ fn program() -> PathBuf {
         .build()
 }
 
-fn rows(nodes: usize, theirs: &[Vec<f64>], ours: &[Vec<f64>]) -> Vec<Row> {
-    let who = ["one sends", "all send"];
-    let floods = who
-        .iter()
-        .flat_map(|who| FLOODS.map(|(size, _)| (who, size)));
-    let row = |(at, (who, size)): (usize, (&&str, usize))| {
-        let column = |rounds: &[Vec<f64>]| rounds.iter().map(|times| times[at]).collect();
-        let [theirs, ours]: [Vec<f64>; 2] = [column(theirs), column(ours)];
-        let what = format!("{nodes} nodes, {who}, messages of {size} bytes");
-        let ratio = Ratio::of(&ours, &theirs);
-        Row::new(
-            &what,
-            Unit::PerSecond,
-            median(&theirs),
-            median(&ours),
-            ratio,
-        )
-    };
-    floods.enumerate().map(row).collect()
-}
-
-/// The table, and its rows.
-pub(crate) fn measure() -> (String, Vec<Row>) {
+pub(crate) fn measure() -> Row {
     let program = program();
-    let (mut measured, mut notes) = (Vec::new(), String::new());
-    for nodes in NODES {
-        let (mut theirs, mut ours) = (Vec::new(), Vec::new());
-        for _ in 0..ROUNDS {
-            // The test fixture panics if the daemons do not stay in one ring.
-            let Ok(times) = panic::catch_unwind(|| real(nodes, &program)) else {
-                break;
-            };
-            theirs.push(times);
-            ours.push(simulated(nodes, &program));
-        }
-        if theirs.is_empty() {
-            let _ = writeln!(
-                notes,
-                "\n{nodes} daemons of corosync did not stay together here."
-            );
-        } else {
-            measured.extend(rows(nodes, &theirs, &ours));
-        }
-    }
-    (table(&measured) + &notes, measured)
+    let round = |_| (real(&program), simulated(&program));
+    let (theirs, ours): (Vec<_>, Vec<_>) = (0..ROUNDS).map(round).unzip();
+    Row::new(
+        "three nodes all send messages of 1,000 bytes",
+        Unit::PerSecond,
+        median(&theirs),
+        median(&ours),
+        Ratio::of(&ours, &theirs),
+    )
 }

@@ -15,13 +15,15 @@ use quorate_testkit::bench::document;
 use quorate_testkit::{Scratch, source_root};
 
 use crate::startup::quorate;
-use crate::turns::earlier;
 
 /// The argument that selects this measurement.
 pub(crate) const MODE: &str = "finds";
 
 /// Names the only bug to measure.
 const ONLY: &str = "QUORATE_BUG";
+
+/// Names the command of the earlier release, which `make bench-search` builds.
+const EARLIER: &str = "QUORATE_EARLIER";
 
 const BUGS: &str = "examples/replicated/bugs";
 const SEEDS: usize = 2;
@@ -160,4 +162,8 @@ fn search(mut command: Command, directory: &Path, seed: usize, sums: &mut Effort
         .unwrap_or_else(|| panic!("{command:?} has ended with {status} and without a find"));
     sums.until_shrunk += until_shrunk;
     until_shrunk
+}
+
+fn earlier() -> Command {
+    Command::new(env::var_os(EARLIER).expect("the variable names the earlier command"))
 }

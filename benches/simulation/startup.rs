@@ -36,17 +36,17 @@ fn start(options: &[&str]) -> f64 {
     start.elapsed().as_secs_f64() * 1e9
 }
 
-pub(crate) fn measure() -> Vec<Row> {
+pub(crate) fn measure() -> Row {
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         theirs.push(start(&["--real"]));
         ours.push(start(&[]));
     }
-    vec![Row::new(
-        "start of three nodes until quorate",
+    Row::new(
+        "starting three nodes, until they are quorate",
         Unit::Microseconds,
         median(&theirs),
         median(&ours),
         Ratio::of(&ours, &theirs),
-    )]
+    )
 }

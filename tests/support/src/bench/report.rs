@@ -178,12 +178,11 @@ pub fn table(rows: &[Row]) -> String {
     text
 }
 
-/// A Markdown table for users. Each line is a label, and the row with this name among these rows.
-pub fn summary(lines: &[(&str, &[Row], &str)]) -> String {
+/// A Markdown table for users.
+pub fn summary(rows: &[Row]) -> String {
     let mut text = String::from("| | original | Quorate | Quorate is |\n|---|---|---|---|\n");
-    for (label, rows, what) in lines {
-        let row = rows.iter().find(|row| row.what == *what);
-        let row = row.unwrap_or_else(|| panic!("'{what}' was not measured"));
+    for row in rows {
+        let label = &row.what;
         let [theirs, ours] = [row.theirs, row.ours].map(|number| row.unit.show_scaled(number));
         let _ = writeln!(
             text,
@@ -192,13 +191,6 @@ pub fn summary(lines: &[(&str, &[Row], &str)]) -> String {
         );
     }
     text
-}
-
-/// The [`summary`] of rows whose names are meant for users.
-pub fn summary_of(rows: &[Row]) -> String {
-    summary(&Vec::from_iter(
-        rows.iter().map(|row| (&*row.what, rows, &*row.what)),
-    ))
 }
 
 /// A Markdown table of the rows that have a target, and whether they meet it within their tolerance.
@@ -234,7 +226,7 @@ mod tests {
         let mut row = Row::new("sending", Unit::PerSecond, 1.0, slowdown, ratio);
         row.noise = Some(1.18);
         let rows = [row.target(Bound::AtLeast(1.0))];
-        (summary(&[("sending", &rows, "sending")]), targets(&rows))
+        (summary(&rows), targets(&rows))
     }
 
     #[test]
