@@ -7,14 +7,16 @@
 //! Each `TEST` also runs under a seccomp filter that allows everything. Every container has a filter,
 //! and our libraries avoid some system calls when they see one.
 
+use std::path::PathBuf;
+
 use quorate_testkit::{
     CProgram, Cluster, Ended, HostTest, Library, Node, NodeCommand, ProgramOutcome, Requirements,
     Suite,
 };
 
 mod cpg_messages;
+mod credentials;
 mod descriptor;
-mod environment;
 mod hostile;
 mod malformed_replies;
 mod plugins;
@@ -22,6 +24,8 @@ mod runtimes;
 mod sandboxes;
 mod shared_files;
 mod soak;
+mod sockets;
+mod variables;
 
 #[quorate_testkit::test_table]
 fn cases(suite: &mut Suite) {
@@ -62,4 +66,25 @@ fn running(cluster: &Cluster) -> &Node {
 fn run_program(node: &Node, command: NodeCommand, library: Library) -> (Ended, String, String) {
     let outcome = ProgramOutcome::of(node, command, library);
     (outcome.ended, outcome.printed, outcome.errors)
+}
+
+/// The command line of a `TEST`.
+fn words(test: &str) -> [PathBuf; 2] {
+    [HostTest::named(test, None).program().build(), test.into()]
+}
+
+/// Runs a command in the node and returns what it printed.
+fn shell(node: &Node, script: &str) -> String {
+    let output = node
+        .command("/bin/sh")
+        .with_args(["-ec", script])
+        .output()
+        .expect("sh runs");
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(
+        output.status.success(),
+        "{script}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    text
 }

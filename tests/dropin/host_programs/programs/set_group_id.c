@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include "ncssdk.h"
+#include "ncs_return.h"
 #include "quorate.h"
 
 static int connected(void)
@@ -29,8 +29,8 @@ int main(void)
 {
 	NCS_HANDLE handle;
 
-	printf("connect %d\n", connected());
-	printf("NCS_Register %d\n", NCS_Register("raised", ignore, &handle));
+	printf("connect: %s\n", strerror(connected()));
+	printf("NCS_Register: %s\n", ncs_return_name(NCS_Register("raised", ignore, &handle)));
 	printf("%s\n", quorate_start(1) == NULL ? quorate_error_text() : "started");
 	return 0;
 }
