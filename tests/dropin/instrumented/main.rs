@@ -19,7 +19,17 @@ fn address_finds_no_error() -> Outcome {
 
 #[quorate_testkit::test]
 fn thread_finds_no_error() -> Outcome {
-    nightly(Some("rust-src"), "thread", thread)
+    let Some(source) = env::var_os("QUORATE_RUST_SOURCE") else {
+        return nightly(Some("rust-src"), "thread", thread);
+    };
+    // The installed compiler must build the standard library, whose source is of its own version.
+    let mut cargo = cargo();
+    cargo
+        .env("RUSTC_BOOTSTRAP", "1")
+        .env("__CARGO_TESTS_ONLY_SRC_ROOT", source_root().join(source))
+        .env("CARGO_TARGET_DIR", target("thread"));
+    thread(cargo);
+    Outcome::Passed
 }
 
 #[quorate_testkit::test]
