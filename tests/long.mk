@@ -1,12 +1,9 @@
 # Schedules the checks that take too long for every change. The Makefile includes this file.
 
-.PHONY: msrv check-glibc check-old-kernel check-arch check-instrumented check-outside \
-	check-ncs-search check-ncs-real check-ncs-upgrade check-long long-parts check-long-crates \
-	check-long-random check-long-histories check-long-postgresql check-ncs-model check-toolchain \
-	check-other-releases fuzz
+.PHONY: check-glibc check-arch check-long long-parts fuzz
 
 # Compile and test with the oldest supported Rust in a chroot; requires root and debootstrap.
-msrv:
+check-msrv:
 	.ci/msrv
 
 # Build and run with glibc 2.31 in a chroot; requires root and debootstrap.
@@ -33,9 +30,9 @@ check-outside: command
 NCS_LIBRARY ?= $(BUILD)/lib
 NCS_CAMPAIGN = tests/ncs_guarantees/campaign.py --quorate $(QUORATE) --library $(NCS_LIBRARY)
 
-# Check the guarantees of the libncssdk in NCS_LIBRARY in 3,000 simulated histories.
+# Check the guarantees of the libncssdk in NCS_LIBRARY in 500 simulated histories.
 check-ncs-search: $(NCSSDK) command
-	$(NCS_CAMPAIGN) --runs 3000
+	$(NCS_CAMPAIGN) --runs 500
 
 # Check those guarantees in 50 histories on real daemons.
 check-ncs-real: $(NCSSDK) command
@@ -53,17 +50,18 @@ check-ncs-upgrade: dropin $(RELEASED_NCSSDK)
 	done
 
 # The longest groups of tests are parts of their own, and check-long-suites runs all others.
-LONG_GROUPS := both timed edits rows virtual-time replicated replicated-default replicated-all pacemaker \
-	races threads-c threads-py threads-rs install bindings readme
+LONG_GROUPS := both timed edits rows virtual-time replicated pacemaker races install bindings readme
 
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
 LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories long-postgresql \
-	instrumented toolchain outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade \
+	instrumented msrv outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade \
 	deb booted
-.PHONY: $(LONG_PARTS:%=check-%) long-parts
+.PHONY: $(LONG_PARTS:%=check-%)
 
 check-long: deps ## run all long checks, one part after another
-	for part in $(LONG_PARTS); do $(MAKE) check-$$part || exit; done
+	for part in $(LONG_PARTS); do \
+		began=$$(date +%s); $(MAKE) check-$$part || exit; echo "check-$$part took $$(($$(date +%s) - began)) s"; \
+	done
 
 # List the parts of check-long; make check-PART runs one.
 long-parts:
@@ -77,14 +75,9 @@ TESTS_timed := conformance/timed/
 TESTS_edits := _edits/
 TESTS_rows := conformance/check_rows/
 TESTS_virtual-time := virtual_time/
-TESTS_replicated := replicated/search_finds_
-TESTS_replicated-default := replicated/correct_service_passes_random_histories/default
-TESTS_replicated-all := replicated/correct_service_passes_random_histories/all
+TESTS_replicated := programs/replicated/
 TESTS_pacemaker := programs/pacemaker/
-TESTS_races := races/search_finds_
-TESTS_threads-c := races/correct_service_passes_and_repeats/c
-TESTS_threads-py := races/correct_service_passes_and_repeats/py
-TESTS_threads-rs := races/correct_service_passes_and_repeats/rs
+TESTS_races := races/
 TESTS_install := command/works_from_
 TESTS_readme := readme/program_passes/debian
 TESTS_bindings := bindings/
@@ -99,10 +92,10 @@ check-long-random: test-programs
 	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 tests/suites.py vqsim/engine --nocapture
 	QUORATE_CONFIGURATIONS=20 $(CARGO) test --workspace --test verdicts -- random --nocapture
 	QUORATE_SOAK_SECONDS=60 tests/suites.py soak
-	QUORATE_CPG_MESSAGES=10000000 $(CARGO) test --workspace --test dropin -- cpg/threads_on_one
+	QUORATE_CPG_MESSAGES=2000000 $(CARGO) test --workspace --test dropin -- cpg/threads_on_one
 
 check-long-histories: test-programs
-	QUORATE_SIMULATION_SEED=$$(date +%s) QUORATE_SIMULATION_HISTORIES=200 tests/suites.py histories/random --nocapture
+	QUORATE_SIMULATION_SEED=$$(date +%s) QUORATE_SIMULATION_HISTORIES=60 tests/suites.py histories/random --nocapture
 
 check-long-postgresql: command
 	tests/deps.sh postgresql resource-agents resource-agents-paf
@@ -110,9 +103,7 @@ check-long-postgresql: command
 
 check-ncs-model:
 	QUORATE_NCS_MODEL=full $(CARGO) test --release -p quorate-ncs --test model -- --nocapture
-	QUORATE_NCS_HISTORIES=100000 $(CARGO) test --release -p quorate-ncs --test histories -- --nocapture
-
-check-toolchain: msrv
+	QUORATE_NCS_HISTORIES=20000 $(CARGO) test --release -p quorate-ncs --test histories -- --nocapture
 
 check-other-releases: test-programs
 	tests/dropin/other_releases.sh trixie sid

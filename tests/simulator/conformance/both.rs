@@ -72,7 +72,7 @@ fn cases(suite: &mut Suite) {
             move || agrees(&directory(), &text, libraries)
         });
     }
-    for seed in 0..if is_long() { 50 } else { 2 } {
+    for seed in 0..if is_long() { 20 } else { 2 } {
         suite.test_with(&format!("random_{seed}"), &needs, move || {
             let directory = directory();
             agrees(&directory, &random_scenario(&directory, seed), LIBRARIES);

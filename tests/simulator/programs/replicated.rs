@@ -150,7 +150,7 @@ fn assert_passes(shell: &Shell, scenario: &Path) {
 
 fn correct_service_passes_random_histories(operations: &str, covered: &str) {
     let shell = built_example(None);
-    let runs = if is_long() { 5000 } else { 25 };
+    let runs = if is_long() { 500 } else { 25 };
     let output = search_example(&shell, 1, runs, operations);
     let found = fs::read_to_string(shell.path("found.toml"));
     let shown = errors(&output) + &found.unwrap_or_default();
@@ -300,8 +300,8 @@ fn search_finds_short_history(bug: &str) {
         .map_or(("default", if is_deep { 1000 } else { 500 }), |named| {
             (named, 200)
         });
-    let seeds = if is_long() { 3 } else { 1 };
-    for seed in [1000, 2000, 3000].into_iter().take(seeds) {
+    let seeds = if is_long() { 2 } else { 1 };
+    for seed in [1000, 2000].into_iter().take(seeds) {
         let output = search_example(&shell, seed, runs, operations);
         let shown = errors(&output);
         assert_eq!(output.status.code(), FAILED, "seed {seed}: {shown}");

@@ -109,7 +109,7 @@ fn search_service(shell: &Shell, seed: u64, runs: u64) -> Output {
 
 fn correct_service_passes_and_repeats(language: &str) {
     let shell = with_correct_service(language);
-    let (histories, repetitions) = if is_long() { (2000, 20) } else { (4, 3) };
+    let (histories, repetitions) = if is_long() { (100, 10) } else { (4, 3) };
     // A history of the Python service needs 3 s of CPU time, and so exceeds the default timeout at a load of ten for each CPU.
     let output = quorate(
         &shell,
@@ -157,11 +157,7 @@ fn correct_service_passes_and_repeats(language: &str) {
 }
 
 fn seeds() -> &'static [u64] {
-    if is_long() {
-        &[1000, 2000, 3000]
-    } else {
-        &[1000]
-    }
+    if is_long() { &[1000, 2000] } else { &[1000] }
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]

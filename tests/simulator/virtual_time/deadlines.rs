@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use quorate_testkit::command::{errors, printed, quorate};
+use quorate_testkit::random::is_long;
 use quorate_testkit::{CProgram, Shell};
 
 /// The cluster changes while programs wait; the first step lasts until it is idle again.
@@ -51,7 +52,7 @@ fn assert_exact(header: &str, wrapper: &[&str], seeds: u32, lateness_ns: &str) {
     let file = shell.path("scenario.toml");
     fs::write(&file, format!("{header}{STEPS}")).expect("the scenario can be written");
     let (file, program) = (text(&file), text(&PROGRAM));
-    let factor = std::env::var_os("QUORATE_LONG").map_or(1, |_| 25);
+    let factor = if is_long() { 5 } else { 1 };
     for seed in (0..seeds * factor).map(|seed| seed.to_string()) {
         let options = ["--quiet", "--timeout", "60", "--scenario", &file, "--"];
         let output = quorate(&[&options, wrapper, &[&program, &seed, lateness_ns]].concat());

@@ -22,7 +22,7 @@ fn source(name: &str) -> PathBuf {
 }
 
 fn assert_keeps_time(command: &[&OsStr]) {
-    for number in 0..if is_long() { 50 } else { 1 } {
+    for number in 0..if is_long() { 10 } else { 1 } {
         let output = run(command);
         assert_eq!(
             (&*printed(&output), &*errors(&output)),

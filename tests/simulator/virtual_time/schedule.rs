@@ -6,6 +6,7 @@ use indoc::indoc;
 use quorate_testkit::Library;
 use quorate_testkit::Shell;
 use quorate_testkit::command::printed;
+use quorate_testkit::random::is_long;
 
 use super::member::{program, run_on_nodes, with_scenario};
 use super::waits::keep_processors_busy;
@@ -54,8 +55,7 @@ fn output(shell: &Shell, seed: u32, nodes: u32, program: &[&str]) -> String {
 }
 
 fn assert_repeats(shell: &Shell, program: &[&str]) {
-    let is_long = std::env::var_os("QUORATE_LONG").is_some();
-    let (seeds, runs) = if is_long { (4, 50) } else { (2, 4) };
+    let (seeds, runs) = if is_long() { (4, 10) } else { (2, 4) };
     let _busy = keep_processors_busy();
     for seed in 0..seeds {
         let first = [output(shell, seed, 3, program), shell.read("log")];

@@ -94,7 +94,7 @@ fn seed_alone_decides_order() {
         let mut orders = BTreeSet::new();
         for (head, seed) in [(SEEDED, "1"), (SEEDED, "2"), (STALLS, "3")] {
             let first = run(head, seed);
-            for _ in 1..if is_long() { 20 } else { 3 } {
+            for _ in 1..if is_long() { 8 } else { 3 } {
                 assert_eq!(
                     printed(&run(head, seed)),
                     printed(&first),

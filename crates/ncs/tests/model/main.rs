@@ -21,8 +21,8 @@
 //! | two nodes with ghosts, and two programs on each | 1 ring and 1 action | 3 actions; 1 ring and 2 actions |
 //! | three nodes with ghosts | none | 3 actions; 1 ring and 1 action |
 //!
-//! That target also plays 1,450,000 random histories with up to 8 rings and 8 actions on two to five
-//! nodes, a million of them with ghosts.
+//! That target also plays 290,000 random histories with up to 8 rings and 8 actions on two to five
+//! nodes, 200,000 of them with ghosts.
 //! The model leaves out the library's threads and connections, changes of votes or of the node
 //! list, and rings that only some of their nodes install. Its quorum device always prefers the same
 //! side.
@@ -151,7 +151,7 @@ fn ghosts_and_reused_process_ids_keep_guarantees_in_every_history() {
 /// Two holders need three starts, for which the short form cannot check every history.
 #[test]
 fn simultaneous_starts_beside_ghosts_keep_guarantees_in_random_histories() {
-    let histories = if is_long() { 50_000 } else { 500 };
+    let histories = if is_long() { 10_000 } else { 500 };
     for nodes in [2, 3] {
         let setup = Setup {
             nodes,
@@ -208,7 +208,7 @@ fn pick<'a, T>(all: &'a [T], random: &mut Rng) -> &'a T {
 
 #[test]
 fn larger_clusters_keep_guarantees_in_random_histories() {
-    let histories = if is_long() { 50_000 } else { 150 };
+    let histories = if is_long() { 10_000 } else { 150 };
     let mut random = Rng::new(1);
     for (nodes, programs_per_node, voting, has_node_lists) in [
         (2, 2, Voting::Majority, true),

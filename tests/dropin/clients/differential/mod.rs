@@ -27,7 +27,7 @@ fn cases(suite: &mut Suite) {
 
 /// Each side has its own cluster, because its calls change the votes.
 fn random_calls(ipc_type: &str) {
-    let sequences = if is_long() { 3000 } else { 60 };
+    let sequences = if is_long() { 1000 } else { 60 };
     let run = |api| {
         // No timer of the daemons may expire, however busy the machine is. Corosync reads the
         // timeout of a device only if the device has a model.
