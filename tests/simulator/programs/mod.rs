@@ -13,6 +13,7 @@ mod pacemaker;
 mod pacemaker_edits;
 pub(crate) mod qnetd;
 mod quorumtool;
+mod readme;
 mod replicated;
 mod rust_corosync;
 mod sbd;

@@ -28,5 +28,5 @@ fault = [
 ]
 step = [{ after = "10s", expect = { quorate = true } }]
 END
-exits 0 quorate run -q --scenario delay.toml --stop-at-end -- ./counter
+passes quorate run -q --scenario delay.toml --stop-at-end -- ./counter
 has 12345

@@ -6,6 +6,6 @@ cluster.nodes = 3
 kill = 3
 expect = [{ node = 1, members = [2, 1], callbacks = [{ event = "quorum", members = [2, 1] }] }]
 END
-exits 0 quorate run --scenario s.toml --stop-at-end -- ./daemon
+passes quorate run --scenario s.toml --stop-at-end -- ./daemon
 sed -i 's/2, 1/3, 1/g' s.toml
-exits 123 quorate run --scenario s.toml --stop-at-end -- ./daemon
+fails quorate run --scenario s.toml --stop-at-end -- ./daemon

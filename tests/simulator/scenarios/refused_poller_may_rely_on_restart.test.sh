@@ -21,7 +21,7 @@ program = [{ command = "./poller", nodes = 1, restart_after = "1s" }]
 step = [{ after = "2500ms", restart = 1 }]
 END
 for seed in {1..8}; do
-    exits 0 quorate run -q --scenario restart.toml --seed "$seed"
+    passes quorate run -q --scenario restart.toml --seed "$seed"
     cat out >> all
 done
 has refused all

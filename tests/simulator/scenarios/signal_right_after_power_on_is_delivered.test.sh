@@ -18,7 +18,7 @@ power_on = 3
 after = "0s"
 signal = { node = 3, signal = "$signal" }
 END
-    exits 0 quorate run --scenario signal.toml --log log.jsonl
+    passes quorate run --scenario signal.toml --log log.jsonl
     grep program_signalled log.jsonl > out
     has $signal
 done

@@ -21,7 +21,7 @@ fn shell() -> Shell {
 }
 
 /// A script that runs with the distribution's client libraries, headers and pkg-config files hidden.
-fn without_corosync(shell: &Shell, script: &str) -> String {
+pub(crate) fn without_corosync(shell: &Shell, script: &str) -> String {
     let lib = Library::Original.find().expect("the library is required");
     let hide = format!(
         "mkdir -p layers; mount -t tmpfs none layers; mkdir layers/upper layers/work
@@ -150,18 +150,6 @@ fn program_on_real_node_gets_warning() {
     );
 }
 
-#[quorate_testkit::test("cc patch")]
-fn demo_prints_expected_output() {
-    let shell = Shell::new("demo");
-    let build = shell.path("demo").display().to_string();
-    let script = format!(
-        "QUORATE=$0 BUILD={build} CC=cc '{}/examples/demo.sh'",
-        source_root().display()
-    );
-    let output = shell.expect(&script, 0, &[]).replace(&build, "build/demo");
-    assert_eq!(output, include_str!("demo.txt"));
-}
-
 #[quorate_testkit::test("user-namespaces dropin cc corosync/votequorum.h")]
 fn missing_libraries_are_supplied() {
     let script = "./wrap && exit 1
@@ -193,93 +181,4 @@ fn own_run_path_precedes_supplied_libraries() {
         quorate exec --name own-$$ --in-place own -- ./own; ./vendor served";
     let expected = "expected 3\ncorosync\n".repeat(2);
     assert_eq!(without_corosync(&shell, script), expected);
-}
-
-/// Runs the blocks of README.md as printed, in a directory with the layout of a built source tree.
-/// Its first two commands have tests of their own: the demo's is above, and CI runs `cargo test`.
-#[quorate_testkit::test("user-namespaces dropin cc corosync/votequorum.h")]
-fn readme_commands_print_what_it_shows() {
-    let text = fs::read_to_string(source_root().join("README.md")).expect("README.md is text");
-    let blocks = |language: &str| {
-        let blocks = text.split("```").skip(1).step_by(2);
-        Vec::from_iter(blocks.filter_map(|block| block.strip_prefix(language)))
-    };
-    let [link, pkg_config, preload, daemon] = blocks("sh\n")[..] else {
-        panic!("README.md has other blocks");
-    };
-    let shell = Shell::new("readme");
-    symlink(source_root().join("examples"), shell.path("examples"))
-        .expect("the directory is writable");
-    fs::create_dir_all(shell.path("target/debug")).expect("the directory is writable");
-    symlink(executable(), shell.path("target/debug/quorate")).expect("the directory is writable");
-    shell.write("watch.c", blocks("c\n").concat());
-    shell.write("failover.toml", blocks("toml\n").concat());
-
-    // Both builds of the program go through the test.
-    let script =
-        format!("exec 2>&1; cargo() {{ :; }}\n{link}{pkg_config}{preload}{daemon}{link}{preload}");
-    assert_eq!(
-        without_corosync(&shell, &script),
-        blocks("text\n").concat().repeat(2)
-    );
-
-    let picture = source_root().join("docs/timeline.svg");
-    if std::env::var_os("QUORATE_WRITE_PICTURE").is_some() {
-        fs::copy(shell.path("timeline.svg"), &picture).expect("the picture is writable");
-    }
-    let shown = fs::read_to_string(picture).expect("the picture is text");
-    assert_eq!(
-        shell.read("timeline.svg"),
-        shown,
-        "QUORATE_WRITE_PICTURE=1 writes the picture"
-    );
-
-    let without_callback = format!("sed -i 's/&callbacks/NULL/' watch.c\n{pkg_config}{preload}");
-    shell.expect(&without_callback, 123, &["this callback was NULL"]);
-    let broken_daemon = format!("{pkg_config}{}", daemon.replace("cc ", "cc -DBUG "));
-    shell.expect(&broken_daemon, 123, &["grep stopped state"]);
-}
-
-#[quorate_testkit::test("pkg-config script")]
-fn export_warns_if_pkg_config_garbles_its_path() {
-    let shell = Shell::new("export");
-    for name in ["a-b_c.d+e=f@g^h~(i)", "é", "a b", "a&b", "50%", "[a]", "a!"] {
-        let warning = shell.expect(&format!("quorate export '{name}'"), 0, &[]);
-        let script = format!(
-            "set -- $(PKG_CONFIG_PATH='{name}/lib/pkgconfig' pkg-config --libs-only-L libcpg)
-            test -e ${{1#-L}}/libcpg.so"
-        );
-        assert_eq!(
-            shell.run(&script).status.success(),
-            warning.is_empty(),
-            "{name}: {warning}"
-        );
-    }
-}
-
-#[quorate_testkit::test("pkg-config script")]
-fn export_on_terminal_prints_next_line() {
-    let script = r#"eval "$(script -qec 'quorate export sdk' /dev/null | tail -n 1 | tr -d '\r')"
-        pkg-config --variable=preload quorate; command -v quorate"#;
-    Shell::new("export").expect(
-        script,
-        0,
-        &["/sdk/lib/libquorate_preload.so", "/sdk/bin/quorate"],
-    );
-}
-
-#[quorate_testkit::test("user-namespaces dropin cc corosync/votequorum.h")]
-fn finalize_ends_dispatch_while_time_stands_still() {
-    let program =
-        CProgram::new("joins_dispatcher").source("tests/simulator/virtual_time/joins_dispatcher.c");
-    let script = format!(
-        "quorate serve --detach --owner $$ --name join-$$ --pace manual --libraries quorate
-        quorate exec --name join-$$ -- '{}'",
-        program
-            .flag("-pthread")
-            .link("votequorum")
-            .build()
-            .display()
-    );
-    Shell::new("join").expect(&script, 0, &[]);
 }

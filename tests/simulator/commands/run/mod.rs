@@ -2,7 +2,7 @@
 
 mod clients;
 mod find;
-mod libraries;
+pub(crate) mod libraries;
 mod processes;
 mod real;
 mod replay;

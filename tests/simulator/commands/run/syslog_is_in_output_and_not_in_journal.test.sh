@@ -15,7 +15,7 @@ mount --rbind dev /dev
 for flags in -O0 '-O2 -D_FORTIFY_SOURCE=2'; do
     cc $flags logger.c -o logger
     ./logger 2> expected
-    exits 0 quorate run -q --nodes 1 --node all -- sh -c './logger 2> copy; logger -t tool by socket'
+    passes quorate run -q --nodes 1 --node all -- sh -c './logger 2> copy; logger -t tool by socket'
     cmp expected copy
     echo 'tool: by socket' >> expected
     sed -n 's/.* syslog: //p' out | diff expected -

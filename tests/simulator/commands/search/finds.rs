@@ -1,4 +1,4 @@
-//! `quorate search` for a whole night: `--finds`, `--duration`, `--shard`, `--confirm`, and derived histories.
+//! `--finds` stores failures in a directory, which later searches and shards share.
 
 use indoc::indoc;
 use quorate_testkit::Shell;
@@ -116,54 +116,5 @@ fn damaged_find_is_named_and_nothing_runs() {
         &format!("{SEARCH} --finds s.toml"),
         125,
         &["--finds s.toml"],
-    );
-}
-
-#[quorate_testkit::test]
-fn duration_ends_search_without_limit_of_runs() {
-    let shell = project();
-    let parts = ["runs from seed 1 for at most 2s", "runs failed"];
-    shell.expect(&format!("touch fixed; {SEARCH} --duration 2s"), 0, &parts);
-}
-
-/// A power cut would start it again.
-#[quorate_testkit::test]
-fn clients_get_no_signals() {
-    let shell = Shell::new("campaign");
-    let text = indoc! {"
-        cluster.nodes = 2
-        expect.allow = ['no-connection']
-        [[program]]
-        command = 'sleep 999999'
-        [[program]]
-        command = 'mkdir $QUORATE_NODE_DIR/once && exec sleep 999999'
-    "};
-    let search = "quorate search --scenario s.toml --seed 1 --runs 8 --operations sigkill,sigterm";
-    shell.write("s.toml", format!("{text}client = true\n"));
-    shell.expect(search, 0, &["none of 8 runs failed"]);
-    shell.write("s.toml", text);
-    shell.expect(search, 123, &["File exists"]);
-}
-
-#[quorate_testkit::test("cluster")]
-fn find_is_confirmed_on_real_daemons() {
-    let shell = project();
-    let search = "quorate search --scenario s.toml --seed 1 --steps 2 --operations sigkill --confirm -o found.toml";
-    let witness = indoc! {r#"
-
-        [[program]]
-        name = 'witness'
-        nodes = 1
-        client = true
-        command = 'test -z "$QUORATE_REAL_DIR" || echo run >> real; exec sleep 100000'"#};
-    shell.write("s.toml", shell.read("s.toml") + witness);
-    shell.expect(search, 123, &["3 of 3 runs on real daemons failed"]);
-    assert_eq!(shell.read("real"), "run\n".repeat(3));
-    assert!(!shell.read("found.toml").contains("\non_"));
-    let search = "quorate search --scenario s.toml --seed 1 --operations clock_step --confirm --invariant 'test $(date +%Y) = 2026'";
-    shell.expect(
-        search,
-        123,
-        &["not tried on real daemons: only the simulation has clock_step"],
     );
 }

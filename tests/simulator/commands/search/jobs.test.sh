@@ -1,4 +1,5 @@
 #!/bin/bash
+# --jobs limits the runs at once, and does not change what a seed finds.
 # Each run's server takes one of as many locks as there are jobs, and keeps it until it ends.
 cat > server.sh << 'END'
 for place in $(seq "$JOBS"); do
@@ -15,17 +16,17 @@ END
 
 case_shrinking_and_replays_count_as_jobs() {
     for jobs in 1 2; do
-        JOBS=$jobs exits 123 search --scenario s.toml --jobs $jobs --runs 12 --operations partition --finds finds$jobs
+        JOBS=$jobs fails search --scenario s.toml --jobs $jobs --runs 12 --operations partition --finds finds$jobs
         has 'replays failed'
         test -e place$jobs -a ! -e overlapped
     done
     diff finds[12]/*/scenario.toml
 }
 
-case_failure_is_placed_in_scenario_of_user() {
-    JOBS=1 exits 123 search --scenario s.toml --runs 1 --eventually 'sleep 99' --within 1s
-    lacks /dev/stdin
-    sed -i 's/quorate status/sleep 99/' s.toml
-    JOBS=1 exits 123 search --scenario s.toml --runs 1
-    has 's.toml: invariant'
+case_first_failure_does_not_depend_on_jobs() {
+    build daemon 'exit(3)'
+    for jobs in 1 3; do
+        fails quorate search --seed 40 --jobs $jobs --output found$jobs.toml -- ./daemon
+    done
+    cmp found1.toml found3.toml
 }

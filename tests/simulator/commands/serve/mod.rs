@@ -360,3 +360,19 @@ fn server_stops_with_owner() {
     assert_eq!(output.status.code(), Some(125));
     assert!(errors(&output).contains("--owner 1"), "{}", errors(&output));
 }
+
+#[quorate_testkit::test("user-namespaces dropin cc corosync/votequorum.h")]
+fn finalize_ends_dispatch_while_time_stands_still() {
+    let program = quorate_testkit::CProgram::new("joins_dispatcher")
+        .source("tests/simulator/virtual_time/joins_dispatcher.c");
+    let script = format!(
+        "quorate serve --detach --owner $$ --name join-$$ --pace manual --libraries quorate
+        quorate exec --name join-$$ -- '{}'",
+        program
+            .flag("-pthread")
+            .link("votequorum")
+            .build()
+            .display()
+    );
+    Shell::new("join").expect(&script, 0, &[]);
+}

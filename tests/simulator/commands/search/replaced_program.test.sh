@@ -1,0 +1,78 @@
+#!/bin/bash
+# The program of the command line takes the place of the one that a find has stored.
+# shellcheck disable=SC2016 # The programs expand their own variables.
+build broken 'exit(3)'
+build good
+cp broken daemon
+cat > s.toml << 'END'
+cluster.nodes = 2
+program = [{ command = ["./daemon"], restart_after = "1s" }, { command = "sleep 99999", client = true }]
+END
+fails search --scenario s.toml --runs 1 --steps 1 --operations partition --finds finds
+cp finds/*/scenario.toml found.toml
+retry() { search --retry --runs 2 --scenario found.toml "$@"; }
+
+case_fixed_build_passes() {
+    passes retry -- ./good
+    has "with './good' in place of './daemon'"
+    has 'in 2 runs with other seeds'
+    passes quorate run --scenario found.toml -- ./good
+    lacks 'proves little'
+}
+
+case_broken_build_fails_although_stored_one_is_fixed() {
+    cp good daemon
+    fails retry -o again.toml -- ./broken
+    has restart_after again.toml
+    fails quorate run --scenario found.toml -- ./broken
+}
+
+case_unclear_replacement_needs_option_or_same_name() {
+    sed -i '/^client/d' found.toml
+    for command in retry 'quorate run --scenario found.toml'; do
+        read -ra words <<< "$command"
+        is_refused "${words[@]}" -- ./broken
+        has 'pass --replace with one of these names: daemon, sleep'
+        is_refused "${words[@]}" --replace typo -- ./broken
+        fails "${words[@]}" --replace daemon -- ./broken
+    done
+    mkdir new
+    mv daemon new
+    fails retry -- new/daemon
+}
+
+case_other_cluster_must_fit_steps() {
+    fails retry --nodes 3
+    has 'node 3: daemon'
+    is_refused retry --nodes 1
+    has 'does not fit the present cluster'
+    is_refused search --retry --scenario s.toml --nodes 3
+}
+
+case_regression_job_is_not_green_while_named_build_has_not_run() {
+    cp good daemon
+    fails search --finds finds --runs 0 --scenario s.toml -- ./good
+    has 'pass --replace'
+    fails search --finds finds --runs 0 --scenario s.toml --replace daemon -- ./broken
+    has 'still fails'
+    fails search --finds finds --runs 0 --replace typo -- ./broken
+    has 'not examined'
+}
+
+case_directory_of_finds_judges_present_build() {
+    fails search --finds finds --runs 0 -- ./broken
+    has 'still fails'
+    passes search --finds finds --runs 0 -- ./good
+    has 'in 100 runs with other seeds'
+}
+
+case_placement_on_all_nodes_comes_from_find() {
+    fails search --finds finds --runs 0 -- sh -c 'touch ran$QUORATE_NODE; exec ./broken'
+    ls ran1 ran2
+}
+
+case_pass_of_find_from_first_release_proves_little() {
+    sed -i /^found_by/d found.toml
+    passes quorate run --scenario found.toml -- ./good
+    has 'proves little'
+}
