@@ -247,7 +247,7 @@ fn ncssdk_tests() -> Vec<Case> {
 
 fn ncssdk_timeouts() -> Vec<Case> {
     let program = Program {
-        source: "dropin/ncssdk/ncs_limits.c",
+        source: "dropin/ncssdk/ncs_timeouts.c",
         start: OnNode("one-node"),
         originals: &[],
     };

@@ -8,11 +8,11 @@ pub(crate) mod cases;
 mod changes;
 mod epoch_change;
 mod history;
-mod limits;
 mod locks;
 mod member;
 mod services;
 pub(crate) mod sessions;
+mod timeouts;
 mod tools;
 mod upgrade;
 

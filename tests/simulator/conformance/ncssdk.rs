@@ -221,7 +221,7 @@ fn calls_without_events_time_out() {
     fs::write(&scenario, fault).expect("it can be written");
     let scenario = scenario.display().to_string();
     let served = ServedCluster::start("no-events", &["--scenario", &scenario]);
-    let program = program("ncs_limits").display().to_string();
+    let program = program("ncs_timeouts").display().to_string();
     for (case, expected) in [
         (
             "requests",

@@ -12,7 +12,7 @@ const REGISTERED_AT_LAST: &str =
     "register NCS_FAILURE NCS_FAILURE untouched\nlock NCS_SUCCESS deregister NCS_SUCCESS\n";
 
 fn limited(node: &Node, case: &str, limit: &str) -> NodeCommand {
-    let mut command = node.command(program("ncs_limits")).with_args([case]);
+    let mut command = node.command(program("ncs_timeouts")).with_args([case]);
     command.env("QUORATE_TIMEOUT_MS", limit);
     command
 }
@@ -52,7 +52,7 @@ fn calls_time_out_when_daemon_is_suspended() {
 #[quorate_testkit::test("cluster dropin")]
 fn query_returns_while_daemons_socket_is_full() {
     for (ipc_type, cluster) in with_each_ipc_type() {
-        let command = cluster.node(1).command(program("ncs_limits"));
+        let command = cluster.node(1).command(program("ncs_timeouts"));
         let printed = run_program(&cluster, command.with_args(["full_socket"]));
         assert_same(ipc_type, "query NCS_SUCCESS\nfailed 0\n", &printed);
     }

@@ -1,7 +1,7 @@
 /*
  * Calls that time out because the group does not answer. Prints a line for each step; some lines are commands for the
  * harness.
- * Usage: ncs_limits CASE
+ * Usage: ncs_timeouts CASE
  */
 #include "ncs_common.h"
 
