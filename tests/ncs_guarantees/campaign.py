@@ -15,8 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-EXAMPLE = Path(__file__).resolve().parent
-ROOT = EXAMPLE.parent.parent
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parent.parent
 SONAME = "libncssdk.so.1"
 # The log of real daemons lists neither changes of votes nor all the short rings that a cut causes.
 REAL_OPERATIONS = "up,kill,leave,restart,pause,partition,power_off,sigkill,sigterm,sigstop"
@@ -44,7 +44,7 @@ def parse_arguments() -> argparse.Namespace:
         parser.error(f"'{arguments.quorate}' was not found; pass its path with --quorate")
     arguments.quorate = os.path.abspath(command)
     folder = "regressions" if arguments.regressions else "bases"
-    files = sorted((EXAMPLE / folder).glob("*.toml"))
+    files = sorted((HERE / folder).glob("*.toml"))
     known = [file.stem for file in files if not (arguments.real and needs_simulation(file))]
     if unknown := set(arguments.names) - set(known):
         parser.error(f"cannot run {', '.join(sorted(unknown))}; choose from {', '.join(known)}")
@@ -55,12 +55,13 @@ def parse_arguments() -> argparse.Namespace:
 
 
 def needs_simulation(scenario: Path) -> bool:
+    """Whether the scenario names something that --real cannot do: triggers, injected faults or dead members."""
     return any(key in scenario.read_text() for key in ("on_event", "[[fault]]", "dead-members"))
 
 
 def build(work: Path, library: Path) -> None:
-    """Copies the example and the library. The RPATH binds the program to that copy, also when you replay a find."""
-    shutil.copytree(EXAMPLE, work, dirs_exist_ok=True, ignore=shutil.ignore_patterns("locks", ".*"))
+    """Copies this directory and the library. The RPATH binds the program to that copy, also when you replay a find."""
+    shutil.copytree(HERE, work, dirs_exist_ok=True, ignore=shutil.ignore_patterns("locks", ".*"))
     for soname in (SONAME, "libcmap.so.4", "libcorosync_common.so.4"):
         shutil.copy(library / soname, work)
         (work / Path(soname).stem).symlink_to(soname)
@@ -80,6 +81,15 @@ def commands(arguments: argparse.Namespace, scenario: Path, runs: int) -> list[l
     if arguments.real:
         return [[*search, f"--operations={REAL_OPERATIONS}", f"--steps={REAL_STEPS}"]]
     return [[*search, "--operations=all", "--timeout=300"]]
+
+
+def why_nothing_is_proven(results: list[dict[str, Any]], library: Path) -> str | None:
+    loaded = {path for result in results for path in result["libraries"]}
+    if loaded != {str(library)}:
+        return f"the programs loaded {sorted(loaded)} in place of --library; unset LD_PRELOAD"
+    if not any(result["examined"].get("calm periods") for result in results):
+        return "the cluster was never calm, so no deadline was checked; pass more --runs"
+    return None
 
 
 def play(arguments: argparse.Namespace, work: Path, index: int) -> tuple[bool, list[dict[str, Any]]]:
@@ -106,12 +116,8 @@ def play(arguments: argparse.Namespace, work: Path, index: int) -> tuple[bool, l
         # The results include the runs that have shrunk the failure, so they must not be counted.
         print(f"{scenario}: a run failed or was not checked, so none is counted; see {output.name}", flush=True)
         return False, []
-    libraries = {library for result in results for library in result["libraries"]}
-    if libraries != {str(work / SONAME)}:
-        print(f"{scenario}: the programs loaded {sorted(libraries)} in place of --library; unset LD_PRELOAD")
-        return False, []
-    if not any(result["examined"].get("calm periods") for result in results):
-        print(f"{scenario}: the cluster was never calm, so no deadline was checked; pass more --runs")
+    if reason := why_nothing_is_proven(results, work / SONAME):
+        print(f"{scenario}: {reason}")
         return False, []
     if not arguments.regressions and not results[0]["violations"]:
         # A search begins with an extra run without random steps.

@@ -1,4 +1,5 @@
 //! The libraries export the symbols of the originals and no others, and load what those load.
+//! The maps in `abi/` list the symbols; `types.rs` compares them with corosync's binaries.
 
 use std::path::Path;
 use std::process::Command;

@@ -105,7 +105,7 @@ fn match_header() {
 }
 
 #[quorate_testkit::test(NEEDS)]
-fn of_original_are_unchanged() {
+fn symbols_versions_and_types_of_original_are_kept() {
     let directory = Library::Original.find().expect("checked before");
     for library in REPLACEMENTS {
         let original = directory.join(library.soname).canonicalize();

@@ -1,4 +1,4 @@
-//! What `TestCluster` cannot do fails the test.
+//! `TestCluster::stop` reports a step that the cluster cannot take, and a panic of its thread.
 
 use quorate_control::{Pace, Request, TestCluster};
 use quorate_scenario::Scenario;
@@ -23,6 +23,7 @@ fn panic_of_clusters_thread_is_failure() {
     let name = format!("panic-{}", std::process::id()).parse().unwrap();
     let scenario = Scenario::parse("test", "cluster.nodes = 3", &|name| Err(name.to_owned()));
     let (break_log, is_broken) = std::sync::mpsc::channel();
+    // The cluster's thread calls this log, which panics once the cluster has started.
     let log = move |_: &_| assert!(is_broken.try_recv().is_err(), "the log is broken");
     let mut cluster =
         TestCluster::start_with_log(&name, scenario.unwrap(), Pace::Manual, log).unwrap();

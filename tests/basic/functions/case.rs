@@ -130,7 +130,8 @@ impl Case {
         self.originals.iter().map(find).collect()
     }
 
-    /// Checks the program with the original libraries, if they are installed.
+    /// Checks the recording against the original libraries, if they are installed: this suite must also
+    /// run without corosync. With `QUORATE_RECORD=1`, it renews the recording first.
     pub(super) fn check_originals(&self) {
         let files = self.find_originals().unwrap_or_default();
         if files.is_empty() {
@@ -156,6 +157,7 @@ impl Case {
         data(&format!("expected/{}.txt", self.name.replace('/', "-")))
     }
 
+    /// Binds lazily, because the test learns the called functions from the dynamic linker's bindings.
     fn build(&self) -> PathBuf {
         let program = CProgram::new(&self.source.trim_end_matches(".c").replace('/', "-"))
             .source(&self.source)

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use std::{env, fs};
 
 use quorate_testkit::compare::{assert_same, run, run_tool_with_both, run_with_both};
-use quorate_testkit::{CProgram, Cluster, Library, Load, Transport, wait};
+use quorate_testkit::{CProgram, Cluster, Library, Load, Requirements, Suite, Transport, wait};
 
 const TOOL: &str = "corosync-cpgtool";
 
@@ -22,22 +22,29 @@ fn program(name: &str) -> PathBuf {
         .build()
 }
 
-#[quorate_testkit::test(NEEDS)]
-fn calls_return_same_results() {
-    let program = program("calls");
-    for nodes in [1, 3] {
-        let cluster = Cluster::builder().nodes(nodes).start();
-        for (section, part) in [
-            ("handles", "size = 1047552"),
-            ("names", "count = 1"),
-            ("states", "message from 1*: 18 bytes"),
-            ("fragments", "message from 1*: 5242880 bytes"),
-            ("iterations", "  list b 1 1"),
-            ("two_connections", "message from 1*: 6 bytes"),
-        ] {
-            let text = run_with_both(cluster.node(1), &program, &[section]);
-            assert!(text.contains(part), "{section}: {text}");
-        }
+/// Each test runs a section of `calls.c`, whose transcript must contain the given text.
+#[quorate_testkit::test_table]
+fn same_results(suite: &mut Suite) {
+    for (name, section, part) in [
+        ("handles", "handles", "size = 1047552"),
+        ("group_names", "names", "count = 1"),
+        ("calls_before_and_after_join", "states", "from 1*: 18 bytes"),
+        (
+            "large_message_arrives_whole",
+            "fragments",
+            "from 1*: 5242880 bytes",
+        ),
+        ("iterations", "iterations", "  list b 1 1"),
+        ("two_connections", "two_connections", "from 1*: 6 bytes"),
+    ] {
+        let name = format!("same_results/{name}");
+        suite.test_with(&name, &Requirements::of(NEEDS), move || {
+            for nodes in [1, 3] {
+                let cluster = Cluster::builder().nodes(nodes).start();
+                let text = run_with_both(cluster.node(1), &program("calls"), &[section]);
+                assert!(text.contains(part), "{text}");
+            }
+        });
     }
 }
 

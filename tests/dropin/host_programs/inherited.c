@@ -99,7 +99,7 @@ static void start_worker_in_background(int result)
 	_exit(write(result, &works, 1) != 1);
 }
 
-TEST(disconnect_in_worker_leaves_daemon_connected)
+TEST(finalize_in_forked_worker_leaves_daemon_connected)
 {
 	int result[2];
 	char works = 0;

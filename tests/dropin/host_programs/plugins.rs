@@ -1,5 +1,6 @@
 //! Programs that load and unload the library with dlopen().
 
+use quorate_testkit::command::printed;
 use quorate_testkit::host_test::{
     NCSSDK, SERVICES, assert_checks_hold, assert_own_checks_hold, for_service,
 };
@@ -12,12 +13,12 @@ use super::{program, running};
 fn cases(suite: &mut Suite) {
     let needs = Requirements::of("cluster dropin");
     for service in SERVICES.into_iter().chain([NCSSDK]) {
-        let name = format!("plugins_unloaded/{service}");
+        let name = format!("program_continues_after_plugins_are_unloaded/{service}");
         suite.test_on(&name, &needs, move |cluster| unload(cluster, service));
     }
 }
 
-/// Two shared objects are linked with the service's library, and the program is not.
+/// Two shared objects are linked with the service's library, and the program is not. `plugins.c` names its checks.
 fn unload(cluster: &Cluster, service: &str) {
     let plugins = ["one", "other"].map(|name| {
         let plugin = for_service(service, &format!("plugin-{name}.so")).shared();
@@ -28,41 +29,30 @@ fn unload(cluster: &Cluster, service: &str) {
     let program = program("plugins").build();
     let command = |node: &Node| node.command(&program).with_args(&plugins);
     if service == NCSSDK {
+        // There is no original to compare with.
         assert_own_checks_hold(cluster, command);
     } else {
         assert_checks_hold(cluster, command);
     }
 }
 
-/// In a program that is not linked with the library.
+/// Each load repeats the allocations that a library makes once for a process. A lost session is larger.
 #[quorate_testkit::test("cluster dropin")]
-fn library_loaded_repeatedly_leaks_nothing(cluster: &Cluster) {
-    let node = running(cluster);
+fn repeated_loading_loses_no_session(cluster: &Cluster) {
     let program = program("dlopen").build();
-    for library in Library::BOTH {
-        let output = node
-            .command(&program)
-            .with_args([library.file()])
-            .output()
-            .expect("the program starts");
-        let errors = String::from_utf8_lossy(&output.stderr);
-        print!("    {library:?}: {errors}");
-        assert!(output.status.success(), "{}: {errors}", output.status);
-        // What is made once for a process is made once for each life of the library.
-        let more = errors
-            .split(' ')
-            .find_map(|word| word.rsplit('\n').next()?.parse::<usize>().ok());
-        let times = rounds(1000) + 1;
-        let used =
-            format!("used {times} times, still mapped 0, lost: descriptors 0, rings 0, memory");
-        let printed = String::from_utf8_lossy(&output.stdout);
-        assert!(printed.starts_with(&used), "{library:?}: {printed}{errors}");
-        let limit = if library == Library::Ours {
-            256 * times
-        } else {
-            1000 * times
-        };
-        assert!(more.is_none_or(|bytes| bytes < limit), "{errors}");
+    let loads = rounds(1000);
+    for (library, bytes_per_load) in [(Library::Ours, 256), (Library::Original, 1000)] {
+        let command = running(cluster).command(&program);
+        let output = command.with_args([library.file()]).output();
+        let printed = printed(&output.expect("the program starts"));
+        let expected =
+            format!("used {loads} times, still mapped 0, lost: descriptors 0, rings 0, bytes ");
+        let bytes = printed.trim_end().strip_prefix(&expected);
+        let bytes: i64 = bytes.and_then(|it| it.parse().ok()).expect(&printed);
+        assert!(
+            bytes < bytes_per_load * loads as i64,
+            "{library:?}: {printed}"
+        );
     }
 }
 

@@ -1,4 +1,4 @@
-//! Contention for locks while a node fails: never two holders, and no lock is left behind.
+//! Contention for locks while a process or node fails: never two holders, and no lock is left behind.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -8,6 +8,7 @@ use std::process::Stdio;
 
 use quorate_testkit::{Cluster, Node, Process, Signal, monotonic_nanoseconds, wait_until};
 
+use super::member::{Callbacks, Member};
 use super::program;
 
 const KEYS: u32 = 8;
@@ -106,6 +107,22 @@ fn checker_detects_two_holders() {
         let found = two_holders(vec![one, other], 150);
         assert_eq!(found.is_some(), noticed, "{other:?}");
     }
+}
+
+#[quorate_testkit::test("cluster dropin")]
+fn lock_is_released_when_holder_is_killed() {
+    let cluster = Cluster::on_any_transport().nodes(2).start();
+    let mut members = Member::on_all(&cluster, Callbacks::Thread);
+    assert!(members[0].try_lock().starts_with("NCS_SUCCESS"));
+    assert!(members[1].try_lock().starts_with("NCS_TRYLOCK_HELD"));
+    members[0].process.signal(Signal::SIGKILL);
+    wait_until("the lock to be free", || {
+        let result = members[1].try_lock();
+        result
+            .starts_with("NCS_SUCCESS")
+            .then_some(())
+            .ok_or(result)
+    });
 }
 
 struct Lockers {

@@ -107,6 +107,17 @@ impl Member {
     }
 
     /// Sends a line to the program.
+    pub(crate) fn try_lock(&mut self) -> String {
+        let seen = self.text().len();
+        self.say("trylock");
+        wait_until("the result of NCS_TryLock", || {
+            let text = self.text();
+            let mut lines = text[seen..].lines();
+            let result = lines.find_map(|line| line.strip_prefix("trylock "));
+            result.map(str::to_owned).ok_or(text)
+        })
+    }
+
     pub(crate) fn say(&mut self, line: &str) {
         let stdin = self.process.stdin.as_mut().expect("stdin is piped");
         writeln!(stdin, "{line}").expect("the program listens");

@@ -37,18 +37,6 @@ fn current(node: &Node) -> Member {
     Member::start(node, Callbacks::Thread)
 }
 
-fn try_lock(member: &mut Member) -> String {
-    let seen = member.text().len();
-    member.say("trylock");
-    wait_until("the result of NCS_TryLock", || {
-        let text = member.text();
-        let result = text[seen..]
-            .lines()
-            .find_map(|line| line.strip_prefix("trylock "));
-        result.map(str::to_owned).ok_or(text)
-    })
-}
-
 /// Restarts node 3, quickly and then slowly. Both programs must count each change, and stay registered.
 fn restart_third_node(cluster: &Cluster, members: [&Member; 2], start: fn(&Node) -> Member) {
     for end in [Node::kill as fn(&Node), Node::stop] {
@@ -73,15 +61,15 @@ fn replace_library(
     to: fn(&Node) -> Member,
 ) -> [Member; 2] {
     let mut holder = from(cluster.node(1));
-    assert_eq!(try_lock(&mut holder), "NCS_SUCCESS holder=0");
+    assert_eq!(holder.try_lock(), "NCS_SUCCESS holder=0");
     let mut second = to(cluster.node(2));
     for third in [from, to] {
         restart_third_node(cluster, [&holder, &second], third);
-        assert_eq!(try_lock(&mut second), "NCS_TRYLOCK_HELD holder=0x1");
+        assert_eq!(second.try_lock(), "NCS_TRYLOCK_HELD holder=0x1");
     }
     holder.say("end");
     wait_until("the lock to be free", || {
-        let result = try_lock(&mut second);
+        let result = second.try_lock();
         result
             .starts_with("NCS_SUCCESS")
             .then_some(())
@@ -89,7 +77,7 @@ fn replace_library(
     });
     let mut first = to(cluster.node(1));
     restart_third_node(cluster, [&first, &second], to);
-    assert_eq!(try_lock(&mut first), "NCS_TRYLOCK_HELD holder=0x2");
+    assert_eq!(first.try_lock(), "NCS_TRYLOCK_HELD holder=0x2");
     [first, second]
 }
 

@@ -3,13 +3,10 @@
 use std::fs;
 use std::path::PathBuf;
 
-use indoc::indoc;
 use quorate_testkit::any_cluster::{AnyCluster, without_date_and_ring};
-use quorate_testkit::command::{config_of, errors, printed, quorate};
+use quorate_testkit::command::{config_of, printed};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::{Cluster, Shell};
-
-use crate::commands::serve::ServedCluster;
 
 const NEEDS: &str = "cluster corosync-quorumtool corosync-cfgtool corosync-cmapctl";
 
@@ -75,19 +72,26 @@ fn reload_has_same_effect() {
     assert_same("a cluster that grows and shrinks", &expected, &played);
 }
 
-/// Changes of a file, all but the first of which corosync refuses.
-const CHANGES: [(&str, &str); 7] = [
-    ("cluster_name: quorate", "cluster_name: other"),
-    ("ring0_addr: 10.77.0.2", "ring0_addr: 10.77.0.7"),
-    ("ring0_addr: 10.77.0.1", "ring0_addr: 10.77.0.9"),
-    ("crypto_cipher: none", "crypto_cipher: 3des"),
-    ("nodeid: 1\n", "nodeid: 1\nring1_addr: 10.77.1.1\n"),
-    ("token: 1000", "token: 10"),
+/// Edits of corosync.conf: a name, the old text, and the new text.
+const REFUSED: [(&str, &str, &str); 6] = [
+    ("peer's address", "addr: 10.77.0.2", "addr: 10.77.0.7"),
+    ("own address", "addr: 10.77.0.1", "addr: 10.77.0.9"),
+    ("unknown cipher", "cipher: none", "cipher: 3des"),
     (
+        "link on one node",
+        "nodeid: 1\n",
+        "nodeid: 1\nring1_addr: 10.77.1.1\n",
+    ),
+    ("short token", "token: 1000", "token: 10"),
+    (
+        "short consensus beside a new node",
         "token: 1000",
         "token: 1000\nconsensus: 20\n}\nnodelist {\nnode {\nnodeid: 3\nname: n3\nring0_addr: 10.77.0.3\n}",
     ),
 ];
+
+/// corosync accepts this reload, but keeps its old name.
+const IGNORED: (&str, &str, &str) = ("cluster name", "name: quorate", "name: other");
 
 #[quorate_testkit::test(NEEDS)]
 fn refused_reload_has_same_effect() {
@@ -97,9 +101,10 @@ fn refused_reload_has_same_effect() {
             .map(|file| fs::read_to_string(file).expect("text"));
         let texts: Vec<String> = texts.collect();
         let mut printed = String::new();
-        for (from, to) in CHANGES {
+        for (name, from, to) in [IGNORED].into_iter().chain(REFUSED) {
             for (file, text) in files.iter().zip(&texts) {
                 assert!(text.contains(from), "{text}");
+                // The loss of `two_node` shows whether any part of the file was applied.
                 let text = text.replace(from, to).replace("two_node: 1", "");
                 fs::write(file, text).expect("it can be written");
             }
@@ -108,7 +113,7 @@ fn refused_reload_has_same_effect() {
                 corosync-cmapctl | grep -E '^(totem|nodelist|quorum)' | grep -v bindnetaddr; } 2>&1 | cat";
             let output = cluster.run(1, &["sh", "-c", script]);
             let output = without_date_and_ring(&String::from_utf8_lossy(&output.stdout));
-            printed += &format!("{to}:\n{output}");
+            printed += &format!("{name}:\n{output}");
             for (file, text) in files.iter().zip(&texts) {
                 fs::write(file, text).expect("it can be written");
             }
@@ -122,70 +127,11 @@ fn refused_reload_has_same_effect() {
     // Not the exit status, which is 0 with the tool of corosync 3.1.9.
     assert_eq!(
         expected.matches("Could not reload").count(),
-        6,
+        REFUSED.len(),
         "{expected}"
     );
     let shell = Shell::new("refused");
     let file = config_of(&shell, &[1, 2], "two_node: 1");
     let simulated = AnyCluster::simulated("refused", &file);
     assert_same("refused reloads", &expected, &play(&simulated, &[file]));
-}
-
-#[quorate_testkit::test]
-fn ctl_starts_only_listed_nodes() {
-    let shell = Shell::new("growth");
-    let write = |nodes: &[u32]| config_of(&shell, nodes, "");
-    let file = write(&[1, 2]);
-    let file = file.to_str().expect("text");
-    let cluster = ServedCluster::start("growth", &["--pace", "manual", "--config", file]);
-    let refused = |words: &[&str], reason: &str| {
-        let output = cluster.ctl(words);
-        assert!(
-            errors(&output).contains(reason),
-            "{words:?}: {}",
-            errors(&output)
-        );
-    };
-    refused(&["up", "3"], "node 3 is not in the cluster");
-    write(&[1, 2, 3, 7]);
-    printed(&cluster.ctl(&["reload", file]));
-    cluster.run_ctl("up 3 7");
-    cluster.run_ctl("wait");
-    assert_eq!(cluster.node(4)["members"], serde_json::json!([1, 2, 3, 7]));
-    printed(&cluster.exec("7", &["true"]));
-    write(&[1, 2, 7]);
-    printed(&cluster.ctl(&["reload", file]));
-    cluster.run_ctl("wait");
-    assert_eq!(cluster.node(3)["members"], serde_json::json!([3]));
-    assert_eq!(cluster.node(1)["expected_votes"], 3);
-    cluster.run_ctl("kill 3");
-    refused(&["up", "3"], "node 3 is not in the cluster");
-    fs::write(file, "nonsense").expect("it can be written");
-    assert_eq!(cluster.ctl(&["reload", file]).status.code(), Some(64));
-    assert_eq!(cluster.status()["groups"], serde_json::json!([[1, 2, 7]]));
-}
-
-/// The program starts before its node is in the configuration.
-#[quorate_testkit::test("corosync-quorumtool")]
-fn program_waits_on_node_that_is_added() {
-    let shell = Shell::new("added");
-    let second = config_of(&shell, &[1, 2], "");
-    let second = fs::read(&second).expect("it was written");
-    shell.write("two.conf", second);
-    config_of(&shell, &[1], "");
-    let scenario = shell.path("scenario.toml");
-    let steps = indoc! {r#"
-        [cluster]
-        config = "corosync.conf"
-        [[step]]
-        reload = "two.conf"
-        [[step]]
-        up = 2
-    "#};
-    fs::write(&scenario, steps).expect("it can be written");
-    let scenario = scenario.to_str().expect("text");
-    let script = "until corosync-quorumtool -s | grep -q 'Nodes:            2'; do sleep 0.1; done; echo joined";
-    let options = ["--quiet", "--scenario", scenario, "--node", "2", "--"];
-    let output = quorate(&[&options[..], &["sh", "-c", script]].concat());
-    assert_eq!(printed(&output), "joined\n");
 }

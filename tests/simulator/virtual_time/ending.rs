@@ -56,7 +56,7 @@ fn heartbeats_end_after_settle_time() {
             2,
             &[program(), "heartbeat"],
         ));
-        // Five seconds before the last step, and five after it.
+        // The run settles for five seconds before the last step and after it, and beats are a second apart.
         let lasted = last(&printed, "beat") - last(&printed, "ring of 2");
         assert!((8_000_000..=11_000_000).contains(&lasted), "{printed}");
     }
@@ -90,6 +90,13 @@ fn retries_without_pause_let_time_pass() {
             "{}",
             errors(&output)
         );
+    }
+}
+
+#[quorate_testkit::test(NEEDS)]
+fn reconnecting_without_pause_lets_time_pass() {
+    for schedule in SCHEDULES {
+        let shell = with_scenario(&format!("{schedule}{STEPS}"));
         let output = run_on_nodes(&shell, &TO_THE_END, 1, &[program(), "rejoin"]);
         assert!(printed(&output).contains("joined again: 1"));
         assert!(
@@ -102,13 +109,14 @@ fn retries_without_pause_let_time_pass() {
 
 #[quorate_testkit::test(NEEDS)]
 fn bursts_without_pause_are_delivered() {
+    const SENT: usize = 400;
     for schedule in SCHEDULES {
         let shell = with_scenario(&formatdoc! {"
             {schedule}[cluster]
             nodes = 1
         "});
         let output = run_on_nodes(&shell, &TO_THE_END, 1, &[program(), "burst"]);
-        assert_eq!(printed(&output).matches("message from").count(), 400);
+        assert_eq!(printed(&output).matches("message from").count(), SENT);
     }
 }
 
@@ -116,12 +124,8 @@ fn bursts_without_pause_are_delivered() {
 fn wrapper_that_restarts_its_daemon_is_terminated() {
     let script = format!("while :; do {} silent; sleep 1; done", program());
     let shell = with_scenario(&format!("{}{STEPS}", SCHEDULES[1]));
-    printed(&run_on_nodes(
-        &shell,
-        &TO_THE_END,
-        1,
-        &["sh", "-c", &script],
-    ));
+    let output = run_on_nodes(&shell, &TO_THE_END, 1, &["sh", "-c", &script]);
+    assert!(output.status.success(), "{output:?}");
 }
 
 #[quorate_testkit::test(NEEDS)]
@@ -157,6 +161,7 @@ fn timeout_names_waiting_step() {
     }
 }
 
+/// The program fills its pipe, which nobody reads for a real second, and prints how many virtual seconds that took.
 #[quorate_testkit::test(NEEDS)]
 fn time_waits_for_reader_of_output() {
     let shell = with_scenario(indoc! {"
@@ -270,5 +275,6 @@ fn program_has_virtual_time_to_follow_sigterm() {
         std::thread::sleep(std::time::Duration::from_secs(4));
         output.read_exact(&mut chunk[1..]).expect("the chunk ends");
     }
-    printed(&process.output());
+    let ended = process.output();
+    assert!(ended.status.success(), "{ended:?}");
 }

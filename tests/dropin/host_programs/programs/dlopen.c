@@ -26,19 +26,16 @@ static int use(void *library)
 int main(int count, char **arguments)
 {
 	const char *name = count == 2 ? arguments[1] : "libvotequorum.so.8";
-	struct resources before = {0};
+	struct resources before = {0}, after;
 	int used = 0, mapped = 0;
 
 	alarm(time_limit());
-	for (int i = 0; i <= rounds(1000); i++) {
+	for (int i = 0; i < rounds(1000); i++) {
 		void *library = dlopen(name, RTLD_NOW | RTLD_LOCAL);
 
 		if (library == NULL) {
 			printf("%s\n", dlerror());
 			return 1;
-		}
-		if (i == 0) {
-			fprintf(stderr, "mapped parts %d\n", lines_with("/proc/self/maps", "votequorum"));
 		}
 		used += use(library);
 		dlclose(library);
@@ -47,7 +44,9 @@ int main(int count, char **arguments)
 		}
 	}
 	mapped = lines_with("/proc/self/maps", "votequorum") > 0;
-	printf("used %d times, still mapped %d, ", used, mapped);
-	print_lost(&before);
+	after = resources_held();
+	printf("used %d times, still mapped %d, lost: descriptors %d, rings %d, bytes %ld\n", used,
+	       mapped, after.descriptors - before.descriptors, after.rings - before.rings,
+	       (long)after.memory - (long)before.memory);
 	return 0;
 }

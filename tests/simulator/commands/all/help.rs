@@ -1,34 +1,23 @@
 //! `--help`: its width and its colors.
 
-use std::process::Command;
+use quorate_testkit::Shell;
+use quorate_testkit::command::config;
 
-use quorate_testkit::command::{config, executable, printed};
-use quorate_testkit::{Shell, source_root};
-
-/// Runs a script with the command in PATH.
-pub(crate) fn in_source_tree(script: &str) -> String {
-    let mut command = Command::new("bash");
-    let script = format!("PATH=$(dirname \"$0\"):$PATH\n{script}");
-    command
-        .args(["-ec", &script, executable()])
-        .current_dir(source_root());
-    printed(
-        &command
-            .env_remove("NO_COLOR")
-            .output()
-            .expect("bash starts"),
-    )
-}
+use crate::commands::in_source_tree;
 
 #[quorate_testkit::test]
 fn help_keeps_its_columns_in_a_narrow_terminal() {
-    for name in ["run", "serve", "search", "check", "ctl"] {
+    let listed = r"quorate --help | sed -n '/^Commands:/,/^  help /s/^  \([a-z]\+\) .*/\1/p'";
+    let names = in_source_tree(listed);
+    assert!(names.starts_with("run\n"), "{names}");
+    for name in names.lines().filter(|name| *name != "help") {
         let help = in_source_tree(&format!("COLUMNS=72 quorate {name} --help"));
         assert!(
             help.lines().all(|line| line.chars().count() <= 72),
             "{help}"
         );
-        let (_, examples) = help.split_once("Examples:\n").expect("it has examples");
+        let (_, examples) = help.split_once("Examples:\n").unwrap_or_default();
+        // A line that the terminal's width has wrapped would begin otherwise, and could not be pasted.
         let starts = ["  quorate ", "  eval ", "  # ", "      "];
         let is_whole =
             |line: &str| line.is_empty() || starts.iter().any(|start| line.starts_with(start));

@@ -4,7 +4,7 @@ mod confinement;
 mod environment;
 mod escapes;
 mod files;
-pub(super) mod help;
+mod help;
 mod leftovers;
 mod manual;
 mod older_daemons;

@@ -2,13 +2,14 @@
 
 use std::fs;
 
+use quorate_testkit::Suite;
 use quorate_testkit::check_files::{DEVICE, File, LMS, check, texts};
 use quorate_testkit::command::{errors, printed, quorate};
 
 use super::from::{assert_procedure, edit_json, with_edit};
 
 #[quorate_testkit::test]
-fn table_starts_from_failures() {
+fn summary_counts_only_running_parts_and_its_scenarios_pass() {
     for (file, down, statement) in [
         (File::of(5), "n5", "survives any 1 node"),
         (
@@ -56,83 +57,64 @@ fn table_starts_from_failures() {
         let verdict = edit_json(&shell, &["--down", down, "--scenarios", "rows"]);
         let summary = texts(&verdict["summary"], "text");
         assert!(summary.contains(&statement), "{down}: {summary:#?}");
-        let rows = fs::read_dir(shell.path("rows")).unwrap();
-        for row in rows
-            .map(|row| row.unwrap().path())
-            .filter(|row| row.extension().unwrap() == "toml")
-        {
+        let files = fs::read_dir(shell.path("rows")).unwrap();
+        let mut rows = Vec::from_iter(files.map(|file| file.unwrap().path()));
+        rows.retain(|file| file.extension().unwrap() == "toml");
+        let has_quorum = !statement.contains("no quorum now");
+        assert!(!has_quorum || !rows.is_empty(), "{down}: no scenario");
+        for row in rows {
             printed(&quorate(&["--scenario".as_ref(), row.as_os_str()]));
         }
     }
 }
 
-#[quorate_testkit::test]
-fn procedure_starts_from_failures() {
+/// The procedure for an edit. "repair" says that the failed part must return first.
+#[quorate_testkit::test_table]
+fn procedures(suite: &mut Suite) {
+    const KEEPS_QUORUM: bool = true;
+    const LOSES_QUORUM: bool = false;
+    let mut case = |name: &str, old: File, edit: &'static str, down, (procedure, keeps_quorum)| {
+        suite.test(&format!("procedure/{name}"), move || {
+            let shell = with_edit(&old, &old.clone().with(edit));
+            assert_procedure(&shell, &["--down", down], procedure, Some(keeps_quorum));
+        });
+    };
+    let (reload, repair) = (("reload", KEEPS_QUORUM), ("repair", LOSES_QUORUM));
+    let three = || File::of(3);
+    case("new_token", three(), "totem.token=2000", "n3", reload);
+
+    let mode = "totem.link_mode=active";
+    case("no_node_to_spare_for_restart", three(), mode, "n3", repair);
+    let restart = ("restart", KEEPS_QUORUM);
+    case("node_to_spare", File::of(5), mode, "n3", restart);
+
+    let [drop_n2, drop_n3] = ["nodelist.node.1=", "nodelist.node.2="];
+    case("failed_node_is_removed", three(), drop_n3, "n3", reload);
+    case("running_node_is_removed", three(), drop_n2, "n3", repair);
+    let (both, late) = (
+        "nodelist.node.1= nodelist.node.2=",
+        ("reload", LOSES_QUORUM),
+    );
+    case("failed_majority_is_removed", three(), both, "n2,n3", late);
+
+    let [drop_0, drop_1] = ["nodelist.node.ring0_addr=", "nodelist.node.ring1_addr="];
+    case("failed_link_is_removed", three(), drop_1, "link1", reload);
+    case("working_link_is_removed", three(), drop_0, "link1", repair);
+
+    let moved = "nodelist.node.2.ring0_addr=10.0.0.13";
+    let (stages, stop) = (("stages", KEEPS_QUORUM), ("stop", LOSES_QUORUM));
+    case("only_working_link_moves", three(), moved, "link1", stages);
+    case("no_link_works", three(), moved, "link0,link1", stop);
+
     let pair = || File::of(2).with(DEVICE);
-    for (old, change, down, procedure, keeps_quorum) in [
-        (File::of(3), "totem.token=2000", "n3", "reload", true),
-        (File::of(3), "totem.link_mode=active", "n3", "repair", false),
-        (File::of(5), "totem.link_mode=active", "n3", "restart", true),
-        (File::of(3), "nodelist.node.2=", "n3", "reload", true),
-        (File::of(3), "nodelist.node.1=", "n3", "repair", false),
-        (
-            File::of(3),
-            "nodelist.node.1= nodelist.node.2=",
-            "n2,n3",
-            "reload",
-            false,
-        ),
-        (
-            File::of(3),
-            "nodelist.node.ring1_addr=",
-            "link1",
-            "reload",
-            true,
-        ),
-        (
-            File::of(3),
-            "nodelist.node.ring0_addr=",
-            "link1",
-            "repair",
-            false,
-        ),
-        (
-            File::of(3),
-            "nodelist.node.2.ring0_addr=10.0.0.13",
-            "link1",
-            "stages",
-            true,
-        ),
-        (
-            File::of(3),
-            "nodelist.node.2.ring0_addr=10.0.0.13",
-            "link0,link1",
-            "stop",
-            false,
-        ),
-        (
-            pair(),
-            "quorum.device.net.host=10.0.0.101",
-            "device",
-            "reload",
-            true,
-        ),
-        (
-            pair(),
-            "quorum.device.net.host=10.0.0.101",
-            "n2",
-            "repair",
-            false,
-        ),
-    ] {
-        let shell = with_edit(&old, &old.clone().with(change));
-        assert_procedure(&shell, &["--down", down], procedure, Some(keeps_quorum));
-    }
+    let host = "quorum.device.net.host=10.0.0.101";
+    case("failed_device_moves", pair(), host, "device", reload);
+    case("needed_device_moves", pair(), host, "n2", repair);
 }
 
-/// pmxcfs takes a file only with quorum, and takes it even if its version is unchanged.
+/// pmxcfs takes a file only with quorum.
 #[quorate_testkit::test]
-fn steps_give_proxmox_the_file() {
+fn steps_restore_quorum_before_proxmox_gets_the_file() {
     let heavy = File::of(2).with("nodelist.node.0.quorum_votes=2");
     for (old, words) in [
         (
@@ -161,6 +143,7 @@ fn steps_give_proxmox_the_file() {
                 .is_sorted(),
             "{steps}"
         );
+        // The version has not risen, but the advice must not claim that Proxmox refuses the file.
         let advice = verdict["advice"].to_string();
         assert!(
             advice.contains("not risen") && !advice.contains("Proxmox"),

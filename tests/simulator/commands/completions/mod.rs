@@ -1,6 +1,6 @@
 //! `quorate completions`.
 
-use super::all::help::in_source_tree;
+use super::in_source_tree;
 
 #[quorate_testkit::test("zsh fish")]
 fn installed_completions_offer_commands() {

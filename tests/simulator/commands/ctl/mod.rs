@@ -1,5 +1,7 @@
 //! `quorate ctl`: all commands and their errors.
 
+mod reload;
+
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::process::Command;
@@ -19,7 +21,7 @@ fn commands_change_cluster() {
     let quorum = "quorum {\nprovider: corosync_votequorum\n}\n";
     fs::write(&file, format!("nodelist {{\n{list}}}\n{quorum}")).expect("it can be written");
     let cluster = ServedCluster::start("verbs", &["--pace", "manual"]);
-    let state = |id: usize| cluster.node(id)["running"].clone();
+    let state = |id| cluster.node(id)["running"].clone();
     cluster.run_ctl("kill 3");
     assert_eq!(state(3), "down");
     cluster.run_ctl("up 3");

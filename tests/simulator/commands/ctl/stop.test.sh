@@ -27,6 +27,13 @@ case_two_quorate_partitions_fail_only_if_scenario_rules_them_out() {
     done
 }
 
+case_crash_of_program_of_scenario_fails() {
+    serve 1 'program = [{ command = ["sh", "-c", "sleep 1; kill -SEGV $$"] }]'
+    ctl advance 1m
+    fails ctl stop
+    has SIGSEGV
+}
+
 case_crash_of_program_of_shell_warns_and_its_error_does_not() {
     serve 3
     dies_of SEGV quorate exec --name "verdict-$$" -- sh -c 'kill -SEGV $$'

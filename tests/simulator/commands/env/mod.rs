@@ -1,6 +1,6 @@
 //! `quorate env`.
 
-use super::all::help::in_source_tree;
+use super::in_source_tree;
 
 #[quorate_testkit::test]
 fn env_json_has_variables_of_shell_form() {

@@ -12,7 +12,8 @@ fn read(file: &Path) -> String {
     fs::read_to_string(file).expect("it was written")
 }
 
-/// All events of the node are recorded in order, until its daemon ends.
+/// Node 1 of `split-brain.toml` loses node 3, then node 2, regains both, and ends. In a notification of
+/// quorum, `2/1` is node 2 in the state 1, a member; state 2 is dead.
 #[quorate_testkit::test]
 fn simulated_node_is_recorded() {
     let shell = Shell::new("record");
@@ -100,7 +101,7 @@ fn signal_ends_wait_for_corosync() {
             "{signal}: {}",
             errors(&output)
         );
-        assert_eq!(read(&log).lines().count(), 2);
+        assert_eq!(read(&log).lines().count(), 2, "the header and that event");
         let errors = errors(&output);
         let reported = errors.starts_with("quorate: cannot connect to corosync: ");
         assert!(reported && errors.ends_with("; trying again\n"), "{errors}");
@@ -122,7 +123,7 @@ fn paused_daemon_is_not_disconnected() {
         resume = 1
     "#};
     fs::write(&scenario, steps).expect("it can be written");
-    // Ends after the daemon has resumed.
+    // The recorder's calls time out during the pause of two seconds.
     let script = format!(
         "QUORATE_TIMEOUT_MS=200 {quorate} record --interval 20 --log {log} & \
          until grep -qs resumed {log}; do sleep 0.05; done; kill -TERM $!; wait $!",

@@ -56,8 +56,11 @@ impl ServedCluster {
         serde_json::from_str(&text).expect("JSON")
     }
 
-    pub(crate) fn node(&self, id: usize) -> Value {
-        self.status()["nodes"][id - 1].clone()
+    pub(crate) fn node(&self, id: u32) -> Value {
+        let status = self.status();
+        let nodes = status["nodes"].as_array().expect("a list");
+        let node = nodes.iter().find(|node| node["id"] == id);
+        node.expect("the node is listed").clone()
     }
 
     pub(crate) fn exec(&self, node: &str, program: &[&str]) -> Output {

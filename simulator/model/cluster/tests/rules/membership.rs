@@ -14,7 +14,7 @@ fn nodes_started_together_form_one_ring() {
         assert_eq!(view(&cluster, node), (1, vec![1, 2, 3], true));
         assert_eq!(votes(&cluster, node), (3, 3, 2));
     }
-    // The first ring of a new node has the sequence number 5, as on a real node.
+    // As on a real node, a new node is alone in ring 5, and each further ring adds 4.
     let engine = cluster.engine(NodeId(1)).unwrap();
     assert_eq!(engine.ring().to_string(), "1.9");
     assert!(cluster.now() < ms(210), "within the merge interval");
@@ -65,6 +65,7 @@ fn detection_uses_configured_timeouts() {
 fn token_set_in_cmap_applies_to_its_node() {
     let mut cluster = cluster(&[1, 1, 1], &[]);
     for node in [1, 2] {
+        // The third node adds 650 ms, which makes 20 s.
         let token = Some(quorate_conf::Value::U32(19_350));
         cluster.set_key(NodeId(node), "totem.token", token).unwrap();
     }
@@ -159,7 +160,7 @@ fn ring_seq_survives_restart() {
     }
     cluster.up(NodeId(2)).unwrap();
     let alone = cluster.engine(NodeId(2)).unwrap().ring().seq;
-    assert_eq!(alone, before + 5);
+    assert_eq!(alone, before + 1 + 4, "1 for the start, 4 for the ring");
 }
 
 #[test]
@@ -243,8 +244,8 @@ fn start_with_invalid_configuration_keeps_node_down() {
     assert!(cluster.log().iter().any(|record| refused(&record.event)));
 }
 
-/// As on corosync 3.1.7, the node behind the one that reloads sends its new expected votes while node 3
-/// is still a member, unless it is node 3.
+/// As on corosync 3.1.7, the successor of the reloading node announces the new expected votes, 2, while node 3
+/// is still a member. If the successor is node 3 itself, it has been dropped by then, and its entry keeps 3.
 #[test]
 fn reload_removing_node_is_followed_by_last_messages() {
     for (on, expected_votes) in [(1, 2), (2, 3)] {

@@ -24,36 +24,47 @@ fn senders(cluster: &Cluster) -> Vec<u32> {
     senders
 }
 
-/// How often each order occurs with this number of seeds.
-fn orders(nodes: usize, seeds: u64) -> BTreeMap<Vec<u32>, usize> {
-    let mut orders = BTreeMap::new();
-    for seed in 0..seeds {
-        let config = config(&vec![1; nodes], &[]);
-        let mut cluster = Cluster::new(config, Compat::default(), seed);
-        cluster.start_all().unwrap();
-        cluster.run_until_idle();
-        *orders.entry(senders(&cluster)).or_default() += 1;
-    }
-    orders
+/// The order of the senders in a new cluster.
+fn order(nodes: usize, seed: u64) -> Vec<u32> {
+    let mut cluster = Cluster::new(config(&vec![1; nodes], &[]), Compat::default(), seed);
+    cluster.start_all().unwrap();
+    cluster.run_until_idle();
+    senders(&cluster)
 }
 
-/// The second node sends first on a new ring, and each phase starts one node earlier than the one
-/// before. votequorum's is the fifth.
+fn orders_of_three_nodes() -> impl Iterator<Item = Vec<u32>> {
+    (0..rounds(3000) as u64).map(|seed| order(3, seed))
+}
+
+/// Without a delay, the five phases of a synchronization begin with the nodes 2, 1, 3, 2 and 1.
+/// votequorum's phase is the last.
 #[test]
-fn token_order_without_delay_is_most_frequent() {
-    let orders = orders(3, rounds(3000) as u64);
-    for first in [2, 3] {
-        assert!(orders.keys().any(|order| order[0] == first), "{orders:?}");
+fn order_without_delay_is_most_frequent() {
+    let mut counts: BTreeMap<_, u32> = BTreeMap::new();
+    for order in orders_of_three_nodes() {
+        *counts.entry(order).or_default() += 1;
     }
-    let most = orders.iter().max_by_key(|(_, times)| **times);
-    assert_eq!(most.map(|(order, _)| &order[..]), Some(&[1, 2, 3][..]));
-    // A delayed node sends after those that follow it.
-    assert!(orders.contains_key(&vec![1, 3, 2]), "{orders:?}");
+    let most = counts.iter().max_by_key(|(_, count)| **count);
+    assert_eq!(most.unwrap().0, &[1, 2, 3], "{counts:?}");
 }
 
 #[test]
-fn token_order_is_deterministic() {
-    assert_eq!(orders(4, 50), orders(4, 50));
+fn any_node_can_send_first() {
+    for first in 1..=3 {
+        assert!(orders_of_three_nodes().any(|order| order[0] == first));
+    }
+}
+
+#[test]
+fn delayed_node_sends_after_its_successor() {
+    assert!(orders_of_three_nodes().any(|order| order == [1, 3, 2]));
+}
+
+#[test]
+fn seed_repeats_its_order() {
+    for seed in 0..50 {
+        assert_eq!(order(4, seed), order(4, seed), "seed {seed}");
+    }
 }
 
 fn ring(after: u64, seq: u64, members: &[u32]) -> RecordedRing {
@@ -78,7 +89,7 @@ fn replay_rings_forms_only_recorded_rings() {
         ring(10, 5, &[1]),
         ring(20, 5, &[2]),
         ring(30, 5, &[3]),
-        ring(700, 17, &[2, 3]),
+        ring(700, 0x11, &[2, 3]),
     ]);
     cluster.start_all().unwrap();
     cluster.run_until(ms(699));
