@@ -192,3 +192,25 @@ fn failed(request: u64, code: Code) -> Effect {
         holder: 0,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::{Config, Progress, Synced};
+    use crate::state::tests::{new_group, process};
+
+    #[test]
+    fn only_the_handle_that_locks_has_requested() {
+        let (process, instance) = (process(1), 1);
+        let key = Key::new(b"key").unwrap();
+        let owner = Owner { process, handle: 7 };
+        let mut state = new_group(0b11);
+        state
+            .locks
+            .lock(key, crate::locks::LockRequest { owner, request: 1 });
+        let mut machine = Machine::new(Config { process, instance });
+        machine.phase = Phase::Synced(Synced::new(state, Progress::Member));
+        assert!(machine.has_requested(7, &key));
+        assert!(!machine.has_requested(8, &key));
+    }
+}

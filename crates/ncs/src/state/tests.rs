@@ -1,13 +1,13 @@
 use super::*;
 
-fn process(node: u32) -> Address {
+pub(crate) fn process(node: u32) -> Address {
     Address { node, pid: 100 }
 }
 
 /// The first epoch of a group that is bootstrapped in ring 4.
 const FIRST: u32 = 64;
 
-fn new_group(nodes: u32) -> State {
+pub(crate) fn new_group(nodes: u32) -> State {
     // The higher the node, the lower its address.
     let addresses = (1..=4_u8)
         .map(|n| (n.into(), [10, 0, 0, 100 - n].into()))

@@ -193,6 +193,37 @@ fn fragment_beyond_limits_is_refused() {
     assert!(!fragment(0, 1, MAX_FRAGMENT_LEN + 1));
 }
 
+#[test]
+fn node_beyond_32_is_refused() {
+    let ip = IpAddr::from([10, 0, 0, 1]);
+    let verdict = |joins, addresses| {
+        Message::Verdict(Verdict {
+            ring: 8,
+            together: 1,
+            steps: Vec::new(),
+            joins,
+            addresses,
+        })
+    };
+    for (last, is_valid) in [(32, true), (33, false)] {
+        let addresses = (1..=last).map(|node| (node, ip)).collect();
+        let nodes = (1..=last).map(|node| (node, 1)).collect();
+        for message in [
+            Message::JoinAnnounce(JoinAnnounce {
+                instance: 1,
+                ring: 8,
+                addresses,
+            }),
+            Message::Votes(Votes { nodes, expected: 1 }),
+            verdict(Some([(last, 1)].into()), [].into()),
+            verdict(None, [(last, ip)].into()),
+        ] {
+            let decoded = Message::decode(&message.encode());
+            assert_eq!(decoded.is_ok(), is_valid, "{message:?}");
+        }
+    }
+}
+
 proptest! {
     #[test]
     fn random_bytes_never_panic(mut bytes in prop::collection::vec(any::<u8>(), 8..200), kind in 0..17u8) {

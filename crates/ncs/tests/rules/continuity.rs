@@ -2,7 +2,7 @@
 
 use quorate_ncs::{Half, Input};
 
-use super::{Alone, FIRST};
+use super::{Alone, FIRST, callback, quorate_ring};
 
 /// A quorate ring: its number, its nodes, and the nodes that come from other rings.
 type Ring = (u64, &'static [u32], &'static [u32]);
@@ -55,7 +55,10 @@ fn quick_restart_of_other_node_evicts_only_if_that_node_may_have_had_quorum() {
             expected,
             "{device} {half:?}"
         );
-        assert_eq!(rise(&[1, 1], device, half, &[(9, &[1, 2], &[2])]), Some(2));
+        for without_room in [9, 11] {
+            let rings: &[Ring] = &[(without_room, &[1, 2], &[2])];
+            assert_eq!(rise(&[1, 1], device, half, rings), Some(2));
+        }
     }
 }
 
@@ -78,4 +81,64 @@ fn nodes_that_lost_their_ring_files_evict_only_a_minority() {
     let rings: &[Ring] = &[(8, &[1, 2, 3], &[2, 3])];
     assert_eq!(rise(&[1, 1, 1], 0, Half::Inquorate, rings), None);
     assert_eq!(rise(&[3, 1, 1], 0, Half::Inquorate, rings), Some(4));
+}
+
+#[test]
+fn half_continues_if_the_other_half_cannot_have_had_quorum() {
+    let rings: &[Ring] = &[(16, &[1, 2, 3, 4], &[3, 4])];
+    assert_eq!(rise(&[1; 4], 0, Half::Inquorate, rings), Some(4));
+    assert_eq!(rise(&[1; 4], 0, Half::Quorate, rings), None);
+}
+
+fn registered_in(nodes: &[u32]) -> Alone {
+    let mut alone = Alone::in_ring(nodes);
+    alone.feed(Input::Register { handle: 7 });
+    alone.done();
+    alone
+}
+
+/// The device votes anew at each change, so it may have voted for others after the first join.
+#[test]
+fn last_node_with_device_survives_one_join_but_not_two() {
+    for (last, continues) in [(&[1, 2][..], true), (&[1, 2, 3], false)] {
+        let mut alone = registered_in(&[1, 2, 3]);
+        alone.survey.expected_votes = 5;
+        alone.ring(8, &[1]);
+        alone.feed(Input::Ring {
+            ring: 20,
+            nodes: &[1, 2],
+        });
+        alone.ring(24, last);
+        assert_eq!(alone.machine.view(7).is_ok(), continues, "{last:?}");
+    }
+}
+
+#[test]
+fn unreported_joins_count_only_where_a_ring_fits_between() {
+    for (ring, epoch) in [(11, Some(FIRST)), (12, None)] {
+        let mut alone = registered_in(&[1, 2, 3]);
+        alone.survey.joins.extend([(2, 2), (3, 2)]);
+        alone.feed(Input::NodeList {
+            ring,
+            joined: &[],
+            left: &[],
+        });
+        alone.ring(ring, &[1, 2, 3]);
+        assert_eq!(alone.machine.view(7).ok().map(|view| view.epoch), epoch);
+    }
+}
+
+/// Other nodes may guess another ring for the return of node 2, so only the last epoch is safe to report.
+#[test]
+fn rings_after_a_guessed_return_share_one_callback() {
+    let mut alone = registered_in(&[1, 2, 3, 4, 5]);
+    alone.survey.joins.insert(2, 2);
+    let (ring, nodes) = (12, &[1, 2, 3, 4, 5]);
+    alone.feed(Input::Ring { ring, nodes });
+    alone.feed(quorate_ring(ring, nodes));
+    alone.ring(16, &[1, 2, 3, 5]);
+    assert_eq!(
+        alone.done(),
+        [callback(7, FIRST + 3, 0b10111, 0b01010, 0b10000)]
+    );
 }

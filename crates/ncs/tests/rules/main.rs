@@ -3,8 +3,11 @@
 mod calls;
 mod continuity;
 mod crowds;
+mod group;
+mod merges;
 mod nodes;
 mod starts;
+mod v0_1_0;
 
 use quorate_ncs::{
     Address, Code, Config, Effect, Half, Input, Machine, Reason, Request, Survey, View, Votes,
@@ -21,6 +24,13 @@ const OTHER: Address = Address {
     node: 2,
     pid: process_number(20),
 };
+
+const LOCK_OF_OTHER: Input<'_> = Input::Deliver {
+    from: OTHER,
+    bytes: b"NCSQ\x01\0\x07\0\x05\0\0\0\x06\0\0\0\0\0\0\0\x03\0\0\0key",
+};
+/// How many deliveries may wait.
+const QUEUE_LIMIT: usize = 1 << 17;
 
 /// The only machine of its group: it receives all its messages.
 struct Alone {
@@ -45,12 +55,7 @@ impl Alone {
             done: Vec::new(),
             survey: survey(4, nodes),
         };
-        let joined = &[(ME, Reason::Join)];
-        alone.feed(Input::Configuration {
-            members: &[ME],
-            left: &[],
-            joined,
-        });
+        alone.change(&[ME], &[], &[(ME, Reason::Join)]);
         alone.ring(4, nodes);
         alone
     }
@@ -78,13 +83,22 @@ impl Alone {
         }
     }
 
+    fn change(
+        &mut self,
+        members: &[Address],
+        left: &[(Address, Reason)],
+        joined: &[(Address, Reason)],
+    ) {
+        self.feed(Input::Configuration {
+            members,
+            left,
+            joined,
+        });
+    }
+
     fn ring(&mut self, ring: u64, nodes: &[u32]) {
         self.feed(Input::Ring { ring, nodes });
-        self.feed(Input::Quorum {
-            ring,
-            quorate: true,
-            nodes,
-        });
+        self.feed(quorate_ring(ring, nodes));
         self.survey.ring = ring;
         self.feed(Input::Survey(&self.survey.clone()));
     }
@@ -103,6 +117,14 @@ fn survey(ring: u64, nodes: &[u32]) -> Survey {
         votes: ones(),
         expected_votes: nodes.len() as u32,
         half: Half::Inquorate,
+    }
+}
+
+fn quorate_ring(ring: u64, nodes: &[u32]) -> Input<'_> {
+    Input::Quorum {
+        ring,
+        quorate: true,
+        nodes,
     }
 }
 
@@ -231,11 +253,7 @@ fn joining(members: &[Address]) -> (Machine, Vec<Effect>) {
         joined,
     });
     sent.extend(machine.handle(Input::Ring { ring, nodes }));
-    sent.extend(machine.handle(Input::Quorum {
-        ring,
-        quorate: true,
-        nodes,
-    }));
+    sent.extend(machine.handle(quorate_ring(ring, nodes)));
     sent.extend(machine.handle(Input::Survey(&survey(ring, nodes))));
     if let Effect::Multicast(bytes) = &sent[0] {
         assert_eq!(machine.handle(Input::Deliver { from: ME, bytes }), []);
@@ -298,10 +316,26 @@ fn flood_while_blocked_ends_membership() {
     alone.done();
     let (ring, nodes) = (8, &[1, 2]);
     alone.feed(Input::Ring { ring, nodes });
-    // A member's lock request.
-    let bytes = b"NCSQ\x01\0\x07\0\x05\0\0\0\x06\0\0\0\0\0\0\0\x03\0\0\0key";
-    for _ in 0..1 << 17 {
-        alone.feed(Input::Deliver { from: OTHER, bytes });
+    for _ in 1..QUEUE_LIMIT {
+        alone.feed(LOCK_OF_OTHER);
     }
+    assert_eq!(alone.done(), []);
+    alone.feed(LOCK_OF_OTHER);
     assert_eq!(alone.done(), [callback(7, FIRST, 0, 0, 0), Effect::Leave]);
+}
+
+#[test]
+fn applied_rings_leave_nothing_behind() {
+    let mut alone = Alone::in_ring(&[1]);
+    // All numbers of the rings have three digits.
+    let sizes = [100, 104, 108].map(|ring| {
+        alone.feed(Input::NodeList {
+            ring,
+            joined: &[],
+            left: &[],
+        });
+        alone.ring(ring, &[1]);
+        format!("{:?}", alone.machine).len()
+    });
+    assert_eq!(sizes, [sizes[0]; 3]);
 }

@@ -2,7 +2,8 @@
 
 use quorate_ncs::{Address, Code, Config, Effect, Input, Machine, Reason, process_number};
 
-use crate::{ME, OTHER, call, completed, registered, survey};
+use crate::group::Kind;
+use crate::{LOCK_OF_OTHER, ME, OTHER, call, completed, quorate_ring, registered, survey};
 
 /// Has the number of a dead process, which only node 2 still lists.
 const RESTARTED: Address = Address {
@@ -39,11 +40,7 @@ impl Newcomer {
             joined: &[(address, Reason::Join)],
         });
         newcomer.feed(Input::Ring { ring, nodes });
-        newcomer.feed(Input::Quorum {
-            ring,
-            quorate: true,
-            nodes,
-        });
+        newcomer.feed(quorate_ring(ring, nodes));
         newcomer.feed(Input::Survey(&survey(ring, nodes)));
         newcomer
     }
@@ -55,6 +52,10 @@ impl Newcomer {
                 other => self.done.push(other),
             }
         }
+    }
+
+    fn in_flight(&self, kind: Kind) -> usize {
+        self.sent.iter().filter(|bytes| kind.is_of(bytes)).count()
     }
 
     fn is_registered(&self) -> bool {
@@ -105,11 +106,42 @@ fn lock_before_confirmation_of_start_counts() {
     let mut all = [ME, OTHER].map(|address| Newcomer::listing(address, &[ME, OTHER]));
     deliver(0, &mut all);
     deliver(1, &mut all);
-    all[1].sent = vec![b"NCSQ\x01\0\x07\0\x05\0\0\0\x06\0\0\0\0\0\0\0\x03\0\0\0key".to_vec()];
-    deliver(1, &mut all);
+    all[0].feed(LOCK_OF_OTHER);
     deliver(0, &mut all);
     all[0].feed(Input::TryLock(call(7, 1, b"key")));
     deliver(0, &mut all);
     let held_on_node_2 = completed(1, Code::TryLockHeld, 0b10);
     assert_eq!(all[0].done.last(), Some(&held_on_node_2));
+}
+
+#[test]
+fn lock_of_process_that_seemed_to_join_shows_a_missed_start() {
+    let mut all = [ME, OTHER].map(|address| Newcomer::listing(address, &[RESTARTED, ME, OTHER]));
+    deliver(1, &mut all);
+    all[0].feed(LOCK_OF_OTHER);
+    assert_eq!(all[0].done, [Effect::Rejoin]);
+}
+
+#[test]
+fn repeated_announcement_causes_no_second_proposal() {
+    let mut all = [ME, OTHER].map(|address| Newcomer::listing(address, &[ME, OTHER]));
+    all[1].sent.extend_from_within(..);
+    deliver(0, &mut all);
+    deliver(1, &mut all);
+    assert_eq!(all[0].in_flight(Kind::Started), 1);
+}
+
+#[test]
+fn process_that_a_start_has_left_out_proposes_nothing_and_asks_again() {
+    let mut all = [
+        Newcomer::listing(ME, &[ME]),
+        Newcomer::listing(OTHER, &[ME, OTHER]),
+    ];
+    deliver(0, &mut all);
+    assert_eq!(all[0].in_flight(Kind::Started), 1);
+    deliver(0, &mut all);
+    deliver(1, &mut all);
+    assert_eq!(all[1].in_flight(Kind::Started), 0);
+    deliver(0, &mut all);
+    assert_eq!(all[1].in_flight(Kind::StateRequest), 1);
 }
