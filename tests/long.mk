@@ -103,7 +103,7 @@ check-long-postgresql: command
 
 check-ncs-model:
 	QUORATE_NCS_MODEL=full $(CARGO) test --release -p quorate-ncs --test model -- --nocapture
-	QUORATE_NCS_HISTORIES=20000 $(CARGO) test --release -p quorate-ncs --test histories -- --nocapture
+	QUORATE_NCS_HISTORIES=100000 $(CARGO) test --release -p quorate-ncs --test histories -- --nocapture
 
 check-other-releases: test-programs
 	tests/dropin/other_releases.sh trixie sid
