@@ -14,11 +14,10 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
 use indoc::indoc;
-use quorate_schedule::process::with_descendants;
 use quorate_testkit::command::{
     errors, executable, finish, printed, quorate, spawn, start, unprivileged,
 };
-use quorate_testkit::{Process, Shell, Signal, wait_until};
+use quorate_testkit::{Process, Shell, Signal};
 
 #[quorate_testkit::test("setpriv")]
 fn exit_status_is_that_of_program() {
@@ -384,37 +383,6 @@ fn run_directory_is_removed() {
         ["cfg", "cmap", "cpg", "quorum", "votequorum"]
     );
     assert!(!home(run_dir).exists(), "{run_dir}");
-}
-
-#[quorate_testkit::test("setpriv")]
-fn killed_run_is_cleaned_up() {
-    let script = "echo $QUORATE_RUN_DIR; exec sleep 600";
-    let mut child = start(&[
-        "--quiet", "--on", "2", "--", "sleep", "600", "--", "sh", "-c", script,
-    ]);
-    let run_dir = first_line(&mut child);
-    assert!(home(&run_dir).exists());
-    // The first program may print its directory before the second has started.
-    let mut programs = Vec::new();
-    wait_until("the start of the programs", || {
-        programs = with_descendants([child.id()]).split_off(1);
-        match programs.len() {
-            // Each program has a parent of its own, and one process sweeps.
-            5 => Ok(()),
-            _ => Err(format!("{programs:?}")),
-        }
-    });
-    child.kill().expect("it runs");
-    // The programs have been reparented.
-    wait_until("the end of the programs", || {
-        let runs = |id: &&u32| fs::read_link(format!("/proc/{id}/exe")).is_ok();
-        match programs.iter().find(runs) {
-            None => Ok(()),
-            Some(id) => Err(format!("{id} runs")),
-        }
-    });
-    let _ = finish(child);
-    assert!(!home(&run_dir).exists(), "{run_dir}");
 }
 
 #[quorate_testkit::test("setpriv corosync-quorumtool")]

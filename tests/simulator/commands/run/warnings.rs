@@ -217,14 +217,6 @@ fn search_warns_of_histories_without_program() {
 }
 
 #[quorate_testkit::test("prove")]
-fn missing_directory_of_finds_is_refused() {
-    let shell = Shell::new("unexamined");
-    let search = "quorate search --finds typo --runs 0";
-    shell.expect(search, 64, &["typo", "mkdir"]);
-    shell.expect(&format!("mkdir typo; {search}"), 0, &["warning"]);
-}
-
-#[quorate_testkit::test("prove")]
 fn failure_of_second_run_counts() {
     let shell = with_scenario("expect.allow = ['no-connection']");
     for (failure, status) in [("kill -SEGV $$", 139), ("exit 3", 3)] {

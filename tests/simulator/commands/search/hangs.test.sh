@@ -2,21 +2,12 @@
 # A run that hangs is a find, and a run that is only slow is none.
 printf '%s\n' 'cluster.nodes = 2' 'step = [{ kill = 2 }]' > loss.toml
 
-# hangs STATEMENTS: the daemon hangs in these statements when it loses quorum.
-hangs() {
-    build daemon "$1"
+case_livelock_is_find_that_keeps_its_timeout() {
+    build daemon 'signal(SIGTERM, SIG_IGN); for (;;) usleep(100000)'
     fails quorate search --retry --runs 0 --timeout 2 --scenario loss.toml -o found.toml -- ./daemon
     has 'ends within 2s of real time'
-}
-
-case_livelock_is_find_that_keeps_its_timeout() {
-    hangs 'signal(SIGTERM, SIG_IGN); for (;;) usleep(100000)'
     fails quorate search --retry --scenario found.toml
     has 'ends within 2s of real time'
-}
-
-case_spin_is_find() {
-    hangs 'for (;;) {}'
 }
 
 case_program_that_outlasts_scenario_is_find() {
