@@ -208,7 +208,7 @@ fn batches() -> Vec<Case> {
 
 fn corosync_common() -> Vec<Case> {
     let program = Program {
-        source: "packaging/libcorosync_common.c",
+        source: "packaging/headers/libcorosync_common.c",
         start: Directly,
         originals: &["libcorosync_common.so.4"],
     };
@@ -253,7 +253,7 @@ fn ncssdk_timeouts() -> Vec<Case> {
     };
     let case = |test, timeout, output| {
         program
-            .case(&format!("ncssdk/limits/{test}"), test, Text(output))
+            .case(&format!("ncssdk/timeouts/{test}"), test, Text(output))
             .with_variable("QUORATE_TIMEOUT_MS", timeout)
     };
     let requests = "lock NCS_SUCCESS\n\
