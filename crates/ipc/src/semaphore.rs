@@ -11,14 +11,12 @@
 
 use crate::atomic::{AtomicU64, Ordering};
 
-/// The amount that a thread adds to the semaphore's 64-bit word to register as a waiter. The count
-/// of waiters starts at bit 32.
+/// The amount that a thread adds to the word to register as a waiter.
 const WAITER: u64 = 1 << 32;
-/// The bits of the semaphore's word that count the waiting threads.
 const WAITERS: u64 = !ODD & !0 << 32;
-/// The highest bit of the semaphore's 64-bit word, which each increment by [`post`] toggles. If a
-/// process is killed while it sends a request, the bit shows whether it had already incremented the
-/// semaphore.
+/// The bit that each [`post`] toggles. If a process is killed while it sends a request, the bit
+/// shows whether it had already incremented the semaphore. The peer reads only the semaphore's
+/// value.
 const ODD: u64 = 1 << 63;
 
 /// The most attempts at one compare-and-swap of the semaphore. Without a limit, a peer could make
@@ -65,8 +63,8 @@ pub(crate) fn forget_waiters(word: &AtomicU64) {
     }
 }
 
-/// Updates the semaphore's 64-bit word by compare-and-swap. `to` computes the new word from the
-/// current one, or returns `None` to leave it unchanged. Gives up after [`TRIES`] attempts.
+/// Updates the word by compare-and-swap. `to` returns the new word, or `None` to leave it
+/// unchanged. Gives up after [`TRIES`] attempts.
 #[cold]
 fn change(word: &AtomicU64, to: impl Fn(u64) -> Option<u64>) {
     let mut seen = word.load(Ordering::Relaxed);
@@ -81,17 +79,11 @@ fn change(word: &AtomicU64, to: impl Fn(u64) -> Option<u64>) {
 
 /// Increments the semaphore like `sem_post`, and returns whether a thread waits for it, which the
 /// caller must then wake.
-///
-/// Also toggles the word's highest bit, so that [`posts_are_odd`] shows whether a killed process
-/// got as far as this increment. The peer reads only the semaphore's value.
 #[inline(always)]
 pub(crate) fn post(word: &AtomicU64) -> bool {
     word.fetch_add(ODD | 1, Ordering::Release) & WAITERS != 0
 }
 
-/// Returns whether [`post`] has incremented the semaphore an odd number of times. By comparing that
-/// with its own count of sent requests, a caller can tell whether a process was killed before or
-/// after its increment.
 pub(crate) fn posts_are_odd(word: &AtomicU64) -> bool {
     word.load(Ordering::Relaxed) & ODD != 0
 }
@@ -103,7 +95,6 @@ pub(crate) fn count(word: &AtomicU64) -> u32 {
     value(word.load(Ordering::Acquire))
 }
 
-/// Extracts the semaphore's value from a copy of its word.
 fn value(word: u64) -> u32 {
     word as u32
 }

@@ -15,11 +15,10 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::sync::atomic::{Ordering, fence};
 
-/// The error for an access to a part of a shared file that no longer exists.
 pub(crate) const TRUNCATED: Error = Error::Protocol("a shared file was cut short");
 
 /// A shared file of 32-bit control words, such as a ring's indexes and semaphore. The words are
-/// addressed by byte offset, and accessed only by system calls.
+/// addressed by byte offset.
 #[derive(Debug)]
 pub(crate) struct Header {
     file: File,
@@ -74,19 +73,17 @@ impl Header {
         }
     }
 
-    /// Describes a futex wait that ends when the file's word at `offset` no longer equals `value`.
-    /// Does not wait itself.
+    /// Describes a futex wait that ends when the word at `offset` no longer equals `value`.
     pub(crate) fn until_changed(&self, offset: usize, value: u32) -> Until {
         self.words.until_changed(offset, value)
     }
 
-    /// Wakes all threads that wait for the word at `offset`.
     pub(crate) fn wake_all(&self, offset: usize) {
         self.words.wake_all(offset);
     }
 }
 
-/// A ring's data file: a circular buffer of 32-bit words that is accessed only by system calls.
+/// A ring's data file: a circular buffer of 32-bit words.
 #[derive(Debug)]
 pub(crate) struct Data {
     file: File,

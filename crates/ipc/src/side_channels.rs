@@ -12,39 +12,34 @@ use crate::sys::pause;
 use std::time::Duration;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The message size that libncssdk, the library of Novell's Cluster Services SDK, requests of a
-/// simulated node. By this unusual size, the node distinguishes libncssdk's connections from the
-/// program's own.
+/// The message size that libncssdk requests of a simulated node. By this unusual size, the node
+/// distinguishes libncssdk's connections from the program's own.
 pub const MARKED_MESSAGE_SIZE: u32 = (1 << 20) - 8;
 
-/// The message size of the connection on which libncssdk tests whether the cluster delivers
-/// messages (whether corosync's totem ring works), before it joins its group. Small buffers make
-/// that connection cheap. A simulated node recognizes the connection by this size, and exempts it
-/// from a scenario's faults.
+/// The message size of the connection on which libncssdk tests whether the ring works, before it
+/// joins its group. Small buffers make that connection cheap. A simulated node recognizes the
+/// connection by this size, and exempts it from a scenario's faults.
 pub const PROBE_MESSAGE_SIZE: u32 = (64 << 10) - 8;
 
-/// Tells a simulated cluster that a client library is sleeping or polling, so that virtual time can
-/// pass. The value is passed to `poll` as the address of an empty array, which the kernel ignores.
-/// In a test, `simulator/runtime/preload/src/waits/poll.rs` intercepts that call.
+/// Tells the simulator that a client library is sleeping or polling, so that virtual time can pass.
+/// The value is passed to `poll` as the address of an empty array, which the kernel ignores.
+/// `simulator/runtime/preload/src/waits/poll.rs` intercepts that call.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Hint {
-    /// Tells the simulator that this `poll` is a client library's internal [`sleep`], and not a
-    /// wait that the program has asked for.
+    /// This `poll` is a client library's internal [`sleep`], and not a wait that the program has
+    /// asked for.
     Sleep = 0x51ee0,
-    /// Tells the simulator that the client library has refused the program's multicast, because the
-    /// daemon throttles requests (flow control) or the ring buffer is full.
+    /// The library has refused the program's multicast, because of flow control or a full ring.
     RefusedMulticast = 0x51ee8,
-    /// Tells the simulator that the program has called a libncssdk function that programs may call
-    /// in a polling loop. The simulator advances its virtual clock for such calls, because the
-    /// clock would otherwise stand still during the loop.
+    /// The program has called a libncssdk function that programs may call in a polling loop. The
+    /// simulator advances virtual time for such calls, because time would otherwise stand still
+    /// during the loop.
     SdkQuery = 0x51ef0,
 }
 
 impl Hint {
-    /// Passes this hint to the simulator's `LD_PRELOAD` library, which intercepts `poll`. Calls
-    /// `poll` without descriptors, with the hint as the array's address. Outside of a simulation,
-    /// this has no effect.
+    /// Passes this hint to the preload library. Outside of a simulation, this has no effect.
     pub fn give(self) {
         pause::poll_nothing(self as usize, 0);
     }
@@ -67,29 +62,26 @@ pub fn sleep(time: Duration) {
 pub struct CallbackSet(u32);
 
 impl CallbackSet {
-    /// The value of a client that does not report which callbacks its program has set. Every client
-    /// other than Quorate's C libraries sends this value.
+    /// The value of a client that does not report its callbacks. libqb sends this value too,
+    /// because it clears its request.
     pub const UNKNOWN: Self = Self(0);
 
-    /// A magic number in the upper three bytes of a `CallbackSet`, which marks the value as valid.
-    /// The lowest byte has a bit for each callback that the program has set. The value is sent in a
-    /// padding field of libqb's handshake, where other clients leave garbage.
+    /// A magic number in the upper three bytes, which marks the bits in the lowest byte as valid.
+    /// The value travels in the padding of the handshake, where another client may leave garbage.
     const MARK: u32 = 0xca11_ba00;
 
     /// Creates the mask from one flag for each of a service's callbacks, which is true if the
     /// program has set that callback. There are at most eight.
     #[must_use]
     pub fn new(are_set: &[bool]) -> Self {
-        // Shift in the last flag first, so that the flag with index 0 becomes the lowest bit.
         let bits = are_set.iter().rev();
         Self(Self::MARK | bits.fold(0, |bits, is_set| (bits << 1) | u32::from(*is_set)))
     }
 
-    /// Returns whether the client's program has set the callback with index `position` among its
-    /// service's callbacks. Returns `None` if the client has not reported its callbacks.
+    /// Returns whether the program has set the callback at `position`, or `None` if the client has
+    /// not reported its callbacks.
     #[must_use]
     pub fn contains(self, position: usize) -> Option<bool> {
-        // The lowest byte is valid only if the upper three bytes contain the mark.
         (self.0 & !0xff == Self::MARK).then_some(self.0 & (1 << position) != 0)
     }
 }

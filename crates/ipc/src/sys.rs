@@ -80,7 +80,6 @@ fn new_socket(kind: libc::c_int) -> Result<OwnedFd, Error> {
     Ok(unsafe { OwnedFd::from_raw_fd(fd) })
 }
 
-/// A Unix socket address and its length.
 pub(crate) struct Address {
     raw: libc::sockaddr_un,
     len: libc::socklen_t,
@@ -165,7 +164,6 @@ fn check(what: &'static str, mut call: impl FnMut() -> libc::c_int) -> Result<()
     }
 }
 
-/// Sets an integer option at the socket level.
 pub(crate) fn set_option(fd: BorrowedFd<'_>, option: libc::c_int, value: i32) -> Result<(), Error> {
     // SAFETY: the value is an i32 and the length is that of an i32.
     check("setsockopt", || unsafe {
@@ -180,11 +178,8 @@ pub(crate) fn set_option(fd: BorrowedFd<'_>, option: libc::c_int, value: i32) ->
 }
 
 /// Returns the process id and the effective user and group ids that a socket's peer had when it
-/// connected or started to listen. The process id is 0 if the peer is in another pid namespace.
-///
-/// # Errors
-///
-/// [`Error::System`]: the system call failed.
+/// connected or started to listen. The process id is 0 if the peer is not in the caller's pid
+/// namespace or below it.
 pub fn peer(fd: BorrowedFd<'_>) -> Result<libc::ucred, Error> {
     let mut creds = libc::ucred {
         pid: 0,
@@ -207,7 +202,6 @@ pub fn peer(fd: BorrowedFd<'_>) -> Result<libc::ucred, Error> {
 
 /// The result of a non-blocking send or receive.
 pub(crate) enum Transfer {
-    /// This many bytes were sent or received.
     Done(usize),
     /// Nothing was transferred, because the socket is full or empty, or the kernel has no buffer.
     WouldBlock,
@@ -217,7 +211,6 @@ pub(crate) enum Transfer {
 /// errno that means a closed connection as [`Error::Disconnected`].
 fn transfer(what: &'static str, mut call: impl FnMut() -> isize) -> Result<Transfer, Error> {
     loop {
-        // The conversion fails for -1, by which the call reports an error.
         if let Ok(n) = usize::try_from(call()) {
             return Ok(Transfer::Done(n));
         }
@@ -368,7 +361,6 @@ pub(crate) fn file_size_limit() -> u64 {
     limit.rlim_cur
 }
 
-/// Returns the size of the kernel's pages in bytes.
 pub(crate) fn page_size() -> usize {
     // SAFETY: sysconf takes no pointers. Linux always knows this value.
     unsafe { libc::sysconf(libc::_SC_PAGESIZE) as usize }
@@ -432,7 +424,6 @@ pub(crate) fn unlink_at(path: &Path, flags: libc::c_int) {
     });
 }
 
-/// Returns the metadata of the file at `path`, or `None` if `stat` fails.
 pub(crate) fn stat(path: &CStr) -> Option<libc::stat> {
     let mut status = MaybeUninit::<libc::stat>::uninit();
     // SAFETY: the path is a string; `status` is writable, and initialized if the call succeeds.

@@ -16,10 +16,6 @@ use std::time::Duration;
 
 /// Waits until a descriptor is readable or has hung up, and returns a flag for each descriptor. If
 /// no flag is set, the timeout expired or a signal arrived.
-///
-/// # Errors
-///
-/// [`Error::System`]: the system call failed.
 pub fn readable<const N: usize>(
     fds: [BorrowedFd<'_>; N],
     limit: Option<Duration>,
@@ -46,13 +42,11 @@ impl Wakeup {
         Ok(Self { event })
     }
 
-    /// Makes the descriptor readable.
     pub fn wake(&self) {
         // Fails only at the eventfd's maximum value, when the descriptor is already readable.
         let _ = (&self.event).write(&1u64.to_ne_bytes());
     }
 
-    /// Makes the descriptor unreadable.
     pub fn clear(&self) {
         // Fails only if the descriptor is already unreadable.
         let _ = (&self.event).read(&mut [0; 8]);

@@ -22,9 +22,8 @@ use crate::registry;
 use crate::resumable::call_status;
 use crate::types::{quorate_error_t, quorate_t};
 
-/// Implements the C function named `function` by making the cluster run an operation, such as
-/// killing a node. The operation is built by a closure, because no value with a destructor may
-/// exist while the function waits for the reply: the thread may be cancelled there.
+/// The operation is built by a closure, because no value with a destructor may exist while the
+/// function waits for the reply: the thread may be cancelled there.
 #[inline(always)]
 fn apply(
     function: &str,
@@ -34,14 +33,12 @@ fn apply(
     ask(function, cluster, || Request::from(&operation()))
 }
 
-/// Builds the operation that applies `action` to a node's simulated quorum device.
 fn qdevice_operation(node: u32, action: DeviceAction) -> Operation {
     let node = NodeId(node);
     Operation::Qdevice(Device { node, action })
 }
 
-/// Implements the C function named `function` by sending a request to the cluster. Only the reply's
-/// success or failure is returned.
+/// Sends a request, and returns only whether it has succeeded.
 #[inline(always)]
 fn ask(function: &str, cluster: *mut quorate_t, request: impl Fn() -> Request) -> quorate_error_t {
     call_status(function, || {
@@ -193,8 +190,7 @@ pub unsafe extern "C-unwind" fn quorate_start_program(
     })
 }
 
-/// Converts the arguments that select the scenario's programs on a node. A null `program` selects
-/// all of the node's programs.
+/// A null `program` selects all of the node's programs.
 ///
 /// # Safety
 ///

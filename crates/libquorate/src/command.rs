@@ -13,11 +13,9 @@ use quorate_scenario::search_path::find_in_path;
 
 use crate::error::Error;
 
-/// The environment variable with which a user sets the path of the command `quorate`.
 const VARIABLE: &str = "QUORATE_COMMAND";
 
-/// Returns the path of the command `quorate`. Tries `QUORATE_COMMAND` first, then the usual places
-/// relative to this library, and then `PATH`.
+/// Tries `QUORATE_COMMAND` first, then the usual places relative to this library, and then `PATH`.
 fn find_command() -> Result<PathBuf, Error> {
     if let Some(given) = std::env::var_os(VARIABLE).filter(|given| !given.is_empty()) {
         return Ok(given.into());
@@ -51,22 +49,20 @@ fn own_file() -> Option<PathBuf> {
     std::fs::canonicalize(OsStr::from_bytes(name.to_bytes())).ok()
 }
 
-/// A `quorate serve --detach` process that has been spawned, but has not yet reported whether its
-/// cluster is ready.
+/// A `quorate serve --detach` that has not yet reported whether its cluster is ready.
 pub(crate) struct StartingServer {
     /// The path of the command `quorate`, for error messages.
     program: PathBuf,
-    /// The directory in which the new cluster creates its sockets.
+    /// The directory that the cluster will have.
     directory: PathBuf,
     child: Child,
-    /// The pipe from the standard output of `quorate serve`. That command writes to it when the
-    /// cluster is ready, and closes it without writing if the start fails.
+    /// The command writes to this pipe when the cluster is ready, and closes it without writing if
+    /// the start fails.
     stdout: ChildStdout,
 }
 
 impl StartingServer {
-    /// Spawns `quorate serve` with these arguments, and does not wait for it. `directory` is the
-    /// directory that the cluster will have. The cluster ends when this process exits.
+    /// Spawns `quorate serve`, and does not wait for it. The cluster ends when this process exits.
     pub(crate) fn spawn(arguments: &[OsString], directory: PathBuf) -> Result<Self, Error> {
         let program = find_command()?;
         let mut command = Command::new(&program);
@@ -90,9 +86,8 @@ impl StartingServer {
         })
     }
 
-    /// Learns whether `quorate serve` has started its cluster, by collecting the command's output
-    /// and exit status. Returns the cluster's directory, or an error with the command's message.
-    /// Call this only when `stdout` is readable, because it blocks otherwise.
+    /// Returns the cluster's directory, or an error with the command's message. Call this only when
+    /// `stdout` is readable, because it blocks otherwise.
     pub(crate) fn finish(&mut self) -> Result<PathBuf, Error> {
         let program = self.program.display();
         let failed = |error: io::Error| Error::system(format!("{program}: {error}"));
@@ -124,7 +119,6 @@ impl AsFd for StartingServer {
     }
 }
 
-/// Resets the signal mask and the descriptors of a forked child before it executes `quorate serve`.
 /// Unblocks all signals, because libquorate blocks them during a call. Marks the test program's
 /// descriptors as close-on-exec, because an inherited pipe would stay open as long as the cluster
 /// runs.
@@ -149,5 +143,4 @@ fn prepare_child() -> io::Result<()> {
     Ok(())
 }
 
-/// The flag that makes close_range(2) mark descriptors as close-on-exec, instead of closing them.
 const CLOSE_RANGE_CLOEXEC: libc::c_uint = 4;

@@ -12,13 +12,10 @@ use quorate_scenario::message::ErrorKind;
 use crate::types::quorate_error;
 use crate::waiting::Wait;
 
-/// The reason why the Rust implementation of one of libquorate's C functions has returned no
-/// result: either it has failed, or it must wait and then be run again.
+/// The reason why the body of a C function has returned no result.
 #[derive(Debug)]
 pub(crate) enum Error {
-    /// The function has not failed, but needs something that has not arrived, such as the cluster's
-    /// reply. The caller must perform this wait, and then run the function's body again. See
-    /// [`crate::resumable`].
+    /// The body has not failed, but must run again after this wait. See [`crate::resumable`].
     Pending(Wait),
     /// The function has failed. C receives `code`, and can get `text` from `quorate_error_text`.
     Failed { code: quorate_error, text: String },
@@ -34,7 +31,6 @@ impl Error {
         Self::new(quorate_error::QUORATE_ERR_INVALID, text)
     }
 
-    /// Returns the error for a `quorate_t` pointer that does not denote a running cluster.
     pub(crate) fn handle() -> Self {
         let text = "not a cluster, or it was stopped";
         Self::new(quorate_error::QUORATE_ERR_HANDLE, text)

@@ -21,11 +21,11 @@ use quorate_preload_protocol::programs::{LIBRARY, ONLY_CONNECTING};
 
 const PRELOAD: &CStr = c"LD_PRELOAD";
 
-/// The sonames of libqb, the IPC library that calls `connect` on behalf of corosync's libraries.
+/// The sonames of libqb, which calls `connect` on behalf of corosync's libraries.
 const LIBQB: [&CStr; 2] = [c"libqb.so.100", c"libqb.so.0"];
 
-/// Sets `QUORATE_RUN_DIR` to `run_dir`, and makes all client libraries of this process and of its
-/// future children connect to the node with that directory.
+/// Makes all client libraries of this process and of its future children connect to the node with
+/// `run_dir`.
 ///
 /// # Safety
 ///
@@ -48,7 +48,7 @@ pub(crate) unsafe fn use_node(run_dir: &Path) -> io::Result<()> {
     // clocks alone.
     let directory = library.parent().unwrap_or(&library).as_os_str();
     let library = [directory.as_bytes(), ONLY_CONNECTING.as_bytes()].concat();
-    // For future children, append the library to `LD_PRELOAD` unless it is there already.
+    // Future children get the library through `LD_PRELOAD`.
     let inherited = std::env::var_os(OsStr::from_bytes(PRELOAD.to_bytes())).unwrap_or_default();
     let mut paths = inherited.as_bytes().split(|byte| b" :".contains(byte));
     if !paths.any(|path| path.ends_with(LIBRARY.as_bytes())) {
@@ -82,24 +82,21 @@ unsafe fn set_variable(name: &CStr, value: &[u8]) -> io::Result<()> {
     }
 }
 
-/// Returns whether this process was started with the preload library in `LD_PRELOAD`.
 fn is_preloaded() -> bool {
     // Only the preload library defines this symbol.
     // SAFETY: the name is a C string, and the result is only compared with null.
     !unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"quorate_is_preloaded".as_ptr()) }.is_null()
 }
 
-/// Loads each version of libqb, the IPC library of corosync's client libraries, that the machine
-/// has. Returns whether there is any.
+/// Loads each version of libqb that the machine has, and returns whether there is any.
 fn load_libqb() -> bool {
     // SAFETY: the name is a C string. The library is never unloaded.
     let load = |name: &CStr| unsafe { libc::dlopen(name.as_ptr(), libc::RTLD_NOW) };
     LIBQB.map(load).iter().any(|handle| !handle.is_null())
 }
 
-/// Loads the preload library from the path `library`, and returns the address of its `connect`,
-/// which leads connections to the simulated node. The library's symbols do not become global, so it
-/// replaces no other function.
+/// Loads the preload library, and returns the address of its `connect`. The library's symbols do
+/// not become global, so it replaces no other function.
 fn load_connect(library: &CStr) -> io::Result<u64> {
     // SAFETY: the names are C strings, and dlerror returns a C string after dlopen has failed. The
     // library is never unloaded.

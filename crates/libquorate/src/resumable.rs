@@ -29,10 +29,8 @@ use crate::error::{Error, set_last};
 use crate::types::quorate_error;
 use crate::waiting::Wait;
 
-/// Runs the `body` of the C function named `function` until it has a result. A body never blocks,
-/// but returns [`Error::Pending`] with a wait, such as for the cluster's reply. This function
-/// performs that wait, and runs the body again from its beginning. If the body fails or panics,
-/// stores the thread's error message and returns the error code.
+/// Runs the `body` of the C function named `function` until it has a result. If the body fails or
+/// panics, stores the thread's error message and returns the error code.
 #[inline(always)]
 pub(crate) fn call_result<T, F: Fn() -> Result<T, Error>>(
     function: &str,
@@ -63,8 +61,7 @@ pub(crate) fn call_result<T, F: Fn() -> Result<T, Error>>(
     }
 }
 
-/// Runs the `body` of a C function whose only result is an error code, and returns that code or
-/// `QUORATE_OK`. Waits and errors are handled as in [`call_result`].
+/// Like [`call_result`], for a C function whose only result is an error code.
 #[inline(always)]
 pub(crate) fn call_status(function: &str, body: impl Fn() -> Result<(), Error>) -> quorate_error {
     match call_result(function, body) {
@@ -73,17 +70,14 @@ pub(crate) fn call_status(function: &str, body: impl Fn() -> Result<(), Error>) 
     }
 }
 
-/// Per-thread storage for the values, such as an open connection, that a C function of libquorate
-/// needs again after it has waited for the simulated cluster. They cannot stay on the stack: a
-/// thread may be cancelled during the wait, and its stack must then have no destructors.
+/// The states of a thread's suspended bodies.
 #[derive(Default)]
 struct Suspended {
     /// The saved state of each waiting function, with the id of its [`Wait`]. There is more than
     /// one entry if a signal handler calls this library during a wait.
     waiting: Vec<(usize, Box<dyn Any>)>,
-    /// The value, such as an open connection, that a C function saved before the wait that has just
-    /// ended. It lies here until the function's body, which runs again, takes it back through
-    /// [`advance_or_suspend`].
+    /// The state that was saved before the wait that has just ended, until the body takes it back
+    /// through [`advance_or_suspend`].
     resumed: Option<Box<dyn Any>>,
 }
 
@@ -91,9 +85,8 @@ thread_local! {
     static SUSPENDED: RefCell<Suspended> = RefCell::default();
 }
 
-/// Runs `body`, the implementation of one of libquorate's C functions, once and returns its result.
-/// `after` is the wait that the function has just finished, if any. The value that was saved before
-/// that wait, such as a connection, is first made available to [`advance_or_suspend`] again.
+/// Runs `body` once. `after` is the wait that has just ended, if any, whose saved state becomes
+/// available to [`advance_or_suspend`].
 pub(crate) fn resume<T>(after: Option<Wait>, body: impl FnOnce() -> T) -> T {
     SUSPENDED.with_borrow_mut(|suspended| {
         let waiting = &mut suspended.waiting;
@@ -103,14 +96,8 @@ pub(crate) fn resume<T>(after: Option<Wait>, body: impl FnOnce() -> T) -> T {
     body()
 }
 
-/// Continues an operation that may have to wait, such as a request to the cluster, by calling
-/// `advance` once with the operation's state. Returns the result if the operation is done. If
-/// `advance` asks to wait, saves the state for the next run of the C function's body. The first run
-/// uses `initial` as the state.
-///
-/// # Errors
-///
-/// [`Error::Pending`] if the operation must wait, and otherwise the errors of `advance`.
+/// Calls `advance` once with the body's state, which is `initial` in the first run. If `advance`
+/// asks to wait, saves the state for the next run and returns [`Error::Pending`].
 pub(crate) fn advance_or_suspend<S: 'static, T>(
     initial: S,
     advance: impl FnOnce(&mut S) -> Result<Step<T, Wait>, Error>,

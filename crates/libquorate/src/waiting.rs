@@ -15,13 +15,11 @@ unsafe extern "C-unwind" {
     fn poll(fds: *mut pollfd, count: nfds_t, timeout: c_int) -> c_int;
 }
 
-/// The arguments for one call of poll(2), which waits until a descriptor is ready or a timeout
-/// expires.
+/// The arguments for one call of poll(2).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wait {
-    /// Identifies the value, such as an open connection, that a C function of libquorate has saved
-    /// to continue with after this wait. The id is that value's address. It is 0 until
-    /// [`crate::resumable::advance_or_suspend`] has saved the value.
+    /// Identifies the state that the body has saved for this wait. It is 0 until
+    /// [`crate::resumable::advance_or_suspend`] has saved the state.
     pub(crate) id: usize,
     /// The descriptor to poll, or -1 to wait only for the timeout.
     fd: c_int,
@@ -31,8 +29,6 @@ pub(crate) struct Wait {
 }
 
 impl Wait {
-    /// Describes a wait until one of the poll `events` occurs on `fd`, or the time `left` has
-    /// passed.
     pub(crate) fn until(fd: &impl AsFd, events: c_short, left: Option<Duration>) -> Self {
         Self {
             id: 0,
@@ -42,7 +38,6 @@ impl Wait {
         }
     }
 
-    /// Describes a wait that lasts for `time`, and watches no descriptor.
     pub(crate) fn sleep(time: Duration) -> Self {
         Self {
             id: 0,
@@ -52,19 +47,17 @@ impl Wait {
         }
     }
 
-    /// Blocks until the descriptor is ready or the timeout expires. Returns early if a signal
-    /// arrives.
+    /// Returns early if a signal arrives.
     #[inline(always)]
     pub(crate) fn wait(self) {
         self.poll(self.timeout);
     }
 
-    /// Returns whether the descriptor is ready, without blocking.
     pub(crate) fn is_ready(self) -> bool {
         self.poll(0)
     }
 
-    /// Polls the descriptor for at most `timeout` milliseconds, and returns whether it is ready.
+    /// Returns whether the descriptor is ready within `timeout` milliseconds.
     #[inline(always)]
     fn poll(self, timeout: c_int) -> bool {
         let mut entry = pollfd {
@@ -77,8 +70,7 @@ impl Wait {
     }
 }
 
-/// Converts a time to a timeout for poll(2). Adds a millisecond, so that rounding never ends the
-/// wait too early.
+/// Adds a millisecond, so that rounding never ends the wait too early.
 fn milliseconds(time: Duration) -> c_int {
     c_int::try_from(time.as_millis() + 1).unwrap_or(c_int::MAX)
 }

@@ -18,22 +18,21 @@ use crate::group;
 use crate::types::Address;
 use crate::v0_1_0::process_number;
 
-/// The pause before a connection or request is repeated that corosync has refused for the moment.
+/// The pause before the library repeats a connection attempt or a request that corosync has
+/// refused.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
-/// How long the library keeps repeating a connection attempt or a request that corosync refuses
-/// temporarily, for example with `CS_ERR_TRY_AGAIN`.
+/// How long the library keeps repeating such an attempt.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The flag for joining a CPG group that makes corosync report at once which nodes are in the
-/// cluster (its ring). corosync reports each later change too.
+/// The flag for joining that makes corosync report the current ring at once, and each later ring
+/// too.
 pub(crate) const ALL_RINGS: u32 = 1;
-/// The empty set of flags for joining a CPG group. With it, corosync reports which nodes are in
-/// the cluster (its ring) only when that next changes.
+/// Without flags, corosync reports only later rings.
 pub(crate) const NEW_RINGS: u32 = 0;
 
-/// Opens a CPG connection, and asks corosync to add this process to the group `name`. Returns the
-/// connection and the process's address in the group, or `None` if the group has `places` processes
-/// already. First waits, at most until `end`, until the cluster delivers messages.
+/// Opens a CPG connection, and joins the group `name`. Returns the connection and the process's
+/// address in the group, or `None` if the group has `places` processes already. First waits, at
+/// most until `end`, until the ring works.
 pub(crate) fn join(
     options: &Options,
     name: &[u8],
@@ -71,9 +70,9 @@ pub(crate) fn join(
     Ok(has_room.then_some((cpg, own)))
 }
 
-/// Waits until corosync can deliver messages among all nodes of its membership, or fails at `end`.
-/// Tests this by joining and then leaving a CPG group with a random name. A delivered join alone is
-/// no proof, because corosync's token can get here on its way to a node that has failed.
+/// Waits until the ring delivers messages, by joining and then leaving a group with a random name.
+/// A delivered join alone is no proof, because corosync's token can get here on its way to a node
+/// that has failed.
 fn await_working_ring(options: &Options, end: Option<Instant>) -> Result<(), Error> {
     let probe = connect_with_retry(options, Cpg::connect_probe)?;
     let random = u64::from_ne_bytes(process::random());
@@ -85,8 +84,8 @@ fn await_working_ring(options: &Options, end: Option<Instant>) -> Result<(), Err
     next_members(&probe, end).map(drop)
 }
 
-/// Blocks until corosync reports a change in the members of the CPG group that `cpg` has joined.
-/// Returns the processes that are then in the group. Fails with a timeout at the deadline `end`.
+/// Blocks until corosync reports a change of the group, and returns the processes that are then in
+/// the group. Fails with a timeout at `end`.
 pub(crate) fn next_members(cpg: &Cpg, end: Option<Instant>) -> Result<Vec<Address>, Error> {
     let mut buffer = CpgBuffer::new();
     loop {
@@ -97,15 +96,13 @@ pub(crate) fn next_members(cpg: &Cpg, end: Option<Instant>) -> Result<Vec<Addres
             }
             Some(_) => {}
             None if left == Some(Duration::ZERO) => return Err(IpcError::TimedOut.into()),
-            // No event is queued, so sleep until one arrives or the time is up.
             None => _ = wait::readable(cpg.descriptors(), left)?,
         }
     }
 }
 
-/// Opens a connection to a service of corosync by calling `connect`. If other processes have filled
-/// corosync's listen backlog, tries again until the timeout of `options` or `RETRY_TIMEOUT` has
-/// passed.
+/// If other processes have filled corosync's listen backlog, tries again until the timeout of
+/// `options` or `RETRY_TIMEOUT` has passed.
 pub(crate) fn connect_with_retry<S>(
     options: &Options,
     connect: fn(&Options) -> Result<S, Error>,
@@ -116,8 +113,8 @@ pub(crate) fn connect_with_retry<S>(
     retry(end, || connect(options))
 }
 
-/// Calls `attempt`, which connects or sends a request to corosync, and repeats it while corosync
-/// refuses temporarily. Returns the last result. Gives up at `end`, or after `RETRY_TIMEOUT`.
+/// Repeats `attempt` while corosync refuses temporarily, and returns the last result. Gives up at
+/// `end`, or after `RETRY_TIMEOUT`.
 ///
 /// corosync refuses while nodes join or leave, while its listen backlog is full, and while another
 /// process joins the CPG group with the same process number.

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, VecDeque};
 use crate::types::{Key, MAX_LOCK_REQUESTS, Owner};
 use crate::wire::{Reader, Wire, WireError};
 
-/// A request in a key's queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct LockRequest {
     pub(crate) owner: Owner,
@@ -13,11 +12,9 @@ pub(crate) struct LockRequest {
     pub(crate) request: u64,
 }
 
-/// The result of a request for a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LockResult {
     Granted,
-    /// The request waits.
     Queued,
     /// Another request holds the key.
     Held(Owner),
@@ -108,7 +105,6 @@ impl LockTable {
         queue.any(|request| request.owner == owner)
     }
 
-    /// Counts the keys whose holder satisfies `is_counted`.
     pub(crate) fn count_held(&self, is_counted: impl Fn(&Owner) -> bool) -> u32 {
         let holders = self.queues.values().filter_map(VecDeque::front);
         holders

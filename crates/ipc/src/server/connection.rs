@@ -19,8 +19,8 @@ use std::collections::VecDeque;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 
-/// The most reads in a row, of up to 4 KiB each, that discard the bytes by which a client signals
-/// its requests. The limit keeps a client that sends without pause from stalling the server.
+/// The most reads in a row, of up to 4 KiB each, that discard a client's notification bytes. The
+/// limit keeps a client that sends without pause from stalling the server.
 const MAX_READS: usize = 16;
 /// Once the requests taken from one connection in a row reach this size in bytes, the server turns
 /// to the next connection.
@@ -30,60 +30,45 @@ const MAX_BATCH_BYTES: usize = 1 << 20;
 /// replies and events are queued.
 pub const QUEUE_FULL: &str = "the client does not receive its messages";
 
-/// The server's state for one client: the socket, the rings, and the messages that are not in the
-/// rings yet.
+/// The server's state for one client.
 #[derive(Debug)]
 pub(super) struct Connection {
-    /// The id of the listening socket that the client has connected to.
+    /// The id of the listening socket.
     pub(super) listener: u64,
     client: ClientInfo,
     stream: UnixStream,
     rings: RingSet,
-    /// The replies that are not in their ring yet, because the ring is full or
-    /// `Server::hold_replies` keeps them back.
     replies: VecDeque<Vec<u8>>,
-    /// The events that are not in their ring yet, because the ring is full or `Server::hold_events`
-    /// keeps them back.
     events: VecDeque<Vec<u8>>,
-    /// The total size in bytes of the messages in `replies` and `events`. If it would exceed
-    /// `queue_limit`, the client is disconnected.
+    /// The total size of `replies` and `events`. If it would exceed `queue_limit`, the client is
+    /// disconnected.
     queued_bytes: usize,
     queue_limit: usize,
-    /// The number of notification bytes that the server still has to send, because the client's
-    /// socket was full. The server sends one such byte for each event, to wake the client's `poll`.
+    /// The number of notification bytes that did not fit into the socket.
     unsent_notifications: usize,
     /// The number of requests that were taken from the ring and have not been replied to.
     unanswered: usize,
-    /// Whether flow control is on, so that no requests are read.
     flow_control: bool,
     replies_held: bool,
     events_held: bool,
 }
 
-/// An action of the server on a connection that can wake the client. In lockstep, the mode for
-/// reproducible runs, such an action is deferred until `Server::release`.
+/// An action on a connection that can wake the client, and that lockstep therefore defers.
 #[derive(Debug)]
 pub(super) enum Output {
     Reply(Vec<u8>),
     Event(Vec<u8>),
-    /// With true, keeps the connection's replies queued in the server, to simulate a slow daemon.
-    /// With false, sends them to the client again.
     HoldReplies(bool),
-    /// With true, keeps the connection's events queued in the server, to simulate a slow daemon.
-    /// With false, sends them to the client again.
     HoldEvents(bool),
     Close,
 }
 
-/// The requests that the server takes from one connection's ring in a row, before it serves the
-/// next connection.
+/// The requests that the server takes from one connection in a row.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub(super) requests: Vec<Vec<u8>>,
-    /// The total size in bytes of the messages in `requests`.
     pub(super) bytes: usize,
-    /// Whether the server has stopped reading at its limit on the number or size of requests, so
-    /// that the client's ring buffer may contain more.
+    /// Whether the server has stopped at a limit, so that the ring may contain more requests.
     pub(super) more: bool,
 }
 
@@ -118,7 +103,6 @@ impl Connection {
         for _ in 0..MAX_READS {
             match sys::recv(self.stream.as_fd(), &mut bytes) {
                 Ok(Transfer::Done(0)) | Err(Error::Disconnected) => return Ok(false),
-                // A full buffer means that more bytes may be waiting.
                 Ok(Transfer::Done(n)) if n == bytes.len() => {}
                 Ok(_) => break,
                 Err(error) => return Err(error),
@@ -170,7 +154,6 @@ impl Connection {
     }
 
     pub(super) fn reply(&mut self, bytes: Vec<u8>) -> Result<(), Error> {
-        // The request counts as answered, even while its reply is queued.
         self.skip_reply();
         self.enqueue(bytes, |connection| &mut connection.replies)?;
         self.flush()
@@ -195,9 +178,7 @@ impl Connection {
         self.flush()
     }
 
-    /// Queues a reply or event in the server until it can be written to the client's ring buffer.
-    /// `queue` selects the connection's queue of replies or of events. Fails if both queues
-    /// together would exceed their limit in bytes.
+    /// Fails if both queues together would exceed their limit.
     fn enqueue(
         &mut self,
         bytes: Vec<u8>,
@@ -211,9 +192,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Moves the queued replies and events into their rings as far as they fit, unless the server's
-    /// owner keeps them back. Then sends a byte on the socket for each new event, to wake the
-    /// client.
+    /// Moves the queued replies and events that are not held into their rings, as far as they fit,
+    /// and sends the notification bytes.
     pub(super) fn flush(&mut self) -> Result<(), Error> {
         let (mut reply_bytes, mut events, mut event_bytes) = (0, 0, 0);
         if !self.replies_held {
@@ -236,9 +216,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns whether a reply or event is still queued in the server because the client's ring
-    /// buffer is full. The server must then retry, because the client gives no notice when it makes
-    /// room.
+    /// Returns whether a reply or event waits for room in its ring.
     pub(super) fn is_blocked(&self) -> bool {
         let replies = !self.replies_held && !self.replies.is_empty();
         replies || (!self.events_held && !self.events.is_empty())
@@ -252,19 +230,18 @@ impl Connection {
         Ok(self.events.len() + self.rings.events.untaken()?)
     }
 
-    /// Returns the size in bytes of the replies and events that are not in their rings yet.
     pub(super) fn queued_bytes(&self) -> usize {
         self.queued_bytes
     }
 
-    /// Returns what the server still has to send to this client: the size in bytes of the queued
-    /// replies and events, and the number of notification bytes that did not fit into the socket.
+    /// Returns the size of the queued messages and the number of unsent notification bytes.
     /// Comparing two results shows whether [`Self::flush`] has sent anything.
     pub(super) fn unsent(&self) -> (usize, usize) {
         (self.queued_bytes, self.unsent_notifications)
     }
 
-    /// Returns the id of the client's process, or 0 if the process is in another pid namespace.
+    /// Returns the id of the client's process, or 0 if the server's pid namespace does not contain
+    /// the process.
     pub(super) fn process(&self) -> u32 {
         u32::try_from(self.client.credentials.pid).unwrap_or(0)
     }
@@ -303,8 +280,7 @@ impl AsFd for Connection {
     }
 }
 
-/// Moves messages from the queue into the ring while they fit. Returns the number of moved
-/// messages, and their size in bytes.
+/// Returns the number of moved messages, and their size in bytes.
 fn flush_queue(
     queue: &mut VecDeque<Vec<u8>>,
     ring: &mut Producer,
@@ -322,14 +298,12 @@ fn flush_queue(
 }
 
 fn is_disconnect(request: &[u8]) -> bool {
-    // A request begins with its id.
     request.first_chunk() == Some(&DISCONNECT.to_ne_bytes())
 }
 
 /// A copy of a reply or event that the server has sent: see [`Server::record_sent`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sent {
-    /// The connection on which the message was sent.
     pub conn: ConnId,
     /// Whether the message is an event rather than a reply.
     pub event: bool,
@@ -366,8 +340,8 @@ impl Server {
     }
 
     /// Sets the level of libqb's flow control. At 0 the client may send all requests, at 2 only
-    /// urgent requests, and at 1 none. Unless the level is 0, the server reads no requests of the
-    /// connection.
+    /// requests that have a reply, and at 1 none. Unless the level is 0, the server reads no
+    /// requests of the connection.
     pub fn set_flow_control(&mut self, conn: ConnId, value: u32) {
         self.update_connection(conn.0, |connection| connection.set_flow_control(value));
         // The ring may contain requests whose notification bytes were read during flow control.
@@ -376,21 +350,17 @@ impl Server {
         }
     }
 
-    /// With `hold`, keeps a connection's replies queued instead of sending them, which simulates a
-    /// slow daemon. Without `hold`, sends the queued replies. A connection with such a queued reply
+    /// Holds a connection's replies, or sends those that were held. A connection with a held reply
     /// can still count as [drained](Self::is_drained).
     pub fn hold_replies(&mut self, conn: ConnId, hold: bool) {
         self.output(conn, Output::HoldReplies(hold));
     }
 
-    /// With `hold`, keeps a connection's events queued instead of sending them, which simulates a
-    /// slow daemon. Without `hold`, sends the queued events.
+    /// Holds a connection's events, or sends those that were held.
     pub fn hold_events(&mut self, conn: ConnId, hold: bool) {
         self.output(conn, Output::HoldEvents(hold));
     }
 
-    /// Returns whether [`Self::hold_replies`] is keeping a reply of this connection from its
-    /// client.
     pub fn has_held_reply(&self, conn: ConnId) -> bool {
         let connection = self.connections.get(&conn.0);
         connection.is_some_and(Connection::has_held_reply)
@@ -426,8 +396,8 @@ impl Server {
     }
 
     /// Returns whether nothing is in flight on a connection: all requests are replied to, and the
-    /// client has received all replies, events and notification bytes. Messages that `hold_replies`
-    /// or `hold_events` keeps back do not count. A connection that has ended is drained.
+    /// client has received all replies, events and notification bytes. Held messages do not count.
+    /// A connection that has ended is drained.
     pub fn is_drained(&mut self, conn: ConnId) -> bool {
         let Some(connection) = self.connections.get_mut(&conn.0) else {
             return true;
@@ -441,8 +411,8 @@ impl Server {
         }
     }
 
-    /// Returns whether no message is in flight on any connection (all are
-    /// [drained](Self::is_drained)), and no handshake is in progress.
+    /// Returns whether all connections are [drained](Self::is_drained), and no handshake is in
+    /// progress.
     pub fn all_drained(&mut self) -> bool {
         let mut conns = self.connections().into_iter();
         self.pending.is_empty() && conns.all(|conn| self.is_drained(conn))
@@ -453,14 +423,13 @@ impl Server {
         self.connections.keys().copied().map(ConnId).collect()
     }
 
-    /// Returns the number of a connection's requests that [`Self::poll`] has reported and that have
-    /// no reply yet.
+    /// Returns the number of a connection's requests that were taken from the ring and have no
+    /// reply yet.
     pub fn unanswered(&self, conn: ConnId) -> usize {
         let connection = self.connections.get(&conn.0);
         connection.map_or(0, |connection| connection.unanswered)
     }
 
-    /// Returns the client of a connection, or `None` if the connection has ended.
     pub fn client_info(&self, conn: ConnId) -> Option<ClientInfo> {
         Some(self.connections.get(&conn.0)?.client)
     }

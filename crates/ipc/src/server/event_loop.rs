@@ -10,8 +10,7 @@ use crate::error::Error;
 use std::os::fd::AsFd;
 use std::time::Instant;
 
-/// The most requests that the server takes from one connection in a row, so that a busy client does
-/// not delay the others.
+/// The most requests that the server takes from one connection in a row.
 const MAX_BATCH: usize = 16;
 /// Once a [`Server::poll`] has taken this many requests, it serves no further connection.
 const MAX_REQUESTS: usize = 64;
@@ -19,9 +18,8 @@ const MAX_REQUESTS: usize = 64;
 const MAX_REQUEST_BYTES: usize = 16 << 20;
 
 impl Server {
-    /// Handles a connection whose socket epoll has reported: notes that the ring may contain
-    /// requests, ends the connection if the client has left, and sends the notification bytes that
-    /// did not fit before.
+    /// Handles a connection whose socket epoll has reported. The requests in the ring are taken
+    /// later, unless the client has left.
     pub(super) fn handle_ready(&mut self, ready: &Readiness, events: &mut Vec<ServerEvent>) {
         let Some(connection) = self.connections.get_mut(&ready.token) else {
             return;
@@ -50,10 +48,8 @@ impl Server {
     /// readable, the fewer requests are taken from each in a row, so that a client's wait stays
     /// bounded.
     pub(super) fn poll_requests(&mut self, events: &mut Vec<ServerEvent>) {
-        // Start after the connection that was served last, and wrap around.
         let mut before = std::mem::take(&mut self.readable);
         let after = before.split_off(&(self.request_cursor + 1));
-        // Divide the limit among the readable connections, but give each at least one request.
         let batch = (MAX_REQUESTS / (after.len() + before.len()).max(1)).clamp(1, MAX_BATCH);
         let mut waiting = after.into_iter().chain(before);
         let (mut requests, mut bytes) = (0, 0);
@@ -70,8 +66,7 @@ impl Server {
         self.readable.extend(waiting);
     }
 
-    /// Adds up to `limit` requests of a connection to `events`. Returns the number of these
-    /// requests and their size in bytes.
+    /// Returns the number of requests that were added to `events`, and their size in bytes.
     pub(super) fn take_requests(
         &mut self,
         id: u64,
@@ -99,8 +94,7 @@ impl Server {
         taken
     }
 
-    /// Tries again to write the messages that did not fit into their rings, at most once per
-    /// [`RETRY_INTERVAL`].
+    /// Does nothing until [`RETRY_INTERVAL`] has passed since the last retry.
     pub(super) fn retry_full_rings(&mut self) {
         if self.blocked.is_empty() || self.last_retry.elapsed() < RETRY_INTERVAL {
             return;
@@ -111,9 +105,8 @@ impl Server {
         }
     }
 
-    /// Runs `act`, such as sending a reply, on connection `id`, and disconnects the client if that
-    /// fails. Then updates the server's records: the total size of the queued messages, and which
-    /// connections must be retried because their ring buffer or socket is full.
+    /// Runs `act` on a connection, and disconnects the client if that fails. Then updates `queued`,
+    /// `blocked` and `want_writable`.
     pub(super) fn update_connection(
         &mut self,
         id: u64,
@@ -154,9 +147,8 @@ impl Server {
         self.limit_queued_bytes();
     }
 
-    /// Disconnects one client if the replies and events that are queued for all clients exceed
-    /// `Limits::queued_bytes_in_all`. Among the clients whose ring buffer is full, chooses the one
-    /// with the most queued bytes.
+    /// Disconnects the blocked client with the most queued bytes, if all queues together exceed
+    /// `Limits::queued_bytes_in_all`.
     fn limit_queued_bytes(&mut self) {
         if self.queued <= self.limits.queued_bytes_in_all {
             return;
@@ -182,8 +174,7 @@ impl Server {
         }
     }
 
-    /// Removes a connection from all of the server's records. Dropping the result removes the
-    /// connection's files.
+    /// Dropping the result removes the connection's files.
     pub(super) fn remove_connection(&mut self, id: u64) -> Option<Connection> {
         for set in [
             &mut self.readable,
@@ -199,8 +190,6 @@ impl Server {
         Some(connection)
     }
 
-    /// Closes the sockets of clients that have not completed their handshake in time, at most
-    /// `MAX_ACCEPTS` per call.
     pub(super) fn expire_pending(&mut self) {
         self.pending.expire(self.limits.half_open_time, MAX_ACCEPTS);
     }

@@ -4,12 +4,10 @@ use crate::endpoint::Service;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// The limits that keep clients from exhausting a server: on connections, unfinished handshakes,
-/// queued bytes and message sizes.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// The maximum number of connections whose handshake is not complete. To admit another client,
-    /// the server closes the oldest such connection of the process that has the most.
+    /// The maximum number of pending connections. To admit another client, the server closes the
+    /// oldest pending connection of the process that has the most.
     pub half_open: usize,
     /// How long a client may take to send its handshake before the server closes the socket.
     pub half_open_time: Duration,
@@ -19,8 +17,8 @@ pub struct Limits {
     /// connection, outside of its rings. A client that exceeds the limit is disconnected: dropping
     /// events silently would be worse, and an unlimited queue exhausts memory.
     pub queued_bytes: usize,
-    /// The maximum size in bytes of the queued replies and events of all connections together.
-    /// Beyond this limit, the client with the longest queue is disconnected.
+    /// The maximum size in bytes of the queues of all connections together. Beyond this limit, the
+    /// blocked client with the longest queue is disconnected.
     pub queued_bytes_in_all: usize,
     /// Returns the range of message sizes that the server grants for a service. A client's
     /// requested size is clamped to this range, whose lower end must fit the largest reply and
@@ -56,9 +54,8 @@ fn message_size(service: Service) -> RangeInclusive<u32> {
     }
 }
 
-/// Returns an upper bound for the size in bytes of a service's requests. While this much of a
-/// client's ring buffer is free, the server can put off returning the space of the requests that it
-/// has read, which saves system calls.
+/// Returns an upper bound for the size in bytes of a service's requests. While this much of a ring
+/// is free, the server can put off publishing its read index.
 pub(super) fn largest_request(service: Service) -> usize {
     match service {
         // 4,096 bytes of extra information.

@@ -15,7 +15,6 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-/// The listening socket of one service.
 #[derive(Debug)]
 pub(super) struct Listener {
     pub(super) service: Service,
@@ -33,8 +32,6 @@ impl Listener {
     /// Listens on the service's socket in `dir`. Other users must have no access to the directory.
     /// With `open`, other users may traverse the directory (mode 0711) and connect.
     pub(super) fn bind(dir: &Path, service: Service, open: bool) -> Result<Self, Error> {
-        // The group and others may never read or write the directory, and traverse it only with
-        // `open`.
         let handle = open_private_dir(dir, if open { 0o066 } else { 0o077 })?;
         let path = dir.join(service.name());
         remove_stale(&path)?;
@@ -85,9 +82,8 @@ impl Listener {
         }
     }
 
-    /// Turns away one waiting client when the process has run out of descriptors. Closes a
-    /// descriptor that is kept in reserve, accepts the client and closes its socket at once.
-    /// Otherwise epoll would report the waiting client forever.
+    /// Accepts a client with the spare descriptor, and closes its socket at once. Otherwise epoll
+    /// would report the waiting client forever.
     fn refuse_one(&mut self) {
         if self.spare.take().is_some() {
             let _ = self.socket.accept();
@@ -157,9 +153,9 @@ fn remove_stale(path: &Path) -> Result<(), Error> {
 }
 
 impl Server {
-    /// Pauses or resumes a listening socket and its connections, to simulate a hung daemon. Clients
-    /// of a paused socket can connect and send requests, which the server reads after it resumes.
-    /// Replies and events are still sent.
+    /// Pauses or resumes a listening socket and its connections. Clients of a paused socket can
+    /// connect and send requests, which the server reads after it resumes. Replies and events are
+    /// still sent.
     ///
     /// # Errors
     ///
@@ -177,9 +173,8 @@ impl Server {
         }
     }
 
-    /// Returns whether the server must ignore the socket `id`, because `set_paused` simulates a
-    /// hung daemon there. That applies to a paused listening socket, and to the connections that
-    /// were made through it. An epoll result from before the pause may still contain the id.
+    /// Returns whether `id` is a paused listening socket, or a connection that was made through
+    /// one. An epoll result from before the pause may still contain the id.
     pub(super) fn is_paused(&self, id: u64) -> bool {
         let pending = || self.pending.get(id).map(|pending| pending.listener);
         let connection = || self.connections.get(&id).map(|conn| conn.listener);

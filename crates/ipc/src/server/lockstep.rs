@@ -28,93 +28,69 @@ use super::connection::{Connection, Output};
 use super::{ClientInfo, ConnId, SIDE_CHANNEL, Server, ServerEvent, UNREPORTED, WATCHED};
 use crate::error::Error;
 
-/// The state of a server in lockstep, the mode in which its owner decides when each client is
-/// served and woken: the clients' input that waits for [`Server::poll`], and the replies, events
-/// and closes that wait for [`Server::release`].
 #[derive(Debug, Default)]
 pub(super) struct Lockstep {
-    /// The clients whose sockets were accepted, and that wait for `Server::poll` to read and answer
-    /// their connection request (handshake).
+    /// The new clients that wait for `Server::poll` to answer their handshake.
     arrived: Vec<AcceptedClient>,
-    /// The requests that were still unread when their clients disconnected. The next `Server::poll`
-    /// returns them.
+    /// The requests that were still unread when their clients disconnected.
     last_requests: Vec<ServerEvent>,
-    /// The replies, events and other outputs that wait for [`Server::release`], by connection id
-    /// and oldest first.
+    /// The held outputs by connection id, oldest first.
     held: BTreeMap<u64, VecDeque<Output>>,
-    /// One entry for each reply, event or other action that the server has deferred since the last
-    /// call of [`Server::take_held`], which returns this list. The actions themselves are in
-    /// `held`.
+    /// Describes the outputs that were added to `held` since the last call of
+    /// [`Server::take_held`].
     new: Vec<Held>,
-    /// The id of the client process that the last [`Server::poll`] has woken, by answering its
-    /// handshake or sending what did not fit before.
+    /// The process that the last [`Server::poll`] has woken.
     woken: Option<u32>,
 }
 
-/// A new client whose socket was accepted, but whose connection request (handshake) has not been
-/// read yet. In lockstep, the mode for reproducible runs, `Server::poll` answers such clients one
-/// at a time.
+/// A new client whose handshake has not been read yet.
 #[derive(Debug)]
 struct AcceptedClient {
-    /// The id of the process that has connected.
     pid: u32,
-    /// The id of the listening socket that has accepted the client.
     listener: u64,
     stream: UnixStream,
 }
 
-/// Describes a reply, event or other output that a server in lockstep has deferred until
-/// [`Server::release`], so that the server's owner can choose when the client wakes up.
+/// Describes an output that waits for [`Server::release`].
 #[derive(Clone, Copy, Debug)]
 pub struct Held {
-    /// The connection that the deferred reply, event or other action is for.
     pub conn: ConnId,
-    /// The id of the client's process, which may wake up when the deferred action is carried out.
+    /// The id of the client's process, which the output may wake.
     pub process: u32,
-    /// What `Server::release` will do for this output, such as sending a reply.
     pub kind: HeldKind,
 }
 
-/// The kind of action that a server in lockstep has deferred, and that `Server::release` carries
-/// out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum HeldKind {
-    /// Sends a reply to the client.
     Reply,
-    /// Sends an event to the client.
     Event,
-    /// Closes the connection.
     Close,
-    /// Pauses or resumes the delivery of a connection's replies or events, as a call of
-    /// [`Server::hold_replies`] or [`Server::hold_events`] has asked. Resuming sends the messages
-    /// that were queued meanwhile.
+    /// A call of [`Server::hold_replies`] or [`Server::hold_events`]. Ending a hold sends the
+    /// messages that were queued meanwhile.
     Switch,
 }
 
 impl Server {
-    /// Switches to lockstep, in which the caller controls when clients are woken. Replies, events
-    /// and closes are then deferred until [`Self::release`]. [`Self::poll`] does not wait, and
-    /// returns what the last [`Self::receive_input`] has found.
+    /// Switches to lockstep. [`Self::poll`] then does not wait, and returns what the last
+    /// [`Self::receive_input`] has found.
     pub fn begin_lockstep(&mut self) {
         self.lockstep.get_or_insert_default();
     }
 
-    /// Returns whether [`Self::begin_lockstep`] was called.
     #[must_use]
     pub fn is_in_lockstep(&self) -> bool {
         self.lockstep.is_some()
     }
 
-    /// Describes the replies, events and other outputs that lockstep has deferred since the last
-    /// call, in order. Each reaches its client only by one call of [`Self::release`].
+    /// Describes the outputs that were held since the last call, in order. Each needs its own call
+    /// of [`Self::release`].
     pub fn take_held(&mut self) -> Vec<Held> {
         let new = self.lockstep.as_mut().map(|lockstep| &mut lockstep.new);
         new.map(std::mem::take).unwrap_or_default()
     }
 
-    /// Returns the bytes of the event that the next [`Self::release`] would send to a client. In
-    /// lockstep, the mode for reproducible runs, all output waits for `release`. Returns `None` if
-    /// nothing waits for this connection, or if the oldest waiting output is not an event.
+    /// Returns the event that the next [`Self::release`] of the connection would send, or `None` if
+    /// it would not send an event.
     #[must_use]
     pub fn held_event(&self, conn: ConnId) -> Option<&[u8]> {
         match self.lockstep.as_ref()?.held.get(&conn.0)?.front()? {
@@ -123,9 +99,8 @@ impl Server {
         }
     }
 
-    /// Lets a connection's oldest deferred output through: sends a reply or event, closes the
-    /// connection, or pauses or resumes delivery. That may wake the client. Output is deferred only
-    /// in lockstep, the mode for reproducible runs. Does nothing if the connection has ended.
+    /// Carries out a connection's oldest held output, which may wake the client. Does nothing if
+    /// the connection has ended.
     pub fn release(&mut self, conn: ConnId) {
         let lockstep = self.lockstep.as_mut();
         let held = lockstep.and_then(|lockstep| lockstep.held.get_mut(&conn.0));
@@ -134,15 +109,14 @@ impl Server {
         }
     }
 
-    /// Returns and forgets the id of the client process that the last [`Self::poll`] has woken, by
-    /// answering its handshake or by sending messages that did not fit into its ring buffer before.
-    /// This is recorded only in lockstep, the mode in which the caller decides when clients wake.
+    /// Returns and forgets the id of the process that the last [`Self::poll`] in lockstep has
+    /// woken, by answering its handshake or refilling its ring.
     pub fn take_woken(&mut self) -> Option<u32> {
         self.lockstep.as_mut()?.woken.take()
     }
 
     /// Returns whether a request, a handshake or a disconnect waits for [`Self::poll`]. Always
-    /// false outside of lockstep, the mode in which the caller decides when clients are served.
+    /// false outside of lockstep.
     #[must_use]
     pub fn has_input(&self) -> bool {
         self.lockstep.as_ref().is_some_and(|lockstep| {
@@ -154,18 +128,14 @@ impl Server {
     }
 
     /// Returns the connections whose requests wait for [`Self::poll`], and whose request rings may
-    /// therefore be full. Returns none outside of lockstep, the mode in which the caller decides
-    /// when clients are served.
+    /// therefore be full. Returns none outside of lockstep.
     pub fn unserved(&self) -> impl Iterator<Item = ConnId> {
         let readable = self.readable.iter().filter(|_| self.is_in_lockstep());
         readable.copied().map(ConnId)
     }
 
-    /// Sends a reply or event to a client, or carries out another `Output` such as closing the
-    /// connection. In lockstep, the mode for reproducible runs, the action is instead queued until
-    /// [`Self::release`].
+    /// Carries out an output, or in lockstep holds it until [`Self::release`].
     pub(super) fn output(&mut self, conn: ConnId, output: Output) {
-        // Nothing is deferred outside of lockstep, or for a connection that has ended.
         let (Some(lockstep), Some(connection)) =
             (&mut self.lockstep, self.connections.get(&conn.0))
         else {
@@ -206,8 +176,6 @@ impl Server {
         }
     }
 
-    /// Returns how many events for connection `id` have not been sent yet because they wait for
-    /// `Server::release`.
     pub(super) fn held_events(&self, id: u64) -> usize {
         let held = self.lockstep.iter().filter_map(|all| all.held.get(&id));
         let is_event = |output: &&Output| matches!(output, Output::Event(_));
@@ -220,10 +188,8 @@ impl Server {
         }
     }
 
-    /// Records all new clients, requests and disconnects for the next `poll`, without answering
-    /// them. Asks epoll and calls [`Self::collect_input`] until no client's socket is ready.
-    /// Returns whether one of the caller's own descriptors is readable: those that it has passed to
-    /// `watch`, `watch_unreported` or `watch_side_channel`.
+    /// Calls [`Self::collect_input`] until no client's socket is ready. Returns whether a
+    /// descriptor that the owner watches is readable.
     pub(super) fn collect_all_input(&mut self) -> Result<bool, Error> {
         loop {
             self.ready = self.poller.wait(Some(Duration::ZERO))?;
@@ -234,20 +200,18 @@ impl Server {
         }
     }
 
-    /// Records what clients have done, for the next `poll`, without answering them. Goes through
-    /// the descriptors that epoll has reported in `self.ready`: accepts new clients, and notes
-    /// requests and disconnects. Other descriptors stay in `self.ready`. Returns whether any was
-    /// handled.
+    /// Records the new clients, requests and disconnects in `self.ready` for the next `poll`,
+    /// without answering them. Other descriptors stay in `self.ready`. Returns whether any
+    /// descriptor was handled.
     ///
-    /// The bytes by which a client signals its requests are read at once, because libqb's client
-    /// spins on a full socket.
+    /// Notification bytes are read at once, because libqb's client spins on a full socket.
     pub(super) fn collect_input(&mut self) -> bool {
         let reported = std::mem::take(&mut self.ready);
         let (mut arrived, mut requests) = (Vec::new(), Vec::new());
         for ready in &reported {
             if self.listeners.contains_key(&ready.token) {
                 let listener = ready.token;
-                // Accept all waiting clients. One whose process id cannot be read is dropped.
+                // A client whose process id cannot be read is dropped.
                 let accepted = std::iter::from_fn(|| self.accept(listener));
                 arrived.extend(accepted.filter_map(|stream| {
                     let pid = crate::sys::peer(stream.as_fd()).ok()?.pid as u32;
@@ -271,10 +235,6 @@ impl Server {
         self.ready.len() < reported.len()
     }
 
-    /// Returns the requests and disconnects that `collect_input` has recorded, ordered by
-    /// connection. This is `Server::poll` in lockstep, the mode for reproducible runs. If there are
-    /// none, wakes at most one client instead: answers its handshake, or sends it messages that did
-    /// not fit into its ring buffer before. `authorize` admits or refuses a new client.
     pub(super) fn poll_in_lockstep(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
@@ -302,10 +262,9 @@ impl Server {
         events
     }
 
-    /// Reads the connection request (handshake) of one waiting client, and admits or refuses the
-    /// client. Returns the client's process id, or `None` if no client waits. For a reproducible
-    /// order, a new client is chosen by the lowest id of its listening socket, and then by the
-    /// oldest process.
+    /// Admits or refuses one waiting client, and returns its process id, or `None` if no client
+    /// waits. For a reproducible order, a new client is chosen by the lowest id of its listening
+    /// socket, and then by the oldest process.
     fn answer_handshake(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
@@ -322,7 +281,6 @@ impl Server {
                 return Some(process);
             }
         }
-        // Otherwise choose among the new clients whose listening socket is not paused.
         let arrived = self.lockstep.as_ref()?.arrived.iter().enumerate();
         let open = arrived.filter(|(_, client)| !self.is_listener_paused(client.listener));
         // Process ids wrap around, so count from the server's own id.
@@ -344,11 +302,9 @@ impl Server {
         self.paused.contains(&listener) && self.listeners.contains_key(&listener)
     }
 
-    /// Sends one client the messages or notification bytes that did not fit into its ring buffer or
-    /// socket before. Chooses the first client that has made room since, and returns its process
-    /// id. Returns `None` if nothing could be sent.
+    /// Sends what did not fit before to the first blocked client that has made room, and returns
+    /// its process id. Returns `None` if nothing could be sent.
     pub(super) fn refill_ring(&mut self) -> Option<u32> {
-        // Flush one connection after another, and stop at the first where something was sent.
         self.blocked.clone().into_iter().find_map(|id| {
             let state = |server: &Self| server.connections.get(&id).map(Connection::unsent);
             let (process, before) = (self.connections.get(&id)?.process(), state(self));

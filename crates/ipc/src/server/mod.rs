@@ -37,8 +37,7 @@
 //! * `runtime_dir.rs` creates a connection's files, and `ring.rs` reads and writes them.
 //! * `event_loop.rs` takes requests from all clients fairly, and reports them by the types in
 //!   `event.rs`. `connection.rs` queues and sends replies and events.
-//! * `lockstep.rs` is the mode for reproducible runs, in which the owner decides when each client
-//!   is served and woken.
+//! * `lockstep.rs` is the mode in which the owner decides when each client is served and woken.
 //! * `limits.rs` bounds what clients may use, and `shortage.rs` recognizes that the machine has run
 //!   out of a resource. `sys.rs` and `proc_file.rs` wrap system calls.
 
@@ -89,14 +88,12 @@ const MAX_HANDSHAKES: usize = 4;
 /// requests.
 const MAX_DISCONNECTS: usize = 8;
 
-/// The token (the number by which epoll reports a descriptor) of descriptors that were passed to
-/// [`Server::watch`]. The server's own sockets use their ids as tokens, which start at 1.
+/// The epoll token of the descriptors that were passed to [`Server::watch`]. The server's own
+/// sockets use their ids as tokens, which start at 1.
 const WATCHED: u64 = 0;
-/// The epoll token of the descriptors that were passed to [`Server::watch_unreported`]. Such a
-/// descriptor ends a `Server::wait` when it is readable, but does not make it return true.
+/// The epoll token of the descriptors that were passed to [`Server::watch_unreported`].
 const UNREPORTED: u64 = u64::MAX;
-/// The number by which epoll reports the descriptor that was passed to
-/// [`Server::watch_side_channel`], on which clients send reports outside of libqb's protocol.
+/// The epoll token of the descriptor that was passed to [`Server::watch_side_channel`].
 const SIDE_CHANNEL: u64 = u64::MAX - 1;
 
 /// The interval between attempts to write into a full ring. The server must retry, because a client
@@ -112,41 +109,34 @@ pub struct Server {
     ready: Vec<Readiness>,
     busy_poll: BusyPoll,
     limits: Limits,
-    /// The id that was assigned last. Listening sockets and connections share one series of ids.
+    /// Listening sockets and connections share one series of ids.
     last_id: u64,
     listeners: BTreeMap<u64, Listener>,
-    /// The accepted clients whose handshake is not complete.
     pending: PendingConnections,
-    /// The id of the listening socket that accepted a client last. The next round-robin pass starts
-    /// after this id.
+    /// The listening socket that accepted a client last. The next round-robin pass starts after it.
     accept_cursor: u64,
     connections: BTreeMap<u64, Connection>,
-    /// The ids of the connections whose ring may contain requests.
+    /// The connections whose ring may contain requests.
     readable: BTreeSet<u64>,
-    /// The id of the connection whose requests were taken last. The next round-robin pass starts
-    /// after this id.
+    /// The connection whose requests were taken last. The next round-robin pass starts after it.
     request_cursor: u64,
-    /// The ids of the connections that have a message waiting for room in a ring, or, in lockstep,
-    /// a notification byte waiting for room in the socket.
+    /// The connections that have a message waiting for room in a ring, or, in lockstep, a
+    /// notification byte waiting for room in the socket.
     blocked: BTreeSet<u64>,
-    /// When the server last tried again to send the messages that wait for room in a full ring or
-    /// socket.
+    /// When the server last tried again to send to the `blocked` connections.
     last_retry: Instant,
     /// The size in bytes of the replies and events that all connections have yet to write to their
     /// rings.
     queued: usize,
-    /// The ids of the connections whose socket was too full for the bytes that wake the client for
-    /// its events. epoll reports when these sockets are writable again.
+    /// The connections whose socket was too full for their notification bytes. epoll reports when
+    /// these sockets are writable again.
     want_writable: BTreeSet<u64>,
-    /// The ids of the listening sockets that [`Server::set_paused`] has paused.
+    /// The listening sockets that [`Server::set_paused`] has paused.
     paused: BTreeSet<u64>,
-    /// A `ServerEvent::Disconnected` for each connection that has ended other than by `close`,
-    /// until the next [`Server::poll`] returns it.
+    /// The disconnects that the next [`Server::poll`] returns.
     ended: Vec<ServerEvent>,
     /// Copies of the messages that were sent, or `None` until [`Server::record_sent`] is called.
     sent: Option<Vec<Sent>>,
-    /// The clients' input and the server's output that wait until the server's owner lets them
-    /// through, for reproducible runs. It is `None` until [`Server::begin_lockstep`] is called.
     lockstep: Option<Lockstep>,
     shortage: Option<Shortage>,
     runtime_dir: RuntimeDir,
@@ -200,24 +190,19 @@ impl Server {
         })
     }
 
-    /// Returns the first resource, such as disk space or descriptors, for lack of which a
-    /// connection has failed.
+    /// Returns the first shortage that has made a connection fail.
     #[must_use]
     pub fn shortage(&self) -> Option<&Shortage> {
         self.shortage.as_ref()
     }
 
-    /// Records which resource has run out, such as descriptors or memory, if `errno` indicates one.
-    /// `Server::shortage` reports it. An earlier record is kept.
     fn record_shortage(&mut self, errno: i32) {
         if self.shortage.is_none() {
             self.shortage = Shortage::of_errno(errno, self.runtime_dir.path());
         }
     }
 
-    /// Checks whether the file system of the ring files is full, and if so records that for
-    /// `Server::shortage`. Must be called before the files of a connection that has ended are
-    /// removed.
+    /// Must be called before the files of a connection that has ended are removed.
     ///
     /// The rings are sparse files, so a full file system can end a connection at any time: by an
     /// error in the server, or by SIGBUS in the client.
@@ -271,9 +256,8 @@ impl Server {
         self.pending.remove_listener(listener.0);
     }
 
-    /// Returns the directory that contains the ring files of the server's connections, which only
-    /// the server's user can enter. The directory is removed when the server is dropped. If the
-    /// server is killed, the next server in the same place removes the directory.
+    /// Returns the directory that contains the ring files. It is removed when the server is
+    /// dropped.
     pub fn runtime_dir(&self) -> &Path {
         self.runtime_dir.path()
     }
@@ -321,7 +305,7 @@ impl Server {
     }
 
     /// Watches `fd` like [`Self::watch_unreported`], and lets [`Self::is_side_channel_readable`]
-    /// tell whether `fd` was readable. Clients use such a descriptor to send reports outside of
+    /// tell whether `fd` was readable. Clients send reports on such a descriptor, outside of
     /// libqb's protocol.
     ///
     /// # Errors
@@ -331,8 +315,8 @@ impl Server {
         self.poller.add(fd, SIDE_CHANNEL)
     }
 
-    /// Returns whether the last [`Self::wait`] or [`Self::receive_input`] found the descriptor
-    /// readable that was passed to [`Self::watch_side_channel`].
+    /// Returns whether the last [`Self::wait`] or [`Self::receive_input`] found the side channel
+    /// readable.
     #[must_use]
     pub fn is_side_channel_readable(&self) -> bool {
         self.ready.iter().any(|ready| ready.token == SIDE_CHANNEL)
@@ -371,9 +355,8 @@ impl Server {
     /// so if [`Self::poll`] has something to do at once, or a descriptor that the caller watches is
     /// readable. It is also so if this call has sent a client a message that did not fit before.
     ///
-    /// In [lockstep](Self::begin_lockstep), the mode for reproducible runs, the function stores the
-    /// clients' input for the next `poll`, and returns only whether a watched descriptor is
-    /// readable.
+    /// In [lockstep](Self::begin_lockstep), the function stores the clients' input for the next
+    /// `poll`, and returns only whether a watched descriptor is readable.
     ///
     /// # Errors
     ///
@@ -406,7 +389,6 @@ impl Server {
         if self.is_in_lockstep() {
             return Ok(self.poll_in_lockstep(&mut authorize));
         }
-        // Ask epoll only if an earlier `wait` has left no ready sockets to handle.
         if self.ready.is_empty() {
             self.wait(timeout)?;
         }
@@ -418,8 +400,6 @@ impl Server {
             if self.is_paused(ready.token) {
                 continue;
             }
-            // The socket is a listening one, that of a client in its handshake, or that of an
-            // established connection.
             if self.listeners.contains_key(&ready.token) {
                 ready_listeners.insert(ready.token);
             } else if self.pending.get(ready.token).is_some() {
@@ -434,10 +414,8 @@ impl Server {
                 }
             }
         }
-        // Accept new clients, and take the requests from the rings of the readable connections.
         self.accept_clients(ready_listeners, &mut authorize, &mut events);
         self.poll_requests(&mut events);
-        // Send what did not fit before, drop overdue handshakes, and report the disconnects last.
         self.retry_full_rings();
         self.expire_pending();
         events.append(&mut self.ended);

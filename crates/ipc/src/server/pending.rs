@@ -20,11 +20,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use zerocopy::{FromBytes, FromZeros, IntoBytes};
 
-/// An accepted client that has not sent its whole handshake.
 #[derive(Debug)]
 pub(super) struct PendingConnection {
     pub(super) stream: UnixStream,
-    /// The id of the listening socket that has accepted the client.
+    /// The id of the listening socket.
     pub(super) listener: u64,
     /// When the timeout of the handshake has started, or `None` while the listening socket is
     /// paused.
@@ -39,7 +38,6 @@ pub(super) struct PendingConnection {
     credentials: Option<Credentials>,
 }
 
-/// The content of a client's complete connection request, and the credentials that came with it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Handshake {
     pub(super) credentials: Credentials,
@@ -61,8 +59,7 @@ impl PendingConnection {
         })
     }
 
-    /// Reads the client's connection request without blocking. Returns `None` while the request is
-    /// incomplete.
+    /// Reads without blocking. Returns `None` while the request is incomplete.
     pub(super) fn read(&mut self) -> Result<Option<Handshake>, Error> {
         let buffer = &mut self.request[self.received..];
         let (received, credentials) = sys::recv_with_credentials(self.stream.as_fd(), buffer)?;
@@ -73,7 +70,6 @@ impl PendingConnection {
         }
         // Two processes that share a socket must not combine their credentials.
         let credentials = credentials.ok_or(Error::Protocol("a handshake without credentials"))?;
-        // The first read stores the credentials, and each later read is compared with them.
         if *self.credentials.get_or_insert(credentials) != credentials {
             return Err(Error::Protocol("a handshake from several processes"));
         }
@@ -93,8 +89,6 @@ impl PendingConnection {
         }))
     }
 
-    /// Accepts the client: sends the connection's id, the granted message size and the paths of the
-    /// rings.
     pub(super) fn send_accepted(&self, id: u64, size: u32, rings: &RingSet) -> Result<(), Error> {
         let mut response = empty_response();
         response.connection_type = TYPE_SHM;
@@ -107,8 +101,7 @@ impl PendingConnection {
         self.send(&response)
     }
 
-    /// Refuses the client with an errno. A failure to send is ignored, because the socket is closed
-    /// next.
+    /// A failure to send is ignored, because the socket is closed next.
     pub(super) fn send_refused(&self, errno: i32) {
         let mut response = empty_response();
         // The error must be negative, because 0 would admit the client.
@@ -142,12 +135,10 @@ fn set_path(field: &mut [u8; PATH_LEN], path: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// All of a server's clients whose handshake is not complete. They are indexed by process, to
-/// choose one to close when there are too many, and by age, to time them out.
+/// All pending connections of a server, indexed by process for eviction, and by age for timeouts.
 #[derive(Debug, Default)]
 pub(super) struct PendingConnections {
     pending: BTreeMap<u64, PendingConnection>,
-    /// The ids of each process's pending connections.
     by_process: BTreeMap<i32, BTreeSet<u64>>,
     /// The start time and id of each connection whose handshake can time out, oldest first. The
     /// connections of a paused listening socket are left out, because their timeouts do not run.
@@ -192,11 +183,10 @@ impl PendingConnections {
         self.pending.is_empty()
     }
 
-    /// Returns the id of the connection to close when too many handshakes are incomplete: the
-    /// oldest pending connection of the process that has the most. If several processes have
-    /// equally many, the oldest connection among them is returned.
+    /// Returns the oldest pending connection of the process that has the most. If several processes
+    /// have equally many, returns the oldest connection among them.
     pub(super) fn eviction_candidate(&self) -> Option<u64> {
-        // Ids only grow, so the lowest is the oldest. `Reverse` makes it win a tie in `max`.
+        // Ids only grow, so the lowest is the oldest.
         let oldest = self.by_process.values().filter_map(|ids| {
             let oldest = ids.first()?;
             Some((ids.len(), Reverse(*oldest)))
@@ -214,23 +204,20 @@ impl PendingConnections {
     pub(super) fn expire(&mut self, timeout: Duration, limit: usize) {
         for _ in 0..limit {
             match self.by_age.first().copied() {
-                // Dropping the connection closes its socket.
                 Some((since, id)) if since.elapsed() >= timeout => drop(self.remove(id)),
                 _ => break,
             }
         }
     }
 
-    /// Closes the pending connections of a listening socket that was closed.
     pub(super) fn remove_listener(&mut self, listener: u64) {
         for id in self.ids_of(listener) {
             self.remove(id);
         }
     }
 
-    /// Restarts or stops the handshake timeouts of the clients of one listening socket, when the
-    /// socket is resumed or paused. `since` is the new start time, and `None` stops the timeouts.
-    /// Also calls `update` with each of these connections and its id.
+    /// Restarts the handshake timeouts of one listening socket's clients at `since`, or stops them
+    /// with `None`. Also calls `update` with each of these connections and its id.
     pub(super) fn set_timers(
         &mut self,
         listener: u64,

@@ -37,14 +37,13 @@ pub(super) const SUFFIXES: [&str; 2] = ["-header", "-data"];
 /// The most requests that the server takes before it publishes its read index, which returns their
 /// space in the ring to the client. Publishing late saves system calls.
 const MAX_LAG: u32 = 16;
-/// How many bytes of a chunk (a message in a ring) the server reads before it knows the chunk's
-/// length. Most requests fit into that one read, and every ring is longer.
+/// How many bytes of a chunk the server reads before it knows the chunk's length. Most requests fit
+/// into that one read, and every ring is longer.
 const FIRST_READ: usize = 512;
 
 const MISCOUNTED: Error = Error::Protocol("the count of chunks in the ring is impossible");
 
-/// The two shared files of a ring: the header file with the indexes and the semaphore, and the data
-/// file with the messages.
+/// A ring's header file, with the indexes and the semaphore, and its data file.
 #[derive(Debug)]
 struct RingFiles {
     header: Header,
@@ -54,8 +53,7 @@ struct RingFiles {
 }
 
 impl RingFiles {
-    /// Creates the files of an empty ring for messages of up to `max` bytes, with the header that
-    /// libqb's client expects.
+    /// Creates an empty ring, with the header that libqb's client expects.
     fn create(base: &Path, max: usize) -> Result<Self, Error> {
         let [header_path, data_path] = SUFFIXES.map(|suffix| with_suffix(base, suffix));
         let (header, data) = (create(&header_path)?, create(&data_path)?);
@@ -75,7 +73,7 @@ impl RingFiles {
         // The server holds one reference, and the client adds the other.
         set(REFERENCES, &1u32.to_ne_bytes());
         set(SEMAPHORE_FLAGS, &PROCESS_SHARED.to_ne_bytes());
-        // The file stays sparse, because most connections use a few pages of their 3 MiB.
+        // The file stays sparse, because most connections use a few pages of up to 3 MiB.
         data.set_len(data_len as u64)
             .map_err(|e| Error::system("ftruncate", e))?;
         header
@@ -105,7 +103,7 @@ fn create(path: &Path) -> Result<File, Error> {
         .map_err(|e| Error::system("open", e))
 }
 
-/// Reads one client's requests from the ring buffer that the client shares with the server.
+/// The server's end of a request ring.
 ///
 /// The server reports what it has read by the shared read index and the semaphore, which the client
 /// needs only to compute the free space. To save system calls, the server updates both late: after
@@ -117,16 +115,13 @@ fn create(path: &Path) -> Result<File, Error> {
 #[derive(Debug)]
 pub(super) struct Consumer {
     files: RingFiles,
-    /// The position of the next unread request in the ring buffer, in 32-bit words.
+    /// The index of the next unread request, in words.
     at: usize,
-    /// The number of requests that the server has read, but whose space in the ring it has not yet
-    /// returned to the client.
+    /// The number of requests that were taken since the last `publish`.
     lag_chunks: u32,
-    /// The size in 32-bit words of the requests that the server has read, but whose space in the
-    /// ring it has not yet returned to the client.
+    /// The size of these requests in words.
     lag_words: usize,
-    /// The size in bytes of the largest request that the client's service has. The server returns
-    /// the space of read requests to the client early enough for such a request to fit.
+    /// The size in bytes of the service's largest request.
     largest: usize,
 }
 
@@ -141,8 +136,8 @@ impl Consumer {
         })
     }
 
-    /// Returns the number of requests that the client has written to the ring buffer and the server
-    /// has not read, according to the shared semaphore. Fails if the ring cannot hold that many.
+    /// Returns the number of unread requests according to the semaphore. Fails if the ring cannot
+    /// hold that many.
     pub(super) fn waiting(&self) -> Result<usize, Error> {
         let counted = self.files.header.get(COUNT)?;
         let waiting = counted.checked_sub(self.lag_chunks).ok_or(MISCOUNTED)? as usize;
@@ -158,8 +153,8 @@ impl Consumer {
         self.files.data.words() * 4
     }
 
-    /// Takes the client's next request out of the ring buffer, and returns a copy of it. Call this
-    /// only while [waiting](Self::waiting) is above 0.
+    /// Takes the next request out of the ring. Call this only while [waiting](Self::waiting) is
+    /// above 0.
     pub(super) fn take(&mut self) -> Result<Vec<u8>, Error> {
         let mut first = [0; FIRST_READ];
         self.files.data.read(self.at, &mut first)?;
@@ -189,8 +184,7 @@ impl Consumer {
         Ok(chunk)
     }
 
-    /// Lets the client reuse the space in the ring buffer of the requests that the server has read.
-    /// Subtracts them from the shared semaphore, and stores the new read index in the header file.
+    /// Lets the client reuse the space of the requests that were taken.
     fn publish(&mut self) -> Result<(), Error> {
         let chunks = std::mem::take(&mut self.lag_chunks);
         self.lag_words = 0;
@@ -210,20 +204,16 @@ impl Consumer {
     }
 }
 
-/// The server's end of a connection's reply ring or event ring. Appends messages as chunks, and
-/// keeps track of which chunks the client has taken.
+/// The server's end of a reply ring or event ring.
 #[derive(Debug)]
 pub(super) struct Producer {
     files: RingFiles,
     /// The index, in words, at which the next chunk is written. The client does not need this
     /// index, so it is never published.
     at: usize,
-    /// The position in the ring buffer, in 32-bit words, up to which the client had read when the
-    /// server last checked.
+    /// The client's read index, as the server has last seen it.
     read: usize,
-    /// For each message that the client has not read, the position in the ring buffer at which it
-    /// ends, in 32-bit words and oldest first. A client that moves its read index to any other
-    /// position violates the protocol.
+    /// The index at which each unread chunk ends, oldest first.
     ends: VecDeque<u32>,
 }
 
@@ -237,8 +227,7 @@ impl Producer {
         })
     }
 
-    /// Appends a reply or event to the ring as one chunk, and wakes the client if it waits for the
-    /// ring's semaphore. Returns false if the ring is full.
+    /// Appends a message, and returns false if the ring is full.
     pub(super) fn put(&mut self, payload: &[u8]) -> Result<bool, Error> {
         if payload.len() > self.files.max {
             return Err(Error::TooBig {
@@ -265,12 +254,10 @@ impl Producer {
         Ok(true)
     }
 
-    /// Returns whether the client has read all messages in the ring.
     pub(super) fn drained(&mut self) -> Result<bool, Error> {
         Ok(self.untaken()? == 0)
     }
 
-    /// Returns the number of messages in the ring that the client has not read.
     pub(super) fn untaken(&mut self) -> Result<usize, Error> {
         if !self.ends.is_empty() {
             self.update_read_index()?;
@@ -278,8 +265,7 @@ impl Producer {
         Ok(self.ends.len())
     }
 
-    /// Returns the number of free bytes in the ring buffer. Uses the client's read index as the
-    /// server has last seen it, so more may be free by now.
+    /// Returns the number of free bytes by the last known read index. More may be free by now.
     fn free(&self) -> usize {
         if self.ends.is_empty() {
             return self.files.data.words() * 4;
@@ -289,9 +275,8 @@ impl Producer {
         gap.saturating_sub(1) * 4
     }
 
-    /// Fetches the client's read index from the ring buffer's header file, and stops counting the
-    /// messages before that index as unread. Fails if the index has moved to a position at which no
-    /// unread message ends.
+    /// Fetches the client's read index, and forgets the chunks before it. Fails if the index has
+    /// moved to a position at which no unread chunk ends.
     fn update_read_index(&mut self) -> Result<(), Error> {
         let index = self.files.header.get_untorn(READ_INDEX)?;
         if index as usize == self.read {

@@ -22,7 +22,6 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, PermissionsExt, lchown};
 use std::path::{Path, PathBuf};
 
-/// The beginning of the name of every server's directory.
 const PREFIX: &str = "quorate-";
 
 /// The mode bit that marks a directory as made by a server. The sticky bit has no effect in a
@@ -30,26 +29,21 @@ const PREFIX: &str = "quorate-";
 /// to `rmdir`.
 const STICKY_BIT: u32 = 0o1000;
 
-/// The file name of the socket through which commands control a simulated cluster. Here it serves
-/// to recognize a server's directory from a release before 0.1.4, which does not mark its directory
-/// with [`STICKY_BIT`].
+/// The name of the control socket. It identifies a server's directory from a release before 0.1.4,
+/// which lacks [`STICKY_BIT`].
 const CONTROL_SOCKET: &str = "control";
 
 /// The server's directory, with one subdirectory per connection. Dropping the value removes the
 /// directory.
 ///
-/// Only the server's user can enter the directory, so that paths in it can be trusted. The server
-/// holds a lock on the directory, and the next server removes directories whose lock is free.
+/// Only the server's user can enter the directory, so that paths in it can be trusted.
 ///
 /// A server that runs as root can open the directory to other users. They can then traverse the
 /// directory (0711) but not list or change it, and each connection's files belong to its client.
 #[derive(Debug)]
 pub(super) struct RuntimeDir {
     path: PathBuf,
-    /// Whether other users may traverse the server's directory (mode 0711), so that their clients
-    /// can reach the files of their ring buffers.
     open: bool,
-    /// The open directory, whose `flock` shows other servers that this server is alive.
     _lock: File,
 }
 
@@ -62,8 +56,7 @@ impl RuntimeDir {
         }
     }
 
-    /// Creates and locks a directory `quorate-PID-N` in `base`. First removes the directories that
-    /// killed servers have left there.
+    /// Removes abandoned directories in `base`, and creates and locks `quorate-PID-N` there.
     pub(super) fn create(base: &Path) -> Result<Self, Error> {
         remove_abandoned(base);
         for n in 0..u32::MAX {
@@ -82,8 +75,7 @@ impl RuntimeDir {
         Err(Error::Untrusted("no free name for a directory of rings"))
     }
 
-    /// Creates and locks the directory `quorate-{name}` in `base`. First removes the directories
-    /// that killed servers have left there.
+    /// Removes abandoned directories in `base`, and creates and locks `quorate-{name}` there.
     pub(super) fn named(base: &Path, name: &str) -> Result<Self, Error> {
         let path = base.join(format!("{PREFIX}{name}"));
         loop {
@@ -103,8 +95,8 @@ impl RuntimeDir {
         &self.path
     }
 
-    /// Lets other users traverse the server's directory, so that their clients can reach the ring
-    /// files. The files of later connections belong to their clients.
+    /// Lets other users traverse the directory. The files of later connections belong to their
+    /// clients.
     pub(super) fn open(&mut self) -> Result<(), Error> {
         make_traversable(&self.path)?;
         self.open = true;
@@ -160,8 +152,7 @@ impl Drop for RuntimeDir {
     }
 }
 
-/// The subdirectory that contains a connection's ring files. Dropping the value removes the files
-/// and the subdirectory.
+/// The subdirectory with a connection's ring files. Dropping the value removes it.
 #[derive(Debug)]
 struct ConnectionDir {
     path: PathBuf,
@@ -170,7 +161,6 @@ struct ConnectionDir {
 }
 
 impl ConnectionDir {
-    /// Returns the paths of the six files: the header file and the data file of each ring.
     fn files(&self) -> impl Iterator<Item = PathBuf> {
         let bases = self.bases.iter();
         bases.flat_map(|base| SUFFIXES.map(|suffix| with_suffix(base, suffix)))
@@ -198,7 +188,6 @@ impl Drop for ConnectionDir {
     }
 }
 
-/// The server's ends of a connection's three rings, and the directory that contains their files.
 #[derive(Debug)]
 pub(super) struct RingSet {
     pub(super) requests: Consumer,
@@ -208,14 +197,12 @@ pub(super) struct RingSet {
 }
 
 impl RingSet {
-    /// Returns the base paths of the request, response and event rings, which the handshake sends
-    /// to the client.
+    /// Returns the base paths of the request, response and event rings.
     pub(super) fn bases(&self) -> &[PathBuf; 3] {
         &self.directory.bases
     }
 }
 
-/// Removes the directories that killed servers have left in `base`.
 pub fn remove_abandoned(base: &Path) {
     let Ok(entries) = fs::read_dir(base) else {
         return;
@@ -243,12 +230,9 @@ fn is_server_name(name: &str) -> bool {
     rest.starts_with("served-") || rest.split_once('-').is_some_and(are_numbers)
 }
 
-/// Returns whether a directory was created by a Quorate server, and so may be removed once that
-/// server is gone. It must have mode 0700 or 0711, and either the sticky bit or a socket named
-/// `control`. The name does not suffice, because a user's directory can be called
-/// `quorate-20270103-1200` too.
+/// Returns whether a directory has the marks of a server's directory. The name does not suffice,
+/// because a user's directory can be called `quorate-20270103-1200` too.
 fn is_made_by_server(path: &Path) -> bool {
-    // The mask keeps the permissions and the sticky bit. A missing directory gets mode 0.
     let mode = fs::symlink_metadata(path).map_or(0, |meta| meta.mode() & 0o1777);
     let control = fs::symlink_metadata(path.join(CONTROL_SOCKET));
     let has_control_socket = control.is_ok_and(|meta| meta.file_type().is_socket());
@@ -257,10 +241,6 @@ fn is_made_by_server(path: &Path) -> bool {
 
 /// Removes a directory and its content, even if programs have made subdirectories read-only.
 /// Succeeds if the directory does not exist.
-///
-/// # Errors
-///
-/// If a file or directory cannot be removed.
 pub fn remove_tree(directory: &Path) -> io::Result<()> {
     match fs::remove_dir_all(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -284,9 +264,8 @@ fn make_writable(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes the `flock` of a directory that a dead server has left behind, and returns the descriptor
-/// that holds the lock. Returns `None` if a running server holds the lock, or if the directory
-/// belongs neither to this user nor to root.
+/// Returns the descriptor that holds the lock, or `None` if a running server holds the lock or the
+/// directory belongs neither to this user nor to root.
 fn lock_if_abandoned(path: &Path) -> Option<File> {
     let before = fs::symlink_metadata(path).ok()?;
     if !before.is_dir() || !is_trusted_owner(before.uid()) {

@@ -18,7 +18,6 @@ pub enum Shortage {
     Space(PathBuf),
     /// The process or the system has reached its limit on open files.
     Descriptors,
-    /// A system call has failed with `ENOMEM`.
     Memory,
 }
 

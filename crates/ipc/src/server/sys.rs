@@ -9,11 +9,9 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::ptr;
 use std::time::Duration;
 
-/// An epoll instance, by which the server waits for all its sockets at once.
 #[derive(Debug)]
 pub(super) struct Poller(OwnedFd);
 
-/// The state of a descriptor, as epoll has reported it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Readiness {
     /// The number with which the descriptor was passed to [`Poller::add`].
@@ -36,7 +34,6 @@ impl Poller {
         epoll::add(&self.0, fd, data, EventFlags::IN).map_err(failed("epoll_ctl"))
     }
 
-    /// Stops polling a descriptor.
     pub(super) fn remove(&self, fd: BorrowedFd<'_>) -> Result<(), Error> {
         epoll::delete(&self.0, fd).map_err(failed("epoll_ctl"))
     }

@@ -22,22 +22,19 @@ use std::sync::atomic::{AtomicPtr, AtomicU64, Ordering::SeqCst};
 use super::lock::map_shared_zeros;
 use crate::error::Error;
 
-/// The most sockets that a process can register to be closed in its forked children. libncssdk has
-/// at most five connections at a time, with up to three sockets each.
+/// The most sockets in the table. libncssdk has at most five connections at a time, with up to
+/// three sockets each.
 const CAPACITY: usize = 64;
 
 /// The sockets that a forked child must close. A zeroed table is empty.
 struct SocketTable {
-    /// The number of forked children that have begun to close the sockets in this table. If the
-    /// number changes while the parent adds a new socket, a child may have missed that socket.
+    /// The number of forked children that have begun to close the sockets.
     children: AtomicU64,
-    /// The sockets that a forked child must close, each as a [`SocketId`]. An element is free if it
-    /// is 0, or if its socket has been closed.
+    /// Each element is a [`SocketId`]. It is free if it is 0, or if its socket has been closed.
     sockets: [AtomicU64; CAPACITY],
 }
 
-/// This process's table of the sockets that a forked child must close. It is NULL until a thread
-/// needs it, and this process never unmaps it.
+/// This process's table. It is NULL until a thread needs it, and this process never unmaps it.
 static TABLE: AtomicPtr<SocketTable> = AtomicPtr::new(ptr::null_mut());
 
 thread_local! {
@@ -51,7 +48,7 @@ thread_local! {
 struct SocketId(u64);
 
 impl SocketId {
-    /// Identifies the socket that `fd` refers to. Returns `None` unless `fd` is an open socket.
+    /// Returns `None` unless `fd` is an open socket.
     fn of(fd: RawFd) -> Option<Self> {
         let mut status = MaybeUninit::<libc::stat>::uninit();
         // SAFETY: `status` is writable, and initialized if the call succeeds.
@@ -62,7 +59,6 @@ impl SocketId {
     }
 
     fn fd(self) -> RawFd {
-        // The cast keeps the lower 32 bits.
         self.0 as RawFd
     }
 
@@ -73,12 +69,10 @@ impl SocketId {
 }
 
 impl SocketTable {
-    /// Adds a socket to those that forked children close. Uses the table's first element that is
-    /// unused or whose socket has been closed, and fails if there is none.
+    /// Fails if no element is free.
     fn insert(&self, socket: &OwnedFd) -> Result<(), Error> {
         let new = SocketId::of(socket.as_raw_fd()).ok_or_else(|| Error::last_os("fstat"))?;
         for slot in &self.sockets {
-            // Take the element atomically, unless it still names an open socket.
             let replaced = slot.fetch_update(SeqCst, SeqCst, |old| {
                 (!SocketId(old).is_open()).then_some(new.0)
             });
@@ -102,8 +96,7 @@ pub(crate) fn enable_in_this_thread() -> Result<(), Error> {
     Ok(())
 }
 
-/// Returns the table of the sockets that forked children must close, or `None` unless the calling
-/// thread has called `enable_in_this_thread`.
+/// Returns `None` unless the calling thread has called `enable_in_this_thread`.
 fn table_of_this_thread() -> Option<&'static SocketTable> {
     // Check `TABLE` first, so that only libncssdk reaches the thread-local, whose first use can
     // abort for lack of memory.
@@ -112,8 +105,8 @@ fn table_of_this_thread() -> Option<&'static SocketTable> {
     IS_ENABLED.get().then_some(table)
 }
 
-/// Creates a socket with `create`. If the thread has called `enable_in_this_thread`, also records
-/// the socket so that forked children close it.
+/// Creates a socket with `create`, and adds it to the table if this thread has called
+/// `enable_in_this_thread`.
 pub(super) fn socket(create: impl Fn() -> Result<OwnedFd, Error>) -> Result<OwnedFd, Error> {
     let Some(table) = table_of_this_thread() else {
         return create();
@@ -129,14 +122,12 @@ pub(super) fn socket(create: impl Fn() -> Result<OwnedFd, Error>) -> Result<Owne
     }
 }
 
-/// Returns whether the calling thread has called `enable_in_this_thread`, so that forked children
-/// must not keep the connections that it opens.
 pub(super) fn is_enabled() -> bool {
     table_of_this_thread().is_some()
 }
 
-/// Closes the inherited sockets that the parent has registered to be closed on `fork`, and unmaps
-/// the table that lists them. The `pthread_atfork` handler calls this in the child.
+/// Closes the sockets in the parent's table, and unmaps the table. The `pthread_atfork` handler
+/// calls this in the child.
 pub(crate) fn close_in_child() {
     let address = TABLE.swap(ptr::null_mut(), SeqCst);
     // SAFETY: the child has inherited the mapping.

@@ -10,12 +10,9 @@ use crate::sys::RecvBuf;
 use std::ffi::c_void;
 use std::mem::MaybeUninit;
 
-/// Whether to copy with one atomic access per word, which loom and Miri can check, instead of
-/// `memcpy`.
 const BY_WORDS: bool = cfg!(any(loom, miri));
 
-/// Copies the first `len` bytes of `from`, which is memory shared with another process, to the
-/// receive buffer `room`. Bytes that do not fit are left out.
+/// Appends the first `len` bytes of `from` to `room`. Bytes that do not fit are left out.
 #[inline(always)]
 pub(crate) fn load(from: &[AtomicU32], len: usize, room: &mut RecvBuf<'_>) {
     // SAFETY: only initialized bytes are written to `to`.
@@ -32,8 +29,7 @@ pub(crate) fn load(from: &[AtomicU32], len: usize, room: &mut RecvBuf<'_>) {
     unsafe { room.advance(len) };
 }
 
-/// Copies `bytes` into `to`, which is memory shared with another process, starting at the byte
-/// `offset`. Panics if they do not fit.
+/// Copies `bytes` into `to`, starting at the byte `offset`. Panics if they do not fit.
 #[inline(always)]
 pub(crate) fn store(to: &[AtomicU32], offset: usize, bytes: &[u8]) {
     let len = bytes.len();
@@ -55,8 +51,7 @@ pub(crate) fn store(to: &[AtomicU32], offset: usize, bytes: &[u8]) {
 
 type Memcpy = unsafe extern "C" fn(*mut c_void, *const c_void, usize) -> *mut c_void;
 
-/// Returns the C library's `memcpy` by a volatile read, so that the compiler cannot optimize the
-/// copy away.
+/// Returns `memcpy` by a volatile read, which the compiler cannot see through.
 #[inline(always)]
 fn opaque_memcpy() -> Memcpy {
     unsafe extern "C" {
@@ -74,8 +69,7 @@ fn load_words(from: &[AtomicU32], to: &mut [MaybeUninit<u8>]) {
     }
 }
 
-/// Copies `bytes` to the byte `offset` with one atomic store per word, and preserves the other
-/// bytes of the first and last word.
+/// Preserves the other bytes of the first and last word.
 fn store_words(to: &[AtomicU32], offset: usize, mut bytes: &[u8]) {
     // The position of the first byte within its word. Later words are filled from their start.
     let mut start = offset % 4;

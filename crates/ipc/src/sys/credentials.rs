@@ -10,11 +10,10 @@ use std::os::fd::{AsRawFd, BorrowedFd};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(C)]
 pub struct Credentials {
-    /// Process id; 0 if the process is in another pid namespace.
+    /// This is 0 if the sender is not in the receiver's pid namespace or below it.
     pub pid: i32,
-    /// Real user id.
     pub uid: u32,
-    /// Real group id. Supplementary groups are not transmitted.
+    /// Supplementary groups are not transmitted.
     pub gid: u32,
 }
 

@@ -12,28 +12,24 @@ use std::ptr::NonNull;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use zerocopy::FromZeros;
 
-/// The longest wait for the lock, in nanoseconds. The wait is limited because signals are blocked
-/// meanwhile. The lock is held for microseconds, unless its holder is stopped.
+/// The wait for the lock is limited because signals are blocked meanwhile. The lock is held for
+/// microseconds, unless its holder is stopped.
 const LOCK_TIMEOUT_NS: libc::c_long = 100_000_000;
 
 /// A value and `len` bytes, protected by a lock, in memory that is shared with forked children.
 ///
-/// The lock is a robust mutex, because a process may be killed while it holds the lock. Clones
-/// refer to the same memory. `Arc` is not used, because it aborts the program if its allocation
-/// fails.
+/// The lock is a robust mutex. Clones refer to the same memory. `Arc` is not used, because it
+/// aborts the program if its allocation fails.
 #[derive(Debug)]
 pub(crate) struct ForkShared<T> {
     block: NonNull<Block<T>>,
-    /// The length in bytes of the buffer that follows the mutex and the value in the shared
-    /// mapping.
+    /// The length in bytes of the buffer that follows the `Block`.
     len: usize,
-    /// A reference count: the number of other clones in this process that use the same shared
-    /// mapping. Points into a leaked box.
+    /// The number of other clones in this process. Points into a leaked box.
     clones: NonNull<AtomicUsize>,
 }
 
-/// The mutex and the value that it protects, as they lie at the start of the memory that a
-/// [`ForkShared`] shares with forked children.
+/// The start of the shared mapping.
 #[repr(C)]
 struct Block<T> {
     lock: libc::pthread_mutex_t,
@@ -46,18 +42,13 @@ unsafe impl<T: Send + Sync> Send for ForkShared<T> {}
 // SAFETY: the value is `Sync`, and the bytes after it are accessed only under the lock.
 unsafe impl<T: Send + Sync> Sync for ForkShared<T> {}
 
-/// Holds the lock of a [`ForkShared`] until it is dropped, and gives access to the protected data.
 pub(crate) struct Locked<'a, T> {
     shared: &'a ForkShared<T>,
-    /// Keeps this guard from being sent to another thread, because a mutex must be unlocked by the
-    /// thread that locked it.
+    /// A mutex must be unlocked by the thread that locked it.
     not_send: PhantomData<*mut ()>,
 }
 
-/// Says whether [`ForkShared::lock`] has taken the lock, and if so, whether the previous holder may
-/// have left the data half changed.
 pub(crate) enum LockResult<'a, T> {
-    /// The caller holds the lock, and the previous holder has released it normally.
     Taken(Locked<'a, T>),
     /// The caller now holds the lock, but the previous holder never released it, and may have left
     /// the data half changed. That holder was killed, or a signal handler has left by `longjmp`.
@@ -93,8 +84,8 @@ impl<T: FromZeros + Sync> ForkShared<T> {
         Ok(shared)
     }
 
-    /// Returns the value that is shared with forked children, without taking its lock. Use this
-    /// only for fields that may be accessed without the lock.
+    /// Returns the value without taking the lock. Use this only for fields that may be accessed
+    /// without the lock.
     #[inline(always)]
     pub(crate) fn get(&self) -> &T {
         // SAFETY: the mapping lives as long as `self`, zeros are a valid `T`, and there is no
@@ -102,7 +93,6 @@ impl<T: FromZeros + Sync> ForkShared<T> {
         unsafe { &(*self.block.as_ptr()).value }
     }
 
-    /// Takes the lock, and waits for it at most for [`LOCK_TIMEOUT_NS`].
     #[inline(always)]
     pub(crate) fn lock(&self) -> LockResult<'_, T> {
         // SAFETY: the mutex was initialized by `new`.
@@ -135,8 +125,6 @@ impl<T: FromZeros + Sync> ForkShared<T> {
         }
     }
 
-    /// Converts an error from locking the robust mutex to a result. `EOWNERDEAD` and `EDEADLK` mean
-    /// that the caller now holds a lock that was abandoned. Every other error counts as busy.
     #[cold]
     fn after_error(&self, error: libc::c_int) -> LockResult<'_, T> {
         match error {
@@ -178,7 +166,6 @@ impl<T> ForkShared<T> {
 impl<T> Clone for ForkShared<T> {
     fn clone(&self) -> Self {
         self.clones().fetch_add(1, Ordering::Relaxed);
-        // Copy the pointers and the length, so that both values refer to the same memory.
         Self { ..*self }
     }
 }

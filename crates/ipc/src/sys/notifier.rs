@@ -19,14 +19,11 @@ unsafe extern "C-unwind" {
 pub struct Notifier(AtomicU32);
 
 impl Notifier {
-    /// Creates a futex by which threads can wait for changes of some shared state. Its count of
-    /// changes starts at 0.
     pub const fn new() -> Self {
         Self(AtomicU32::new(0))
     }
 
-    /// Returns how often `notify` has been called, as a number that wraps around. Pass it to
-    /// `wait`, to wait for the next call.
+    /// Returns the number of calls of `notify`, which wraps around.
     pub fn count(&self) -> u32 {
         self.0.load(Ordering::Relaxed)
     }
@@ -40,9 +37,7 @@ impl Notifier {
         unsafe { syscall(libc::SYS_futex, self.0.as_ptr(), operation, i32::MAX) };
     }
 
-    /// Blocks until another thread calls `notify`, at most for `limit`. `seen` is an earlier result
-    /// of `count`: if `notify` was called since then, the function returns at once. Can return
-    /// early.
+    /// Blocks until the count differs from `seen`, at most for `limit`. Can return early.
     #[inline]
     pub fn wait(&self, seen: u32, limit: Option<Duration>) {
         let limit = limit.map(|limit| libc::timespec {

@@ -22,7 +22,6 @@ unsafe extern "C-unwind" {
     fn clock_gettime(clock: libc::clockid_t, time: *mut libc::timespec) -> libc::c_int;
 }
 
-/// The state of a descriptor, as `poll` has reported it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Ready {
     pub(crate) readable: bool,
@@ -43,16 +42,12 @@ impl Ready {
     }
 }
 
-/// The `poll` events for a wait until a socket has data or its peer hangs up.
 pub(crate) const READ: i16 = libc::POLLIN | libc::POLLRDHUP;
-/// The `poll` events for a wait until a socket's peer hangs up.
 pub(crate) const END: i16 = libc::POLLRDHUP;
-/// The `poll` events for a wait until a socket is writable.
 pub(crate) const WRITE: i16 = libc::POLLOUT;
 
-/// The timeout of a [brief](Pause::is_brief) wait, during which a caller may keep signals blocked.
-/// It exceeds a kernel tick, because a shorter timeout would make the kernel reprogram the CPU's
-/// timer.
+/// The timeout of a [brief](Pause::is_brief) wait. It exceeds a kernel tick, because a shorter
+/// timeout would make the kernel reprogram the CPU's timer.
 const BRIEF_TIMEOUT: Duration = Duration::from_millis(5);
 
 /// Describes what a non-blocking call is waiting for. Pass the time with [`Pause::wait`], and then
@@ -96,9 +91,7 @@ impl Pause {
         }
     }
 
-    /// Returns this wait with its time limit cut to `BRIEF_TIMEOUT`, and marked as
-    /// [brief](Self::is_brief). The mark tells the caller that it may keep signals blocked while it
-    /// waits.
+    /// Cuts the time limit to `BRIEF_TIMEOUT`, and marks the wait as [brief](Self::is_brief).
     pub(crate) fn brief(self) -> Self {
         Self {
             limit: self.limit.min(BRIEF_TIMEOUT),
@@ -150,7 +143,7 @@ pub struct EventWait {
     setup: RawFd,
 }
 
-/// What `poll` has reported for a connection's sockets during a wait for events.
+/// What `poll` has reported in a wait for events.
 /// [`Connection::examine`](crate::Connection::examine) finds out from it whether an event is queued
 /// or the daemon has ended.
 #[derive(Clone, Copy, Debug)]
@@ -175,16 +168,15 @@ impl EventWait {
         }
     }
 
-    /// Packs the two descriptors to poll, for events and for the daemon's exit, into one nonzero
-    /// number. A C library stores that number in an atomic, so that a function such as
-    /// `cpg_dispatch` can wait for events without a reference to the connection.
+    /// Packs the two descriptors into one nonzero number. A C library stores that number in an
+    /// atomic, so that a function such as `cpg_dispatch` can wait for events without a reference to
+    /// the connection.
     pub fn to_bits(self) -> u64 {
         // Descriptors are never negative, so the inverted value is never 0.
         !((self.event as u64) << 32 | self.setup as u64)
     }
 
-    /// Unpacks the descriptors of a wait for events from a result of [`Self::to_bits`]. Returns
-    /// `None` for 0, which stands for no wait.
+    /// Reverses [`Self::to_bits`]. Returns `None` for 0, which stands for no wait.
     pub fn from_bits(bits: u64) -> Option<Self> {
         (bits != 0).then_some(Self {
             event: (!bits >> 32) as RawFd,
@@ -197,12 +189,10 @@ impl EventWait {
     pub fn wait(self, limit: Duration) -> PollResult {
         let limit = Some(limit);
         let result = if self.event == self.setup {
-            // One descriptor serves both purposes, so its state is used twice.
             wait_descriptors([(self.event, READ)], limit).map(|[event]| [event; 2])
         } else {
             wait_descriptors([(self.event, READ), (self.setup, END)], limit)
         };
-        // After an error nothing counts as ready, and `errno` reports the error.
         let [mut ready, setup] = result.unwrap_or_default();
         ready.hung_up |= setup.hung_up;
         let errno = result.err().unwrap_or(0);
@@ -210,14 +200,12 @@ impl EventWait {
     }
 }
 
-/// Sleeps for `time` by calling `poll` without descriptors. The number `hint` tells the simulator's
-/// preload library what the sleep is for: see [`poll_nothing`]. Continues after a signal, but not
-/// after another error. A thread can leave this function by exit, cancellation or `longjmp`.
+/// Sleeps for `time` by [`poll_nothing`]. Continues after a signal, but not after another error.
 pub(crate) fn sleep(time: Duration, hint: usize) {
     let end = now().saturating_add(time);
     let mut left = time;
     while !left.is_zero() {
-        // `poll` takes milliseconds. Round up, so that the last fraction is no busy loop.
+        // Round up, so that the last fraction is no busy loop.
         let ms = i32::try_from(left.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX);
         // SAFETY: the address of errno is valid in this thread.
         if poll_nothing(hint, ms) < 0 && unsafe { *libc::__errno_location() } != libc::EINTR {
@@ -227,9 +215,8 @@ pub(crate) fn sleep(time: Duration, hint: usize) {
     }
 }
 
-/// Calls `poll` without descriptors, to pass the number `hint` to the simulator's preload library,
-/// which intercepts the call. `hint` is given as the address of the empty array, which the kernel
-/// ignores. Sleeps for `timeout_ms`, and returns the result of `poll`.
+/// Calls `poll` with `hint` as the address of an empty array, which the kernel ignores and the
+/// preload library reads.
 pub(crate) fn poll_nothing(hint: usize, timeout_ms: i32) -> i32 {
     // SAFETY: the count is 0, so nothing is read at the address.
     unsafe { poll(ptr::without_provenance_mut(hint), 0, timeout_ms) }

@@ -4,14 +4,11 @@
 
 use std::mem::{self, MaybeUninit};
 
-/// The destination of a received reply or event: a cursor that appends the message's bytes to a
-/// borrowed byte slice or [`RecvArray`].
+/// A cursor that appends the bytes of a reply or event to a byte slice or a [`RecvArray`].
 #[derive(Debug)]
 pub struct RecvBuf<'a> {
-    /// The part of the buffer that has not been filled yet.
     left: &'a mut [MaybeUninit<u8>],
-    /// If this cursor writes into a [`RecvArray`], a reference to that array's count of received
-    /// bytes. Appending bytes increases the count.
+    /// The count of received bytes of the [`RecvArray`], if the cursor writes into one.
     filled: Option<&'a mut usize>,
     /// Whether an event that is too long for the buffer is cut off, instead of staying queued.
     truncates: bool,
@@ -35,8 +32,7 @@ impl<'a> RecvBuf<'a> {
         Self { truncates, ..self }
     }
 
-    /// Returns the length in bytes of the longest event that this buffer accepts. That is the
-    /// remaining capacity, or `usize::MAX` if the buffer is set to cut off longer events.
+    /// Returns the length in bytes of the longest event that this buffer accepts.
     #[inline(always)]
     pub(crate) fn longest(&self) -> usize {
         if self.truncates {
@@ -136,8 +132,7 @@ impl<'a, const N: usize> From<&'a mut RecvArray<N>> for RecvBuf<'a> {
     }
 }
 
-/// A buffer for one message of up to `N` bytes. The buffer is not cleared, which would cost more
-/// than receiving a typical message.
+/// A buffer for one message of up to `N` bytes.
 #[derive(Debug)]
 #[repr(C, align(8))]
 pub struct RecvArray<const N: usize> {
@@ -147,7 +142,6 @@ pub struct RecvArray<const N: usize> {
 }
 
 impl<const N: usize> RecvArray<N> {
-    /// Creates a buffer that contains no message.
     pub const fn new() -> Self {
         Self {
             bytes: [const { MaybeUninit::uninit() }; N],

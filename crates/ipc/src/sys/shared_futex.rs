@@ -13,13 +13,12 @@ use std::sync::LazyLock;
 const ADD: u32 = 1 << 28;
 /// The code of the `FUTEX_WAKE_OP` operation that adds `1 << operand` to a word.
 const ADD_BIT: u32 = ADD | 8 << 28;
-/// The number of bits that the operand (the number to add) has in an encoded `FUTEX_WAKE_OP`
-/// operation. The operand is also shifted left by this many bits.
+/// The width of the operand in an encoded operation. The operand is also shifted left by this many
+/// bits.
 const OPERAND_BITS: u32 = 12;
 
-/// Whether the kernel's `FUTEX_WAKE_OP` can add a negative number to a word, which requires that it
-/// sign-extends the 12-bit operand. gVisor does not, so there the missing upper bits are added one
-/// by one.
+/// Whether the kernel sign-extends the operand, so that it can add a negative number. gVisor does
+/// not, so there the missing upper bits are added one by one.
 static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
     // Add -1 to 1. Without sign extension the operand is 4095, and the sum is 4096.
     let mut word = 1;
@@ -30,7 +29,6 @@ static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
 
 /// Encodes the `FUTEX_WAKE_OP` operation that adds `delta` to a word.
 fn add(delta: i8) -> u32 {
-    // Cut `delta` to 12 bits of two's complement, and shift it into the operand's place.
     ADD | (i32::from(delta) as u32 & ((1 << OPERAND_BITS) - 1)) << OPERAND_BITS
 }
 
@@ -79,7 +77,6 @@ impl SharedFutex {
         } else {
             0..0
         };
-        // Without sign extension, first add each upper bit that the operand lacks.
         let mut operations = missing_bits
             .map(|bit| ADD_BIT | bit << OPERAND_BITS)
             .chain([add(delta)]);
@@ -88,7 +85,6 @@ impl SharedFutex {
     }
 
     /// Describes a futex wait that ends when the word at a byte offset no longer equals `value`.
-    /// Does not wait itself.
     pub(crate) fn until_changed(&self, offset: usize, value: u32) -> Until {
         Until::Changed(self.0.address(offset) as usize, value)
     }

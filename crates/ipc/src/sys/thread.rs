@@ -56,7 +56,6 @@ pub(crate) fn kernel_id() -> u32 {
     !(clock >> FLAG_BITS) as u32
 }
 
-/// The signal mask of a new thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signals {
     /// The new thread inherits the calling thread's mask. This suits threads that run the program's
@@ -67,7 +66,6 @@ pub enum Signals {
     Blocked,
 }
 
-/// The name and the closure that [`Thread::start`] passes to a new thread.
 struct Start {
     name: &'static CStr,
     code: Box<dyn FnOnce() + Send>,
@@ -141,7 +139,6 @@ impl Thread {
         }
     }
 
-    /// Returns whether this is the calling thread.
     pub fn is_current(&self) -> bool {
         self.0 as usize == this_thread()
     }
@@ -169,7 +166,7 @@ impl Drop for Thread {
     }
 }
 
-/// Names a new thread and runs its closure. `start` is the boxed [`Start`].
+/// `start` is a boxed [`Start`].
 extern "C-unwind" fn run(start: *mut c_void) -> *mut c_void {
     // SAFETY: `Thread::start` has passed the box to this thread.
     let Start { name, code } = *unsafe { Box::from_raw(start.cast::<Start>()) };

@@ -32,13 +32,14 @@ pub(crate) struct RingChange {
     pub(crate) merge: bool,
 }
 
-/// The front of the queue.
+/// What the queue begins with. A plain delivery can be applied at once, whereas the group changes
+/// that a new ring has caused are applied together with that ring.
 #[derive(Debug)]
 pub(crate) enum Front {
     Nothing,
     /// A message, or a process that joined or left without a new ring.
     Plain,
-    /// Group changes whose ring has not been delivered yet.
+    /// Group changes that a new ring has caused. CPG has not delivered that ring yet.
     Incomplete,
     Ring(RingChange),
 }
@@ -75,7 +76,6 @@ impl DeliveryQueue {
         self.entries.iter()
     }
 
-    /// The deliveries from `position` on.
     pub(crate) fn since(&self, position: u64) -> impl Iterator<Item = &Delivery> {
         self.iter()
             .skip(position.saturating_sub(self.first) as usize)

@@ -10,35 +10,24 @@ use crate::v0_1_0::Votes;
 #[derive(Debug, Clone, Copy)]
 pub enum Input<'a> {
     /// CPG delivered a message of the group, possibly this process's own.
-    Deliver {
-        /// The sender.
-        from: Address,
-        /// The message.
-        bytes: &'a [u8],
-    },
+    Deliver { from: Address, bytes: &'a [u8] },
     /// CPG reported a change of the group.
     Configuration {
-        /// The processes that are in the group now.
         members: &'a [Address],
-        /// Processes that left, with reasons.
         left: &'a [(Address, Reason)],
-        /// Processes that joined, with reasons.
         joined: &'a [(Address, Reason)],
     },
     /// CPG reported a ring (a totem configuration change), which may be the initial ring.
     Ring {
         /// The ring's sequence number.
         ring: u64,
-        /// The ring's nodes.
         nodes: &'a [u32],
     },
     /// The quorum service reported whether a ring is quorate.
     Quorum {
         /// The ring's sequence number.
         ring: u64,
-        /// Whether the ring has quorum.
         quorate: bool,
-        /// The ring's nodes.
         nodes: &'a [u32],
     },
     /// The quorum service reported a new ring. This precedes the ring's [`Self::Quorum`].
@@ -57,27 +46,16 @@ pub enum Input<'a> {
     /// The votes in this node's configuration, which the rules of version 0.1.0 need.
     Votes(&'a Votes),
     /// A node's address in this node's configuration.
-    NodeAddress {
-        /// The node.
-        node: u32,
-        /// The node's address.
-        ip: IpAddr,
-    },
+    NodeAddress { node: u32, ip: IpAddr },
     /// votequorum reports that a node is leaving (`NODESTATE_LEAVING`).
-    Leaving {
-        /// The node.
-        node: u32,
-    },
+    Leaving { node: u32 },
     /// The program registers.
     Register {
         /// The handle that the program gets if the registration succeeds.
         handle: u32,
     },
     /// The program deregisters a handle.
-    Deregister {
-        /// The handle.
-        handle: u32,
-    },
+    Deregister { handle: u32 },
     /// `NCS_Lock`.
     Lock(Request<'a>),
     /// `NCS_TryLock`.
@@ -87,10 +65,7 @@ pub enum Input<'a> {
     /// The caller of a lock or unlock call no longer waits, so there will be no
     /// [`Effect::Completed`]. A lock that is granted nevertheless is released. An unlock request
     /// still takes effect.
-    Withdraw {
-        /// The request's number.
-        request: u64,
-    },
+    Withdraw { request: u64 },
     /// The [transfer's progress](super::Machine::transfer_progress) has not changed for a while:
     /// request the state from another member, because the member that was asked may be stopped.
     RetryTransfer,
@@ -101,11 +76,9 @@ pub enum Input<'a> {
 /// \[OURS\] The arguments of a lock or unlock call.
 #[derive(Debug, Clone, Copy)]
 pub struct Request<'a> {
-    /// The caller's handle.
     pub handle: u32,
     /// A number that is unique in this process.
     pub request: u64,
-    /// The key's bytes.
     pub key: &'a [u8],
 }
 
@@ -116,28 +89,21 @@ pub enum Effect {
     Multicast(Vec<u8>),
     /// Call a handle's epoch callback.
     Callback {
-        /// The handle.
         handle: u32,
         /// The callback's parameters.
         view: View,
     },
     /// The result of a registration.
     Registered {
-        /// The handle.
         handle: u32,
         /// [`Code::Success`], or an error that ends the handle.
         code: Code,
     },
     /// The group has received a lock request, which now waits for the holder to release the lock.
-    Queued {
-        /// The request's number.
-        request: u64,
-    },
+    Queued { request: u64 },
     /// The result of a lock or unlock call.
     Completed {
-        /// The request's number.
         request: u64,
-        /// The result.
         code: Code,
         /// With [`Code::TryLockHeld`], the bit of the node that holds the lock, else 0.
         holder: u32,

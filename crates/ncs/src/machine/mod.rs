@@ -144,7 +144,6 @@ enum Progress {
 }
 
 impl Machine {
-    /// A machine for a process that is about to join the group.
     #[must_use]
     pub fn new(config: Config) -> Self {
         Self {
@@ -168,7 +167,6 @@ impl Machine {
         }
     }
 
-    /// Processes an input and returns the effects.
     #[must_use = "the effects must be carried out, in their order"]
     pub fn handle(&mut self, input: Input<'_>) -> Vec<Effect> {
         let mut out = Vec::new();
@@ -236,7 +234,6 @@ impl Machine {
         }
     }
 
-    /// Whether this machine's membership has ended.
     #[must_use]
     pub fn is_lost(&self) -> bool {
         matches!(self.phase, Phase::Lost)

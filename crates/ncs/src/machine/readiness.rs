@@ -14,7 +14,6 @@ use crate::wire::Verdict;
 /// A delivery that decides how the rings before it are applied.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) enum Decision {
-    /// A member's verdict.
     Verdict(Address, Verdict),
     /// A process of the group runs version 0.1.0, so the 0.1.0 rules apply. A merge must also wait
     /// for [`Self::Winner`].
@@ -23,7 +22,6 @@ pub(super) enum Decision {
     Winner(Branch),
 }
 
-/// Whether the next delivery may be applied.
 #[derive(Debug)]
 pub(super) enum Readiness {
     Ready,

@@ -20,7 +20,6 @@ use crate::wire::{Fragment, JoinAnnounce, Message, StateRequest};
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Joining {
     serial: u32,
-    /// Whether to send a request.
     pub(super) request_due: bool,
     attempt: u32,
     /// The attempt number of this process's last request that was delivered in this ring.
@@ -30,7 +29,7 @@ pub(super) struct Joining {
     knows_member: bool,
     /// See [`Machine::transfer_progress`].
     progress: u32,
-    /// The queue position at which each request of this process was delivered, by serial number. A
+    /// The queue position that follows each delivered request of this process, by serial number. A
     /// reply contains the state as of that position.
     pub(super) requested_at: BTreeMap<u32, u64>,
     assemblies: BTreeMap<(Address, u32), Assembly>,
