@@ -21,14 +21,13 @@ use crate::corosync_client::{QuorumState, query};
 use crate::exit::{CommandError, Exit};
 use crate::output;
 
-/// How long `quorate agent`, the helper that talks to a real corosync inside a test node, pauses
-/// before it reconnects or repeats a failed request.
+/// The pause before the agent reconnects or repeats a failed request.
 const RETRY: Duration = Duration::from_millis(20);
 /// The time between two queries of the node's state, which reveal the changes that cause no event.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// How many times `quorate agent --do` tries to send its request to corosync. The request fails for
-/// a while if corosync is still starting or is synchronizing with other nodes.
+/// How many times `--do` tries its request, which fails for a while if corosync is still starting
+/// or is synchronizing with other nodes.
 const ATTEMPTS: u32 = 500;
 
 /// Report the state of the local corosync, or send it one request.
@@ -39,8 +38,6 @@ pub(crate) struct Arguments {
     operation: Option<String>,
 }
 
-/// Runs `quorate agent`. With `--do`, sends that request to corosync and prints the result.
-/// Otherwise reports the state of the node until this process is killed.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let endpoint = Endpoint::with_run_dir(None);
     let mut options = Options {
@@ -51,7 +48,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let Some(text) = &arguments.operation else {
         let mut last = None;
         loop {
-            // Reconnect for ever. The cluster kills this process when the node's corosync ends.
+            // The cluster kills this process when the node's corosync ends.
             drop(observe(&options, &mut last));
             std::thread::sleep(RETRY);
         }
@@ -59,7 +56,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     options.timeout = Some(RETRY * ATTEMPTS);
     let operation: Operation = toml::from_str(text).map_err(CommandError::usage)?;
     let mut code = CsError::CS_OK;
-    // Repeat the request while corosync is busy or cannot be reached yet.
     for _ in 0..ATTEMPTS {
         code = request(&options, &operation).map_or_else(|error| error.code(), |()| CsError::CS_OK);
         if ![CsError::CS_ERR_TRY_AGAIN, CsError::CS_ERR_LIBRARY].contains(&code) {
@@ -71,8 +67,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// Carries out a step of a test scenario on the local, real corosync: sets votes or expected votes,
-/// reloads the configuration, or sets or deletes a cmap key. Fails for any other operation.
 fn request(options: &Options, operation: &Operation) -> Result<(), Error> {
     match operation {
         Operation::SetVotes(set) => VoteQuorum::connect(options)?.set_votes(set.node, set.votes),

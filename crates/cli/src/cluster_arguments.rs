@@ -3,7 +3,7 @@
 //! All ways to describe a cluster end in a [`Scenario`]. `--scenario` names a file. Without that
 //! option, this module writes the text of a scenario without steps from `--nodes` or `--config`,
 //! and parses that text like a file. So both ways get the same validation, and a search can store
-//! either in a *find*, the scenario with which it reproduces a failure.
+//! either in a find.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -74,26 +74,23 @@ pub(crate) struct ClusterArguments {
     libraries: Option<Libraries>,
 }
 
-/// A parsed scenario, together with the text and the files from which it was read.
 pub(crate) struct LoadedScenario {
     pub(crate) scenario: Scenario,
-    /// The TOML text of the scenario. Without `--scenario`, the text is generated from the options.
+    /// Without `--scenario`, the text is generated from the options.
     pub(crate) text: String,
-    /// The paths of all files that were read for the scenario. No output may overwrite these files.
+    /// All files that were read for the scenario. No output may overwrite these files.
     pub(crate) inputs: Vec<PathBuf>,
     /// The content of each file that the scenario names, such as its corosync.conf, by that name.
     pub(crate) files: BTreeMap<String, Vec<u8>>,
 }
 
 impl ClusterArguments {
-    /// Returns whether the command line has `--scenario`.
     pub(crate) fn has_scenario(&self) -> bool {
         self.scenario.is_some()
     }
 
-    /// Returns the default settings with which to start `scenario`'s cluster and `programs`:
-    /// simulated nodes, whose clock follows real time. Each subcommand then overrides what it
-    /// needs. Also raises this process's open-file limit as far as the nodes require.
+    /// Returns the default settings, of which each subcommand overrides what it needs. Also raises
+    /// this process's open-file limit as far as the nodes require.
     pub(crate) fn setup<'a>(
         &'a self,
         scenario: &'a Scenario,
@@ -132,8 +129,8 @@ impl ClusterArguments {
     ///
     /// The result is the scenario's key `directory`, but only if that is needed. The test is the
     /// first file that the programs' command lines name: it must exist in that directory, and be
-    /// missing from the working directory. So a find (a failing scenario that a search has stored)
-    /// replays from anywhere, and also after it was copied to another build of its programs.
+    /// missing from the working directory. So a find replays from anywhere, and also after it was
+    /// copied to another build of its programs.
     pub(crate) fn directory(&self, scenario: &Scenario) -> Option<PathBuf> {
         let beside = input::directory_of(self.scenario.as_ref()?);
         let directory = beside.join(scenario.directory.as_ref()?);
@@ -148,14 +145,12 @@ impl ClusterArguments {
         (!first.is_file()).then_some(directory)
     }
 
-    /// Returns the options of this command line that a search must repeat for each `quorate run`
-    /// that it starts, because a scenario has no key for them. The only such option is
-    /// `--allow-users`.
+    /// Returns the options that a search must repeat for each `quorate run` that it starts, because
+    /// a scenario has no key for them.
     pub(crate) fn run_options(&self) -> Vec<OsString> {
         Vec::from_iter(self.allow_users.then(|| "--allow-users".into()))
     }
 
-    /// Turns on, in `compat`, the defects of corosync that `--compat` names.
     pub(crate) fn add_compat(&self, compat: &mut Compat) -> anyhow::Result<()> {
         for word in &self.compat {
             // This is the function of `quorate_scenario`, not this method.
@@ -165,40 +160,31 @@ impl ClusterArguments {
         Ok(())
     }
 
-    /// Returns which client libraries the programs use. `--libraries` overrides the scenario's
-    /// choice.
     pub(crate) fn libraries(&self, scenario: &Scenario) -> Libraries {
         self.libraries.unwrap_or(scenario.libraries)
     }
 
-    /// Returns the value of `--seed`, if the user has given that option.
     pub(crate) fn seed(&self) -> Option<u64> {
         self.seed
     }
 
-    /// Returns the names of the corosync defects that `--compat` asks to reproduce, without
-    /// validating them.
+    /// Returns the words of `--compat` without validating them.
     pub(crate) fn compat(&self) -> &[String] {
         &self.compat
     }
 
-    /// Returns the path of the file that `--scenario` names.
     pub(crate) fn scenario_file(&self) -> Option<&Path> {
         self.scenario.as_deref()
     }
 
-    /// Returns whether the command line describes a cluster by `--nodes` or `--config`.
     pub(crate) fn has_cluster_option(&self) -> bool {
         self.nodes.is_some() || self.config.is_some()
     }
 
-    /// Returns the value of `--libraries`, if the user has given that option.
     pub(crate) fn given_libraries(&self) -> Option<Libraries> {
         self.libraries
     }
 
-    /// Fails if `--nodes` or `--config` is combined with `--scenario`, which describes its own
-    /// cluster.
     pub(crate) fn refuse_second_cluster(&self) -> anyhow::Result<()> {
         if self.has_scenario() && self.has_cluster_option() {
             let option = if self.nodes.is_some() {
@@ -232,7 +218,6 @@ impl ClusterArguments {
             }
             None => ("cluster".to_owned(), self.table().to_string()),
         };
-        // Finds a file that the scenario names.
         let path = |name: &str| match source {
             Some(scenario) => input::directory_of(scenario).join(name),
             None => {
@@ -243,7 +228,6 @@ impl ClusterArguments {
                 option.cloned().unwrap_or(name.into())
             }
         };
-        // The parser calls the closure for each file that the scenario names.
         let files = RefCell::new(BTreeMap::<String, Vec<u8>>::new());
         let scenario = Scenario::parse(&file, &text, &|name| {
             let mut files = files.borrow_mut();
@@ -275,7 +259,6 @@ impl ClusterArguments {
         })
     }
 
-    /// Returns the TOML table of a scenario without steps, whose cluster the options describe.
     fn table(&self) -> toml::Table {
         let (key, value) = match &self.config {
             Some(config) => ("config", config.display().to_string().into()),
@@ -292,13 +275,10 @@ impl ClusterArguments {
     }
 }
 
-/// Raises the soft open-file limit if it is too low for this number of nodes. Fails if the hard
-/// limit is too low.
 fn raise_open_file_limit(nodes: usize) -> anyhow::Result<()> {
     /// The number of descriptors that are budgeted for each node.
     const PER_NODE: u64 = 10;
-    /// The number of file descriptors that are budgeted for the programs under test and their
-    /// connections. When the open-file limit is raised, this is added to what the nodes need.
+    /// The number of further descriptors that are budgeted for the programs and their connections.
     const FOR_PROGRAMS: u64 = 1024;
     let needed = PER_NODE * (nodes as u64 + 1);
     match getrlimit(Resource::RLIMIT_NOFILE) {

@@ -16,7 +16,6 @@ pub(crate) struct Arguments {
     shell: Shell,
 }
 
-/// Prints the script that completes the visible subcommands of `command` in the chosen shell.
 pub(crate) fn run(arguments: &Arguments, command: &Command) -> anyhow::Result<Exit> {
     // clap_complete would also offer the hidden subcommands, so give it a command without them.
     let shown = command.get_subcommands().filter(|one| !one.is_hide_set());

@@ -12,8 +12,6 @@ use quorate_spawn::confinement::{Sockets, corosync, restrict};
 
 use crate::output;
 
-/// The end of each warning that programs may reach this machine's real corosync. It names the
-/// programs whose connections the preload library cannot redirect.
 const ESCAPING: &str = "static and set-user-ID programs, and those of sudo, can reach it";
 
 /// The option of the commands that start programs.
@@ -25,9 +23,8 @@ pub(crate) struct Confinement {
 }
 
 impl Confinement {
-    /// Keeps this thread and its future children from connecting to a real corosync on this
-    /// machine, by a Landlock restriction. Does nothing if no corosync runs. Prints a warning if
-    /// this confinement is turned off or impossible.
+    /// Confines this thread and its future children, or warns if that is turned off or impossible.
+    /// Does nothing if no corosync runs on this machine.
     pub(crate) fn apply(self) {
         // Landlock blocks only abstract sockets, so corosync stays reachable if its sockets are
         // files.
@@ -48,8 +45,7 @@ impl Confinement {
     }
 }
 
-/// Warns the user of `quorate env` if a corosync runs on this machine, because the command cannot
-/// confine the user's shell.
+/// `quorate env` cannot confine the user's shell, so it only warns.
 pub(crate) fn warn_about_shell() {
     if corosync().is_some() {
         output::report(format_args!(

@@ -24,8 +24,7 @@ use quorate_scenario::log::{LogEvent, NodeView, OWN_FLAGS, View};
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the options for connections to the local corosync, or to the simulated node on which
-/// this command runs. The options have a timeout, so that a stopped daemon cannot block the
-/// command.
+/// this command runs.
 pub(crate) fn options() -> anyhow::Result<Options> {
     let mut options = Options::from_environment()?;
     options.timeout.get_or_insert(TIMEOUT);
@@ -34,7 +33,6 @@ pub(crate) fn options() -> anyhow::Result<Options> {
     Ok(options)
 }
 
-/// Returns the message for a failed connection to corosync, with a hint if no daemon listens.
 pub(crate) fn connection_error(error: &Error) -> String {
     match error {
         Error::Ipc(cause) if cause.is_unreachable() => {
@@ -44,23 +42,21 @@ pub(crate) fn connection_error(error: &Error) -> String {
     }
 }
 
-/// The connection number that `quorate record` writes, as the field `client`, with each votequorum
-/// notification. The log of a simulated cluster uses that field to tell the receiving connections
-/// apart. Here only one connection tracks changes, so the number is fixed.
+/// The field `client` of each recorded votequorum notification. The log of a simulated cluster uses
+/// that field to tell the receiving connections apart. Here only one connection tracks changes, so
+/// the number is fixed.
 const CLIENT: u64 = 1;
 
 /// The maximum number of attempts to read the state of all nodes without a membership change in
 /// between.
 const MAX_ATTEMPTS: usize = 100;
 
-/// This command's connections to the services votequorum, quorum and cmap of one corosync.
-/// `quorate record` and `quorate watch` receive corosync's events on them, and query its state.
+/// The connections on which `quorate record` and `quorate watch` receive the events of one
+/// corosync, and query its state.
 pub(crate) struct Connections {
-    /// The connection that receives the notifications of votequorum.
     events: VoteQuorum,
-    /// The connection to votequorum on which this command asks for the present members and votes.
-    /// corosync sends part of the answer as notifications. A separate connection keeps those out of
-    /// the recorded events.
+    /// corosync sends part of the answer to a query as notifications. A separate connection keeps
+    /// those out of the recorded events.
     queries: VoteQuorum,
     quorum: Quorum,
     cmap: Cmap,
@@ -68,8 +64,7 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
-    /// Connects to corosync's services votequorum, quorum and cmap. Returns the connections and the
-    /// id of the local node.
+    /// Also returns the id of the local node.
     pub(crate) fn connect(options: &Options) -> Result<(Self, NodeId), Error> {
         let connections = Self {
             queries: VoteQuorum::connect(options)?,
@@ -83,8 +78,7 @@ impl Connections {
         Ok((connections, node))
     }
 
-    /// Subscribes to the changes that corosync's votequorum, quorum and cmap report. Returns a log
-    /// event with the present cmap keys of the sections `totem`, `quorum` and `nodelist`.
+    /// Subscribes to changes, and returns a log event with the present cmap keys of `SECTIONS`.
     pub(crate) fn track(&self) -> Result<LogEvent, Error> {
         // Subscribe before reading the keys, so that no change is missed in between.
         for section in SECTIONS {
@@ -106,20 +100,17 @@ impl Connections {
         Ok(LogEvent::Configured { keys })
     }
 
-    /// Asks corosync for the present membership and the votes of all nodes, in the form in which a
-    /// recording stores them.
     pub(crate) fn view(&self) -> Result<View, Error> {
         Ok(query(&self.queries)?.view)
     }
 
-    /// Lends out the connections to votequorum and cmap, for queries such as a snapshot of
-    /// `quorate watch`. Such queries add nothing to the events that `next_event` returns.
+    /// Lends out the connections for queries, such as a snapshot of `quorate watch`. Such queries
+    /// add nothing to the events that `next_event` returns.
     pub(crate) fn sessions(&self) -> (&VoteQuorum, &Cmap) {
         (&self.queries, &self.cmap)
     }
 
-    /// Returns the next change that corosync's cmap, votequorum or quorum service has reported, as
-    /// an event for the log. Returns `None` if there is none. Does not block.
+    /// Does not block, and returns `None` if no event is queued.
     pub(crate) fn next_event(&mut self) -> Result<Option<LogEvent>, Error> {
         loop {
             if let Some(change) = self.cmap.queued_events().next().transpose()? {
@@ -162,12 +153,9 @@ pub(crate) struct QuorumState {
     /// The result of `votequorum_getinfo` for the local node.
     pub(crate) local: Info,
     pub(crate) ring: RingId,
-    /// The members, the totals of votes, and the state of each known node.
     pub(crate) view: View,
 }
 
-/// Asks votequorum about all nodes. Repeats the queries until the membership is the same before and
-/// after them.
 pub(crate) fn query(votequorum: &VoteQuorum) -> Result<QuorumState, Error> {
     let mut before = Membership::query(votequorum)?;
     for _ in 0..MAX_ATTEMPTS {
@@ -189,7 +177,6 @@ pub(crate) fn query(votequorum: &VoteQuorum) -> Result<QuorumState, Error> {
         let nodes = nodes.collect::<Result<_, Error>>()?;
         let after = Membership::query(votequorum)?;
         let quorate = local.flags.contains(InfoFlags::QUORATE);
-        // The answers are consistent only if nothing has changed while they were collected.
         if before == after && quorate == after.quorate {
             let view = View {
                 ring: after.ring.to_string(),
@@ -212,9 +199,8 @@ pub(crate) fn query(votequorum: &VoteQuorum) -> Result<QuorumState, Error> {
     ))
 }
 
-/// The cluster's members and whether they are quorate, as votequorum's notifications NODELIST and
-/// QUORUM report them. `query` reads this before and after it asks about each node, to detect a
-/// change in between. The lists are sorted for that comparison.
+/// What votequorum's notifications NODELIST and QUORUM report. The lists are sorted, so that
+/// `query` can compare two memberships.
 #[derive(Default, PartialEq)]
 struct Membership {
     ring: RingId,
@@ -226,8 +212,7 @@ struct Membership {
 }
 
 impl Membership {
-    /// Returns the cluster's present members and quorum state. Asks votequorum to send its NODELIST
-    /// and QUORUM notifications now, and blocks until both have arrived.
+    /// Asks votequorum to send both notifications now, and blocks until they have arrived.
     fn query(votequorum: &VoteQuorum) -> Result<Self, Error> {
         votequorum.track(TrackFlags::CURRENT)?;
         let mut membership = Self::default();
@@ -264,7 +249,6 @@ fn sorted<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
     items
 }
 
-/// Formats an event of the quorum service as a line for the log.
 fn quorum_event(event: &quorum::Event) -> String {
     let list = |nodes: &[NodeId]| String::from_iter(nodes.iter().map(|node| format!(" {node}")));
     match event {
@@ -289,12 +273,11 @@ fn quorum_event(event: &quorum::Event) -> String {
     }
 }
 
-/// The prefixes of the cmap keys that `quorate record` writes into a recording. Each is a section
-/// of corosync.conf.
+/// The prefixes of the cmap keys that are recorded. Each is a section of corosync.conf.
 const SECTIONS: [&str; 3] = ["totem.", "quorum.", "nodelist."];
 
-/// Returns whether a cmap key belongs in a recording. The secret `totem.key` does not, nor does
-/// `nodelist.local_node_pos`, which corosync derives.
+/// A recording contains neither the secret `totem.key` nor `nodelist.local_node_pos`, which
+/// corosync derives.
 fn is_recorded(key: &str) -> bool {
     let derived = ["totem.key", "nodelist.local_node_pos"].contains(&key);
     !derived && SECTIONS.iter().any(|section| key.starts_with(section))

@@ -6,11 +6,9 @@ use std::process::ExitCode;
 
 use quorate_scenario::Verdict;
 
-/// The outcome of a subcommand, which determines the exit status of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
     Success,
-    /// The subcommand could not do what the user asked for.
     Failure,
     /// `quorate check --strict` has found a dangerous setting, or an edit of corosync.conf that is
     /// not known to be safe.
@@ -23,10 +21,9 @@ pub(crate) enum Exit {
     PoweredOff,
     /// An argument, or a file that an argument names, is invalid.
     Usage,
-    /// No test cluster is running under the name that the subcommand should use.
+    /// No cluster is running under the name that the subcommand should use.
     NoCluster,
-    /// A test has failed: the cluster did not reach a state that the scenario expects, or a
-    /// property (a shell command that must succeed) has failed.
+    /// A test has failed, such as an expectation or a property of a run, or a history of a search.
     Expectation,
     /// Quorate itself has failed, rather than the user's programs.
     Internal,
@@ -43,14 +40,13 @@ impl Exit {
         matches!(self, Self::Success | Self::Program(0))
     }
 
-    /// Returns the exit status for the result of a `quorate run` or `quorate serve`: 123 if an
-    /// expectation has failed, else 125 if the event log is incomplete, else the status of a failed
-    /// program, or 0. A run for which the machine has lacked memory, descriptors or disk space has
-    /// no such result, and ends with 125.
+    /// Returns the exit status for the verdict of a `quorate run` or `quorate serve`. A run for
+    /// which the machine has lacked memory, descriptors or disk space has no verdict, and ends with
+    /// the status 125.
     ///
-    /// The header of `simulator/model/scenario/src/verdict.rs` lists the expectations that give
-    /// 123. A run also ends with 123 if a failed program's own status is 123; the run then prints
-    /// no "expectation failed".
+    /// The header of `simulator/model/scenario/src/verdict.rs` lists the expectations that give the
+    /// status 123. A run also ends with 123 if a failed program's own status is 123; the run then
+    /// prints no "expectation failed".
     pub(crate) fn of_run(verdict: &Verdict) -> Self {
         if verdict.failed_expectations().next().is_some() {
             Self::Expectation
@@ -83,7 +79,6 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// The error with which a subcommand fails, and the exit status that it gives.
 #[derive(Debug)]
 pub(crate) struct CommandError {
     pub(crate) cause: anyhow::Error,

@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     delay: Option<u32>,
 }
 
-/// The parameters that a fencer, such as Pacemaker, has written to the agent's standard input.
+/// The parameters on standard input.
 #[derive(Default)]
 struct Input {
     action: Option<Action>,
@@ -72,12 +72,9 @@ enum Action {
     ValidateAll,
 }
 
-/// The maximum number of bytes that the fence agent reads from standard input, so that endless
-/// input cannot exhaust its memory.
+/// The limit in bytes that keeps endless input from exhausting the memory.
 const LONGEST_INPUT: u64 = 1 << 20;
 
-/// The description of the agent's parameters and actions, which a fencer requests by the action
-/// `metadata`.
 const METADATA: &str = r#"<?xml version="1.0"?>
 <resource-agent name="fence_quorate" shortdesc="Fence agent for nodes that Quorate simulates">
   <longdesc>Powers a node of the simulated cluster in which it runs off and on.</longdesc>
@@ -118,9 +115,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     act(arguments).map_err(|error| error.cause.into())
 }
 
-/// Carries out the fence action, such as `off` or `status`, on the simulated cluster. The
-/// parameters come from the command line and, unless that has `--action`, from standard input. An
-/// option overrides the same parameter on standard input.
+/// The parameters come from the command line and, unless that has `--action`, from standard input.
+/// An option overrides the same parameter on standard input.
 fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     let input = match arguments.action {
         Some(_) => Input::default(),
@@ -131,7 +127,6 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     };
     let action = arguments.action.or(input.action).unwrap_or(Action::Reboot);
     let delay = arguments.delay.or(input.delay).unwrap_or(0);
-    // Two actions need no cluster, and two begin with the delay.
     match action {
         Action::Metadata => return Ok(output::print(METADATA).map(|()| Exit::Success)?),
         Action::ValidateAll => return Ok(Exit::Success),
@@ -178,7 +173,6 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// Returns the node whose name or id is the value of the parameter `plug`.
 fn find_node<'a>(nodes: &'a [NodeStatus], plug: Option<&str>) -> anyhow::Result<&'a NodeStatus> {
     let plug = plug.context("the action requires a node: --plug, or plug= on standard input")?;
     // A fencer passes the node's name, which may be a number. So names take precedence over ids.
@@ -187,8 +181,8 @@ fn find_node<'a>(nodes: &'a [NodeStatus], plug: Option<&str>) -> anyhow::Result<
     node.with_context(|| format!("node {plug} is not in the cluster"))
 }
 
-/// Parses the `NAME=VALUE` lines that a fencer such as Pacemaker writes to standard input, as
-/// FenceAgentAPI of fence-agents describes them:
+/// Parses the `NAME=VALUE` lines of standard input, as FenceAgentAPI of fence-agents describes
+/// them:
 ///
 /// ```text
 /// action=off

@@ -21,11 +21,10 @@ use quorate_scenario::log::{LogLine, LogReader};
 
 use crate::output;
 
-/// The maximum number of lines in a recording for `--replay`. A replay looks ahead, and so keeps
-/// the whole recording in memory.
+/// The maximum number of lines for `--replay`. A replay looks ahead, and so keeps the whole
+/// recording in memory.
 const REPLAY_LINES: usize = 200_000;
-/// The maximum size in bytes of a recording for `--replay`, which keeps the whole recording in
-/// memory.
+/// The maximum size of a recording for `--replay`, in bytes.
 const REPLAY_SIZE: u64 = 32 << 20;
 
 /// Reads an event log or a recording, and warns if it is cut off or has unknown events. Calls
@@ -47,7 +46,6 @@ pub(crate) fn read_log(
     Ok(())
 }
 
-/// Reads a whole recording into memory for `--replay`, and fails if the recording is too large.
 pub(crate) fn read_recording(path: &Path) -> anyhow::Result<Vec<LogLine>> {
     let mut lines = Vec::new();
     read_log(path, |line, size| {
@@ -76,14 +74,12 @@ pub(crate) fn create(path: &Path, replace: bool) -> io::Result<File> {
     OpenOptions::new().write(true).create_new(true).open(path)
 }
 
-/// Writes `text` to a file, which it replaces, or to standard output for `-`.
 pub(crate) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     let written = create(path, true).and_then(|mut file| file.write_all(text.as_bytes()));
     written.with_context(|| path.display().to_string())
 }
 
-/// A file that this command is asked to write: the name of the option, such as `--log`, and the
-/// path if the user has given one.
+/// An option that names an output, such as `--log`, and the path if the user has given one.
 pub(crate) type Output<'a> = (&'static str, &'a Option<PathBuf>);
 
 /// Identifies a regular file, so that two paths to the same file compare equal.
@@ -96,8 +92,7 @@ enum FileIdentity {
 }
 
 impl FileIdentity {
-    /// Returns the identity of a file, or `None` for a device, FIFO or directory, which an output
-    /// cannot overwrite.
+    /// Returns `None` for a device, FIFO or directory, which an output cannot overwrite.
     fn of(path: &Path) -> Option<Self> {
         match path.metadata() {
             Ok(meta) => meta.is_file().then(|| Self::Inode(meta.dev(), meta.ino())),
@@ -107,8 +102,7 @@ impl FileIdentity {
 }
 
 /// Returns the existing files, such as programs and scripts, that occur as words in the commands of
-/// `scenario` or in the further commands `others`. They count as inputs, which an option such as
-/// `--log` must not overwrite.
+/// `scenario` or in the commands `others`. These files count as inputs.
 ///
 /// The output of an earlier run is left out. A check may read the log, and the next run must still
 /// be allowed to replace that log.
@@ -133,13 +127,11 @@ pub(crate) fn named_by<'a>(
         .collect()
 }
 
-/// Returns whether a file is worth protecting from being overwritten: it is a regular file, is not
-/// empty, and does not begin like a log, a test report or a failing scenario that Quorate has
-/// written.
+/// Returns whether a file is worth protecting: it is a regular file, is not empty, and does not
+/// look like Quorate's own output.
 fn has_user_content(path: &Path) -> bool {
-    /// The strings by which a file is recognized as Quorate's own output, which may be overwritten.
-    /// They occur near the beginning of an event log, a TAP report, a JUnit report and a stored
-    /// failing scenario, in this order.
+    /// Strings near the beginning of an event log, a TAP report, a JUnit report and a find, in this
+    /// order.
     const MARKS: [&str; 4] = [
         "{\"time_us\":",
         "TAP version",
@@ -211,7 +203,6 @@ pub(crate) fn ensure_writable(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Tests whether a new file can be created, by creating and removing it.
 fn ensure_creatable(path: &Path) -> io::Result<()> {
     File::create_new(path).and_then(|_| std::fs::remove_file(path))
 }

@@ -1,21 +1,17 @@
 //! Tells the user how the replay of a find differs from the stored version.
 //!
-//! A find is a failing scenario that a search has stored, together with its programs and
-//! properties. When the find runs again, the command line may replace some of these, add others,
-//! and leave the rest. `quorate-search` describes each such decision by a [`Remark`], and this
-//! module puts the remarks into words.
+//! When a find runs again, the command line may replace some of its programs and properties, add
+//! others, and leave the rest. `quorate-search` describes each such decision by a [`Remark`], and
+//! this module puts the remarks into words.
 
 use quorate_search::stored::Remark;
 use quorate_timeline::text::truncate;
 
-/// The maximum number of characters with which a shell command is quoted when the user is told how
-/// a stored failing scenario is replayed. A longer command is cut off.
+/// The maximum number of characters with which a command is quoted.
 const COMMAND_WIDTH: usize = 100;
 
-/// Tells the user how the command line has changed the programs and properties (shell commands that
-/// must succeed) of a stored failing scenario, with one line for each change. This is for a
-/// scenario that is replayed by itself, outside a directory of `--finds`. Stored commands that stay
-/// as they are go unmentioned.
+/// Prints a line for each change. This is for a find that is replayed by itself, outside a
+/// directory of `--finds`.
 pub(crate) fn show(remarks: &[Remark]) {
     let is_change = |remark: &&Remark| !matches!(remark, Remark::Kept { .. });
     for remark in remarks.iter().filter(is_change) {
@@ -23,9 +19,7 @@ pub(crate) fn show(remarks: &[Remark]) {
     }
 }
 
-/// Returns a phrase that tells the user which command or setting is used when a find (a stored
-/// failing scenario) runs again, such as "with 'a' in place of 'b'". The phrase completes a
-/// sentence that begins with "the find runs" or "it ran".
+/// Returns a phrase that completes a sentence which begins with "the find runs" or "it ran".
 pub(crate) fn text(remark: &Remark) -> String {
     let short = |command: &str| truncate(&command.replace('\n', " "), COMMAND_WIDTH);
     match remark {

@@ -16,8 +16,8 @@
 
 use clap::Command;
 
-/// A hint that `--help` shows more than `-h`. It ends the short help of `quorate run` and
-/// `quorate search`, which lists only the options that the guides use.
+/// The end of the short help of `quorate run` and `quorate search`, which lists only the options
+/// that the guides use.
 pub(crate) const MORE: &str = "--help lists all options, the exit statuses and examples.";
 
 /// A part of a help text that is wrapped as a whole: a paragraph, a table row, or an example.
@@ -35,7 +35,6 @@ pub(crate) fn fitted(command: Command) -> Command {
     fit(command, crate::output::width())
 }
 
-/// Wraps the help texts of a command and of all its subcommands to `width` columns.
 fn fit(mut command: Command, width: usize) -> Command {
     for subcommand in command.get_subcommands_mut() {
         *subcommand = fit(std::mem::take(subcommand), width);
@@ -63,8 +62,7 @@ fn reflow(text: &str, width: usize) -> String {
         };
         let mut line = item.label;
         for (at, word) in words(&item.text, item.is_example).enumerate() {
-            // Begin a new line if the word does not fit. The first word always stays beside the
-            // label.
+            // The first word always stays beside the label.
             if at > 0 && line.chars().count() + 1 + word.chars().count() + end.len() > width {
                 lines.push(std::mem::replace(&mut line, indent.clone()) + end);
             } else if at > 0 {
@@ -77,11 +75,8 @@ fn reflow(text: &str, width: usize) -> String {
     lines.join("\n")
 }
 
-/// Splits a help text into the parts that are wrapped separately: paragraphs, table rows and
-/// example commands. A line continues the previous part if it starts in the same column as that
-/// part's text.
+/// A line continues the previous item if it starts in the same column as that item's text.
 fn items(text: &str) -> Vec<Item> {
-    // `is_example` is true while the lines are below the heading "Examples:".
     let (mut items, mut is_example) = (Vec::<Item>::new(), false);
     for line in text.lines() {
         let indent = line.len() - line.trim_start().len();
@@ -111,7 +106,6 @@ fn items(text: &str) -> Vec<Item> {
 fn words(text: &str, is_example: bool) -> impl Iterator<Item = &str> {
     let mut quote = None;
     let has_quotes = is_example && !text.starts_with('#');
-    // The closure sees each character in turn, and keeps the quote that is open in `quote`.
     let words = text.split(move |c| {
         match quote {
             None if has_quotes && matches!(c, '\'' | '"') => quote = Some(c),

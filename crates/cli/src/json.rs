@@ -4,10 +4,10 @@ use serde::Serialize;
 
 use crate::output;
 
-/// The version of the format of all `--json` outputs. Adding a key does not change the version.
+/// The version of the format of all results that this module prints. Adding a key does not change
+/// the version.
 const VERSION: u32 = 1;
 
-/// The result of a subcommand, serialized with the key `version` before its own keys.
 #[derive(Serialize)]
 struct Versioned<'a, T> {
     version: u32,
@@ -15,8 +15,6 @@ struct Versioned<'a, T> {
     object: &'a T,
 }
 
-/// Prints the result of a subcommand as a JSON object on standard output, with the format's version
-/// as its first key.
 pub(crate) fn print(object: &impl Serialize) -> anyhow::Result<()> {
     let version = VERSION;
     let json = serde_json::to_string_pretty(&Versioned { version, object });

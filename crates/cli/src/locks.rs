@@ -30,23 +30,19 @@ pub(crate) struct LockGroup {
     locks: Option<Vec<Lock>>,
 }
 
-/// The result of asking the processes of libncssdk for their lock table.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum TableState {
-    /// A process has sent the lock table.
     Answered,
     /// No process uses libncssdk, so no lock is held.
     Empty,
     /// No process has answered in time, so the lock table is unknown.
     Silent,
-    /// The lock table is unknown, because this command must join libncssdk's CPG group to ask for
-    /// it, and that group has no room for another process.
+    /// The group has no room for this command's process, so the lock table is unknown.
     Full,
 }
 
-/// A cluster-wide lock of libncssdk, with the process that holds it and those that wait for it, in
-/// order.
+/// A lock, with its holder and its waiters in order.
 #[derive(Debug, Serialize)]
 struct Lock {
     /// The key that names the lock, with its bytes escaped to printable ASCII.
@@ -62,7 +58,6 @@ struct Process {
 }
 
 impl LockGroup {
-    /// Asks the processes that use libncssdk for their lock table.
     pub(crate) fn observe(options: &Options) -> anyhow::Result<Self> {
         // Postpone Ctrl-Z, because a stopped process in the group can make registrations wait.
         let mask = SigSet::from(Signal::SIGTSTP).thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
@@ -86,9 +81,6 @@ impl LockGroup {
         })
     }
 
-    /// Builds the result of `--locks` with only the `processes` that use libncssdk and the outcome
-    /// `state` of asking them. The locks, epoch and master stay unknown unless the caller fills
-    /// them in.
     fn new(state: TableState, mut processes: Vec<Address>) -> Self {
         processes.sort_unstable();
         Self {
@@ -100,7 +92,6 @@ impl LockGroup {
         }
     }
 
-    /// Fails with an explanation for the user if the lock table is unknown.
     pub(crate) fn require_table(&self) -> anyhow::Result<()> {
         match self.state {
             TableState::Answered | TableState::Empty => Ok(()),
@@ -120,9 +111,8 @@ impl LockGroup {
 }
 
 impl Lock {
-    /// Converts an entry of libncssdk's lock table: the lock's key, and a queue of processes in
-    /// which the holder precedes the waiters. Returns `None` for an empty queue, because nobody
-    /// holds that lock.
+    /// In `queue`, the holder precedes the waiters. Returns `None` for an empty queue, because
+    /// nobody holds that lock.
     fn new((key, queue): (Vec<u8>, Vec<Address>)) -> Option<Self> {
         let mut queue = queue.into_iter().map(Process::from);
         Some(Self {

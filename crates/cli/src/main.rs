@@ -92,8 +92,8 @@ enum Command {
     Agent(agent::Arguments),
 }
 
-/// The stack size, in bytes, of the thread to which the command moves if `RLIMIT_STACK` is too
-/// small. That is the case if the limit is below a quarter of this size.
+/// The stack size, in bytes, of the thread to which the command moves if `RLIMIT_STACK` is below a
+/// quarter of this size.
 const STACK_SIZE: usize = 8 << 20;
 
 fn main() -> ExitCode {
@@ -110,16 +110,14 @@ fn main() -> ExitCode {
     result.unwrap_or_else(failed).into()
 }
 
-/// Runs the command in a new thread with a large stack, because a program may start the command
-/// with a small `RLIMIT_STACK`. The main thread blocks all signals, so only the new thread receives
-/// them.
+/// A program may start the command with a small `RLIMIT_STACK`, so this function moves it to a new
+/// thread. The main thread blocks all signals, so only the new thread receives them.
 fn run_with_large_stack() -> Result<Exit, CommandError> {
     let blocked = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK);
     let thread = std::thread::Builder::new()
         .stack_size(STACK_SIZE)
         .spawn(move || {
-            // Give the new thread the original signal mask. Setting a mask that was set before
-            // cannot fail.
+            // Setting a mask that was set before cannot fail.
             let _ = blocked.map(|before| before.thread_set_mask());
             run_command()
         });
@@ -128,8 +126,6 @@ fn run_with_large_stack() -> Result<Exit, CommandError> {
     ended.unwrap_or(Ok(Exit::Internal))
 }
 
-/// Runs the hidden subcommand `launch`, which starts one program, and returns the program's exit
-/// status.
 fn run_launch(arguments: &launch::Launch) -> Result<Exit, CommandError> {
     if arguments.options.confine {
         confinement::Confinement::default().apply();
@@ -139,7 +135,6 @@ fn run_launch(arguments: &launch::Launch) -> Result<Exit, CommandError> {
     Ok(Exit::Program(status))
 }
 
-/// Prints the help, the version or the usage error with which clap has ended the parsing.
 fn print_help_or_error(error: clap::Error) -> Exit {
     // Parse again, with help texts that fit the terminal. Fitting them takes time, so the first
     // attempt does without.
@@ -159,7 +154,6 @@ fn print_help_or_error(error: clap::Error) -> Exit {
     Exit::Usage
 }
 
-/// Parses the command line, and runs the subcommand that it names.
 fn run_command() -> Result<Exit, CommandError> {
     let words = || std::env::args_os().skip(1);
     // Every program of a run starts through `launch`. That subcommand has its own parser, because

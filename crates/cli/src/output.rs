@@ -37,7 +37,6 @@ pub(crate) enum Color {
 }
 
 impl Color {
-    /// Returns whether text on standard output is to be colored.
     pub(crate) fn is_on(self) -> bool {
         match self {
             Color::Auto => AutoStream::choice(&io::stdout()) != ColorChoice::Never,
@@ -47,20 +46,17 @@ impl Color {
     }
 }
 
-/// Writes text to standard output, with its control characters escaped.
 pub(crate) fn print(text: impl Display) -> anyhow::Result<()> {
     let mut output = Text::default();
     output.lines(text);
     print_text(&output)
 }
 
-/// Writes lines to standard output. [`Text`] has already escaped their control characters.
 pub(crate) fn print_text(text: &Text) -> anyhow::Result<()> {
     print_bytes(text.as_str().as_bytes())
 }
 
-/// Writes text to standard error, with its control characters escaped. The command continues if
-/// standard error is closed.
+/// The command continues if standard error is closed.
 pub(crate) fn eprint(text: impl Display) {
     let mut output = Text::default();
     output.lines(text);
@@ -79,12 +75,11 @@ pub(crate) fn describe(error: &anyhow::Error) -> String {
     message
 }
 
-/// Prints an error, a warning or progress on standard error, with the prefix `quorate: `.
 pub(crate) fn report(message: impl Display) {
     eprint(format_args!("quorate: {message}"));
 }
 
-/// Prints the reason why a run has failed on standard error. On a terminal, the first line is red.
+/// Prints why a run has failed. On a terminal, the first line is red.
 pub(crate) fn failure(message: impl Display) {
     let message = format!("quorate: {message}");
     let mut text = Text::default();
@@ -103,15 +98,13 @@ pub(crate) fn width() -> usize {
     columns.unwrap_or(usize::MAX).clamp(40, 100)
 }
 
-/// Prints a warning on standard error, about a problem that does not stop the command.
 pub(crate) fn warn(message: impl Display) {
     report(format_args!("warning: {message}"));
 }
 
 /// Calls `run`, which starts the user's programs, and returns its exit status. Meanwhile their
-/// standard output goes through a [`Relay`], a pipe that a thread copies to the real standard
-/// output. This delays their SIGPIPE if the reader, such as `head`, exits early. If the copying has
-/// lost output, a success becomes [`Exit::Internal`].
+/// standard output goes through a [`Relay`], which delays their SIGPIPE if the reader, such as
+/// `head`, exits early. If the copying has lost output, a success becomes [`Exit::Internal`].
 pub(crate) fn relayed(
     run: impl FnOnce() -> Result<Exit, CommandError>,
 ) -> Result<Exit, CommandError> {
@@ -128,8 +121,8 @@ pub(crate) fn relayed(
     })
 }
 
-/// Prints the output of the programs under test, and messages about them, on this command's
-/// standard output and standard error. A test cluster calls it through the trait [`Console`].
+/// Prints the programs' output, and messages about the programs, on this command's standard output
+/// and standard error.
 #[derive(Debug)]
 pub(crate) struct Terminal;
 

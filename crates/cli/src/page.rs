@@ -18,22 +18,15 @@ use quorate_timeline::text::{Text, truncate};
 /// most this many events.
 const EVENT_LINES: u16 = 5;
 
-/// The style of an ordinary line of a status page, without color or emphasis.
 pub(crate) const PLAIN: Style = Style::new();
-/// The style of a line with good news, such as a quorate node.
 pub(crate) const GOOD: Style = Style::new().fg(Color::Green);
-/// The style of a line that needs attention, such as a partition or a link that is down.
 pub(crate) const WARNING: Style = Style::new().fg(Color::Yellow);
-/// The style of a line with bad news, such as lost quorum or a failed expectation.
 pub(crate) const BAD: Style = Style::new().fg(Color::Red).add_modifier(Modifier::BOLD);
 /// The style of a node that is down, or whose state is outdated.
 pub(crate) const ABSENT: Style = Style::new().add_modifier(Modifier::DIM);
 const HEADING: Style = Style::new().add_modifier(Modifier::BOLD);
-/// The style of the bars at the top and the bottom of the screen.
 const BAR: Style = Style::new().add_modifier(Modifier::REVERSED);
 
-/// One node's entry in the table that `quorate status` and `quorate watch` show: its text in a long
-/// and a short form, and its style.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Row {
     pub(crate) style: Style,
@@ -47,17 +40,14 @@ pub(crate) struct Row {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Page {
     pub(crate) title: String,
-    /// A few lines about the cluster as a whole, such as whether it is quorate, each with its
-    /// style.
     pub(crate) summary: Vec<(Style, String)>,
-    /// The line with the column titles, above the rows of the nodes.
     pub(crate) heading: String,
     pub(crate) rows: Vec<Row>,
-    /// A line for each recent event of the cluster, with the oldest event first.
+    /// The oldest event comes first.
     pub(crate) events: Vec<String>,
     /// The index of the first visible row, if the rows do not all fit on the screen.
     pub(crate) scroll: usize,
-    /// The help line at the bottom of the screen, which lists the keys that the user can press.
+    /// The help line at the bottom of the screen.
     pub(crate) keys: &'static str,
 }
 
@@ -91,8 +81,8 @@ impl Page {
         text
     }
 
-    /// Decides how the nodes are arranged on a screen of the size `area`. Returns the number of
-    /// lines that they get, and the number of nodes side by side on each line.
+    /// Returns the number of lines that the nodes get on a screen of the size `area`, and the
+    /// number of nodes side by side on each line.
     fn grid(&self, area: Rect) -> (usize, usize) {
         let summary = u16::try_from(self.summary.len()).unwrap_or(u16::MAX);
         // Five further lines are taken: the title, a blank line, the heading, another blank line,
@@ -111,8 +101,7 @@ impl Page {
         (rows, columns.min(needed).max(1))
     }
 
-    /// Returns how far the table of nodes can be scrolled down on a screen of the size `area`. This
-    /// is the value of `scroll` at which the last node becomes visible.
+    /// Returns the value of `scroll` at which the last node becomes visible.
     pub(crate) fn last_scroll(&self, area: Rect) -> usize {
         let (rows, columns) = self.grid(area);
         self.rows.len().saturating_sub(rows * columns)
@@ -146,7 +135,6 @@ impl Widget for &Page {
     }
 }
 
-/// Escapes a text, and cuts or pads it to exactly `width` characters.
 fn cell(text: &str, width: usize, style: Style) -> Span<'static> {
     let text = truncate(&escape(text), width);
     Span::styled(format!("{text:<width$}"), style)
@@ -159,8 +147,6 @@ impl Page {
         let width = usize::from(area.width);
         let (rows, columns) = self.grid(area);
         let count = self.rows.len();
-        // If each node has a line of its own, show the full rows. Otherwise show the short forms of
-        // as many nodes as fit, beginning at the scroll position.
         if columns == 1 && rows == count {
             let nodes = self
                 .rows

@@ -28,10 +28,10 @@ use quorate_spawn::environment::{find_program, other_preloads};
 
 use crate::exit::CommandError;
 
-/// Turns a program that was started with `LD_PRELOAD` and `QUORATE_SCENARIO` into the equivalent
-/// `quorate run`, by executing this command again without `QUORATE_SCENARIO` and `QUORATE_OPTIONS`.
-/// A subcommand that starts programs is also executed again without them if the preload library is
-/// loaded, so that its children start no further clusters. In all other cases, does nothing.
+/// Executes this command again without `QUORATE_SCENARIO` and `QUORATE_OPTIONS`, if it stands in
+/// for a program. A subcommand that starts programs is also executed again without them if the
+/// preload library is loaded, so that its children start no further clusters. In all other cases,
+/// does nothing.
 pub(crate) fn consume_variables() -> Result<(), CommandError> {
     let scenario = env::var_os(variable(SCENARIO));
     if scenario.is_none() && env::var_os(variable(OPTIONS)).is_none() {
@@ -60,7 +60,6 @@ pub(crate) fn consume_variables() -> Result<(), CommandError> {
     // Tell the preload library that the variables were removed on purpose, or it would restore
     // them.
     command.env(variable(CONSUMED), "1");
-    // `exec` returns only if it has failed.
     Err(CommandError::internal(command.exec()))
 }
 
@@ -68,14 +67,10 @@ fn variable(name: &CStr) -> &OsStr {
     OsStr::from_bytes(name.to_bytes())
 }
 
-/// Returns whether `LD_PRELOAD` names Quorate's preload library.
 fn is_preloaded() -> bool {
     env::var_os("LD_PRELOAD").is_some_and(|list| list.to_string_lossy().contains(LIBRARY))
 }
 
-/// Builds the options for `quorate run` when a user has started a program with the variable
-/// `QUORATE_SCENARIO`, which is a shorthand for that command. They are `--scenario` with the file
-/// `scenario`, the defaults `-q` and `--libraries=quorate`, and the words of `QUORATE_OPTIONS`.
 fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
     if scenario.is_empty() {
         return Err(CommandError::usage(anyhow!(
@@ -108,9 +103,8 @@ fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
     Ok(options)
 }
 
-/// Chooses the name by which `quorate run` executes the user's program. Returns `name`, the
-/// program's original `argv[0]`, if looking that up in `PATH` finds the executable `file`.
-/// Otherwise returns `file`.
+/// Returns `name`, the program's original `argv[0]`, if looking that up in `PATH` finds the
+/// executable `file`. Otherwise returns `file`.
 fn program<'a>(file: &'a OsStr, name: &'a OsStr) -> &'a OsStr {
     let found = find_program(name, &env::var_os("PATH").unwrap_or("/bin:/usr/bin".into()));
     match found.and_then(std::fs::canonicalize) {

@@ -17,7 +17,7 @@
 //! `[main]`, or of a `[[program]]` that is marked as replaceable or stored in a find.
 //!
 //! In the code, the program after `--` is called *typed*, as opposed to the programs that are
-//! *stored* in a scenario. A *find* is a failing scenario that a search has written.
+//! *stored* in a scenario.
 
 use std::borrow::Cow;
 use std::ffi::OsString;
@@ -56,21 +56,17 @@ pub(crate) struct ProgramArguments {
     words: Vec<OsString>,
 }
 
-/// The command line of a program, and the node on which the program runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NodeCommand {
     pub(crate) node: NodeId,
     pub(crate) words: Vec<OsString>,
 }
 
-/// The programs that the command line starts, with the nodes on which they run.
 pub(crate) struct Placement {
-    /// The command line of the main program: the program after `--`, or else the scenario's
-    /// `[main]`. Empty if there is neither. A program that replaces a `[[program]]` is in the
-    /// scenario instead.
+    /// The command line of the main program, or empty if there is none. A typed program that
+    /// replaces a `[[program]]` is in the scenario instead.
     pub(crate) words: Vec<OsString>,
-    /// The program that the user has named after `--`, with its options `--node` and `--replace`,
-    /// or `None` if the command line has no such program.
+    /// The typed program with its options `--node` and `--replace`, if there is one.
     pub(crate) typed: Option<TypedProgram>,
     /// The node of the main program, or the first node if `--node` names several.
     pub(crate) node: NodeId,
@@ -82,15 +78,14 @@ pub(crate) struct Placement {
 }
 
 impl ProgramArguments {
-    /// Decides which programs run on which nodes. If the program after `--` replaces a
-    /// `[[program]]`, this function changes that entry in `scenario`. `recorded` is the node on
-    /// which the recording of `--replay` was made, which is then the default node.
+    /// If the typed program replaces a `[[program]]`, this function changes that entry in
+    /// `scenario`. `recorded` is the node on which the recording of `--replay` was made, which is
+    /// then the default node.
     pub(crate) fn place(
         &self,
         scenario: &mut Scenario,
         recorded: Option<NodeId>,
     ) -> anyhow::Result<Placement> {
-        // Resolve the nodes of `--node` and `--on`, and check that the cluster has them all.
         let known = scenario.nodes();
         let names = NodeNames::of_config(&scenario.config);
         let named = match &self.node {
@@ -110,7 +105,6 @@ impl ProgramArguments {
             node: named.first().copied(),
             replaces: self.replace.clone(),
         });
-        // Put the typed command into the `[[program]]` entries that it replaces.
         let replaced = self.replaced(scenario, typed, &named)?;
         for &index in &replaced {
             scenario.programs[index].words = typed.to_vec();
@@ -132,8 +126,6 @@ impl ProgramArguments {
         if is_list && words.is_empty() {
             bail!("--node: several nodes require a program, after --");
         }
-        // Take the node from `--node`, the recording or the scenario, in this order, or else the
-        // first node.
         let stored = scenario.main.as_ref().and_then(|main| main.node);
         let stored = stored.or(scenario.default_node);
         let node = named.first().copied().or(recorded).or(stored);
@@ -148,9 +140,9 @@ impl ProgramArguments {
         })
     }
 
-    /// Decides which of the scenario's `[[program]]` entries get `typed`, the program after `--`,
-    /// as their command, and returns their indices. `nodes` is the value of `--node`. If that names
-    /// other nodes than an entry has, the entry is kept, and `typed` runs in addition to it.
+    /// Returns the indices of the scenario's `[[program]]` entries that `typed` replaces. `nodes`
+    /// is the value of `--node`. If that names other nodes than an entry has, the entry is kept,
+    /// and `typed` runs in addition to it.
     fn replaced(
         &self,
         scenario: &Scenario,
@@ -161,7 +153,6 @@ impl ProgramArguments {
         if typed.is_empty() || programs.is_empty() {
             return Ok(Vec::new());
         }
-        // An entry can be replaced if `--node` is absent, or names exactly the nodes of the entry.
         let has_nodes = |index: &usize| nodes.is_empty() || nodes == programs[*index].nodes;
         let all = 0..programs.len();
         // A scenario that a user has written marks its replaceable programs. In a find, or with
@@ -191,10 +182,9 @@ impl ProgramArguments {
     }
 }
 
-/// Splits the words after the first `--` into the main program's command line and the further
-/// programs that `--on` places on nodes. For example, `--on 2 -- a --on 3 -- b -- c` runs `a` on
-/// node 2, `b` on node 3, and `c` as the main program. `on` is the value of the first `--on`, which
-/// precedes the words. Without it, all words belong to the main program.
+/// Splits the words after the first `--` into the main program's command line and the programs of
+/// `--on`. `on` is the value of the first `--on`, which precedes the words. Without it, all words
+/// belong to the main program.
 fn split_commands<'a>(
     words: &'a [OsString],
     on: Option<&str>,

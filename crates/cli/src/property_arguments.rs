@@ -1,5 +1,4 @@
-//! The arguments with which `run` and `search` define properties. A property is a shell command
-//! that must succeed at certain moments of a run, and so tests whether the programs do their job.
+//! The arguments with which `run` and `search` define properties.
 
 use std::path::Path;
 use std::time::Duration;
@@ -30,8 +29,7 @@ pub(crate) struct PropertyArguments {
 }
 
 impl PropertyArguments {
-    /// Returns the properties (shell commands that must succeed) of `--invariant`, `--progress` and
-    /// `--eventually`, without the properties of a scenario.
+    /// Returns the properties of the command line, without those of a scenario.
     pub(crate) fn given(&self) -> anyhow::Result<Properties> {
         if self.all_nodes && self.invariant.is_empty() && self.eventually.is_empty() {
             bail!("--all-nodes: requires --invariant or --eventually");
@@ -54,8 +52,7 @@ impl PropertyArguments {
     }
 
     /// Adds the properties of the command line, and `--within`, to `scenario`, whose commands run
-    /// in `directory`. If the scenario is a find (a failure that a search has stored), the new
-    /// properties replace their stored versions.
+    /// in `directory`. If the scenario is a find, the new properties replace their stored versions.
     pub(crate) fn add_to(
         &self,
         scenario: &mut Scenario,

@@ -27,8 +27,8 @@ pub(crate) struct RealArguments {
 }
 
 impl RealArguments {
-    /// Finds the corosync executable for `--real`, or returns `None` without that option. Fails if
-    /// the scenario has a key that only the simulation supports.
+    /// Returns `None` without `--real`. Fails if the scenario has a key that only the simulation
+    /// supports.
     pub(crate) fn corosync(&self, scenario: &Scenario) -> anyhow::Result<Option<Corosync>> {
         if !self.real {
             return Ok(None);
@@ -58,8 +58,8 @@ impl RealArguments {
     }
 }
 
-/// Saves the logs of real daemons, given as file names and contents, in a new temporary directory,
-/// and tells the user where they are.
+/// Saves `logs`, given as file names and contents, in a new temporary directory, and tells the user
+/// where they are.
 pub(crate) fn keep_logs(logs: &[(String, Vec<u8>)]) {
     let save = || {
         let directory = nix::unistd::mkdtemp(&std::env::temp_dir().join("corosync-logs-XXXXXX"))?;

@@ -61,15 +61,12 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// The pause between two attempts to connect to corosync.
 const RETRY: Duration = Duration::from_millis(100);
 
 /// The state of `quorate record`, which outlasts each connection to corosync.
 struct Recorder {
     options: Options,
     log: RecordingFile,
-    /// How often `quorate record` asks corosync for the members and their votes. It must poll,
-    /// because corosync sends no event for some changes.
     interval: Duration,
     /// A descriptor that is readable while SIGINT, SIGTERM or SIGHUP is pending.
     termination: SignalFd,
@@ -105,10 +102,10 @@ impl Recorder {
         }
     }
 
-    /// Connects to corosync, and records its events and votes until a termination signal arrives or
-    /// the connection fails. Sets `connected` to true after connecting, so that the caller tells
-    /// the user about the next outage. The error is an [`Error`] if the connection has failed, and
-    /// has another type if the recording cannot be written.
+    /// Records until a termination signal arrives or the connection fails. Sets `connected` to true
+    /// after connecting, so that the caller tells the user about the next outage. The error is an
+    /// [`Error`] if the connection has failed, and has another type if the recording cannot be
+    /// written.
     fn record_connection(&mut self, connected: &mut bool) -> anyhow::Result<()> {
         let (mut connections, node) = Connections::connect(&self.options)?;
         self.log.node = Some(node);
@@ -121,7 +118,6 @@ impl Recorder {
             while let Some(event) = connections.next_event()? {
                 self.log.write(event)?;
             }
-            // A corosync that does not answer in time is recorded as paused.
             let view = match connections.view() {
                 Err(Error::Ipc(IpcError::TimedOut)) => None,
                 view => Some(view?),
@@ -148,16 +144,15 @@ impl Recorder {
         Ok(())
     }
 
-    /// Returns whether SIGINT, SIGTERM or SIGHUP has arrived, which ends the recording. Consumes
-    /// that signal, and does not block.
+    /// Consumes a pending termination signal, and does not block.
     fn is_terminated(&self) -> anyhow::Result<bool> {
         let signal = self.termination.read_signal();
         Ok(signal?.is_some())
     }
 }
 
-/// Returns whether an error means that corosync refuses this user, or that the daemon is not
-/// trusted. Another attempt to connect would then be useless.
+/// Returns whether corosync refuses this user, or the daemon is not trusted. Another attempt to
+/// connect would then be useless.
 fn is_refusal(error: &Error) -> bool {
     use std::io::ErrorKind::PermissionDenied;
     match error {
@@ -169,7 +164,7 @@ fn is_refusal(error: &Error) -> bool {
     }
 }
 
-/// The file that `quorate record` writes. Each line has the time since the file was created.
+/// Each line of the file has the time since the file was created.
 struct RecordingFile {
     file: File,
     name: String,
@@ -195,8 +190,7 @@ impl RecordingFile {
         Ok(log)
     }
 
-    /// Appends an event as one line. The line is written immediately and in one piece, so that a
-    /// crash loses nothing.
+    /// The line is written immediately and in one piece, so that a crash loses nothing.
     fn write(&mut self, event: LogEvent) -> anyhow::Result<()> {
         let record = Record {
             at: self.began.elapsed(),

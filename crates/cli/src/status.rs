@@ -35,8 +35,6 @@ pub(crate) struct Arguments {
     locks: bool,
 }
 
-/// Runs `quorate status`: queries the local node and prints its view of the cluster. The exit
-/// status says whether the node is quorate.
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     let mut options = corosync_client::options()?;
     options.timeout = control::timeout();
@@ -70,7 +68,6 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     })
 }
 
-/// The bits of `votequorum_info.flags`, each with the name under which `quorate status` shows it.
 const FLAGS: [(u32, &str); 11] = [
     (VOTEQUORUM_INFO_TWONODE, "two_node"),
     (VOTEQUORUM_INFO_QUORATE, "quorate"),
@@ -85,7 +82,6 @@ const FLAGS: [(u32, &str); 11] = [
     (VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO, "qdevice_extra_info"),
 ];
 
-/// Returns the names of the bits that are set in a value of `votequorum_info.flags`.
 fn flags(bits: u32) -> Vec<&'static str> {
     let set = FLAGS.iter().filter(|(bit, _)| bits & bit != 0);
     set.map(|(_, name)| *name).collect()
@@ -95,28 +91,24 @@ fn flags(bits: u32) -> Vec<&'static str> {
 /// `quorate status --json`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Snapshot {
-    /// The `cluster_name` of corosync.conf, if the file has that key.
+    /// The `cluster_name` of corosync.conf.
     cluster: Option<String>,
-    /// The id of the local node, whose view this is.
+    /// The local node.
     node: u32,
-    /// The id of the ring (the present membership), in hexadecimal as corosync's tools print it.
+    /// The ring id, in hexadecimal as corosync's tools print it.
     ring: String,
     quorate: bool,
     expected_votes: u32,
-    /// The highest expected votes of any member, as votequorum reports them.
     highest_expected: u32,
     total_votes: u32,
-    /// The number of votes that the cluster needs to be quorate.
     quorum: u32,
     flags: Vec<&'static str>,
     nodes: Vec<Node>,
     qdevice: Option<Qdevice>,
-    /// The processes and locks of libncssdk, which are queried only for `--locks`.
     #[serde(skip_serializing_if = "Option::is_none")]
     ncssdk: Option<LockGroup>,
 }
 
-/// A node of the cluster, as the local node sees it.
 #[derive(Debug, Serialize)]
 struct Node {
     id: u32,
@@ -168,8 +160,7 @@ struct Qdevice {
 }
 
 impl Snapshot {
-    /// Asks corosync for the membership, the votes and the names of the nodes. Leaves the network
-    /// links and the locks of libncssdk unknown, because they need other connections.
+    /// Leaves the links and the locks of libncssdk unknown, because they need other connections.
     pub(crate) fn take(votequorum: &VoteQuorum, cmap: &Cmap) -> Result<Self, Error> {
         let mut nodes = configured_nodes(cmap)?;
         let cluster = text(cmap, "totem.cluster_name")?;
@@ -208,9 +199,8 @@ impl Snapshot {
         })
     }
 
-    /// Asks corosync for the state of its network links to each other node, and adds that to the
-    /// snapshot. An error only leaves the links unknown. In particular, `Cfg` refuses to send the
-    /// request to an old corosync, which would crash.
+    /// An error only leaves the links unknown. In particular, `Cfg` refuses to send the request to
+    /// an old corosync, which would crash.
     fn add_links(&mut self, options: &Options) {
         let Ok(cfg) = Cfg::connect(options) else {
             return;
@@ -231,7 +221,6 @@ impl Snapshot {
         }
     }
 
-    /// Returns the snapshot as the page that `quorate status` and `quorate watch` show.
     pub(crate) fn page(&self) -> Page {
         let (style, quorate) = if self.quorate {
             (GOOD, "QUORATE")
@@ -261,7 +250,6 @@ impl Snapshot {
         }
     }
 
-    /// Returns the line of the page that describes one node.
     fn row(&self, node: &Node) -> Row {
         let name = node.name.as_deref().unwrap_or("-");
         let local = if node.id == self.node { " (local)" } else { "" };
@@ -297,7 +285,7 @@ fn serialize_state<S: serde::Serializer>(state: &NodeState, to: S) -> Result<S::
     to.serialize_str(state_name(*state))
 }
 
-/// Returns the value of a cmap key, or `None` if the key is missing or not a string.
+/// Returns `None` if the key is missing or not a string.
 fn text(cmap: &Cmap, key: &str) -> Result<Option<String>, Error> {
     Ok(match cmap.get(key)? {
         Some(Value::Text(text)) => Some(text),

@@ -17,9 +17,8 @@ use quorate_scenario::{Check, CommandResult, Verdict};
 const WHITE_SPACE: [(char, &str, &str); 2] =
     [('\n', "\u{2028}", "&#10;"), ('\t', "\u{2029}", "&#9;")];
 
-/// Returns the captured output that a TAP or JUnit report shows with one test case (`check`): that
-/// of the case's shell command if it has one, or else, if the case has failed, that of the run's
-/// programs.
+/// Returns the output of the check's command if it has one, or else, if the check has failed, the
+/// output of the run's programs.
 fn output_of<'a>(verdict: &'a Verdict, check: &'a Check) -> Option<&'a str> {
     match &check.command {
         Some(command) => Some(&command.output),
@@ -27,8 +26,7 @@ fn output_of<'a>(verdict: &'a Verdict, check: &'a Check) -> Option<&'a str> {
     }
 }
 
-/// Formats a verdict in the Test Anything Protocol. The version is 13, because the `prove` of
-/// Debian 12 refuses version 14.
+/// The version is 13, because the `prove` of Debian 12 refuses version 14.
 pub(crate) fn tap(verdict: &Verdict) -> String {
     let mut tap = format!(
         "TAP version 13\n# {}, seed {}\n1..{}\n",
@@ -72,8 +70,7 @@ pub(crate) fn tap(verdict: &Verdict) -> String {
     tap
 }
 
-/// Formats a verdict as a JUnit XML document. The duration of each test case is the virtual time
-/// since the previous check.
+/// The duration of each test case is the virtual time since the previous check.
 pub(crate) fn junit(verdict: &Verdict) -> String {
     let name = xml_text(&verdict.name);
     let mut suite = TestSuite::new(&name);
@@ -115,8 +112,8 @@ pub(crate) fn junit(verdict: &Verdict) -> String {
     })
 }
 
-/// Prepares a text for the JUnit report: escapes control characters, and replaces line breaks and
-/// tabs by the placeholders of [`WHITE_SPACE`], so that they survive in the XML.
+/// Escapes control characters, and replaces line breaks and tabs by the placeholders of
+/// [`WHITE_SPACE`].
 fn xml_text(text: &str) -> String {
     let [(line_break, line_mark, _), (tab, tab_mark, _)] = WHITE_SPACE;
     let lines: Vec<_> = text.split(line_break).map(escape).collect();

@@ -70,14 +70,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
 }
 
 impl Arguments {
-    /// Reads the log into a timeline, which can be drawn as text or SVG.
     fn timeline(&self) -> anyhow::Result<Timeline> {
         let mut builder = Builder::new(self.shown()?);
         files::read_log(&self.log, |line, _| Ok(builder.add(&line.record)?))?;
         Ok(builder.finish(&self.title()))
     }
 
-    /// Reads the log, and returns the HTML page for `--html`.
     fn page(&self) -> anyhow::Result<String> {
         let mut page = html::Page::new(self.shown()?);
         files::read_log(&self.log, |line, _| {
@@ -95,7 +93,6 @@ impl Arguments {
             .into_owned()
     }
 
-    /// Returns the period of the log that `--since` and `--until` select.
     fn shown(&self) -> anyhow::Result<RangeInclusive<Duration>> {
         let shown = self.since.unwrap_or_default()..=self.until.unwrap_or(Duration::MAX);
         if shown.is_empty() {
@@ -104,9 +101,6 @@ impl Arguments {
         Ok(shown)
     }
 
-    /// Returns the width, the character set and the colors with which the timeline is drawn as
-    /// text. They follow the terminal and the locale, unless `--width`, `--ascii` or `--color` is
-    /// given.
     fn style(&self) -> Style {
         let set = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(set);

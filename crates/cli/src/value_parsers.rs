@@ -9,11 +9,11 @@ use quorate_scenario::find_files;
 use quorate_scenario::is_empty_command;
 use quorate_scenario::parse_time;
 
-/// The longest timeout that an option accepts, in seconds.
+/// The longest timeout that an option accepts.
 const MAX_SECONDS: u64 = 1_000_000_000_000;
 
-/// Returns a parser for a path. If the path is the directory of a find (a failure that a search has
-/// stored), the parser returns the file `name` in that directory.
+/// Returns a parser for a path. If the path is the directory of a find, the parser returns the file
+/// `name` in that directory.
 pub(crate) fn file_of_find(name: &'static str) -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().map(move |path| find_files::resolve(&path, name))
 }
@@ -51,8 +51,7 @@ pub(crate) fn interval(text: &str) -> anyhow::Result<Duration> {
     time.context("expected a time like 500ms or 2s, from 10ms to 1h")
 }
 
-/// Parses the shell command of an option such as `--check` or `--invariant`, whose exit status
-/// decides whether a test passes. An empty command is refused, because it would always succeed.
+/// An empty command is refused, because it would always succeed.
 pub(crate) fn command(text: &str) -> Result<String, &'static str> {
     if is_empty_command(text) {
         return Err("expected a shell command");

@@ -212,8 +212,8 @@ impl<L: Link> Cfg<L> {
         self.with_link_status(|links| links.iter().map(texts).collect())
     }
 
-    /// Asks for the name and state of each of the local node's links like [`Self::link_status`],
-    /// but lends them to `read` instead of copying them.
+    /// Works like [`Self::link_status`], but lends the names and states to `read` instead of
+    /// copying them.
     ///
     /// # Errors
     ///
@@ -246,8 +246,7 @@ impl<L: Link> Cfg<L> {
         self.with_node_status(node.into().0, |reply| reply.into())
     }
 
-    /// Asks for the state of the links to a node like [`Self::node_status`], but lends the reply to
-    /// `read` instead of copying it.
+    /// Works like [`Self::node_status`], but lends the reply to `read` instead of copying it.
     ///
     /// # Errors
     ///
@@ -284,8 +283,8 @@ impl<L: Link> Cfg<L> {
         })
     }
 
-    /// Asks for a node's addresses like [`Self::node_addresses`], but lends the address family and
-    /// the raw addresses to `read`.
+    /// Works like [`Self::node_addresses`], but lends the address family and the raw addresses to
+    /// `read`.
     ///
     /// # Errors
     ///
@@ -369,8 +368,7 @@ impl<L: Link> Cfg<L> {
         self.track_start(0)
     }
 
-    /// Subscribes to attempts to shut corosync down like [`Self::track`], but also sends the flags
-    /// of a C program, which corosync ignores.
+    /// Works like [`Self::track`], but also sends the flags of a C program, which corosync ignores.
     ///
     /// # Errors
     ///

@@ -72,10 +72,7 @@ Examples:
   quorate check --watchdog 30s --scenarios rows corosync.conf
   quorate check --json corosync.conf | jq '.failures.cases[] | select(.quorate | length > 1)'";
 
-/// Runs `quorate check`: analyses the corosync.conf, writes the scenarios of `--scenarios`, and
-/// prints the report as text or JSON.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
-    // Read the input files, and collect the options that affect the analysis.
     let question = Question {
         hosts: arguments.hosts.as_deref().map(read).transpose()?,
         file: read(&arguments.file.clone().map_or_else(installed_file, Ok)?)?,
@@ -84,14 +81,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         down: arguments.down.clone(),
         watchdog: arguments.watchdog,
     };
-    // Analyse the file. A file that corosync would refuse is a result, and not an error here.
+    // A file that corosync would refuse is a result, and not an error here.
     let (machine, warnings) = question.machine();
     warnings.iter().for_each(output::warn);
     let verdict = Assessment::new(&question, &machine).map_err(|error| match error {
         CheckError::OldFile(_) | CheckError::Down(_) => CommandError::usage(error),
         CheckError::Simulation(_) => CommandError::new(error, Exit::Failure),
     })?;
-    // Write the scenario files with which the user can replay what the report describes.
     match &arguments.scenarios {
         Some(directory) if verdict.has_scenarios() => {
             write_scenarios(directory, &question, &verdict).map_err(|error| {
@@ -106,7 +102,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     } else {
         output::print_text(&report::report(&verdict, arguments.color.is_on()))?;
     }
-    // A risky configuration changes the exit status only with `--strict`.
     Ok(if !verdict.valid {
         Exit::Refused
     } else if arguments.strict && !verdict.is_safe() {
@@ -116,8 +111,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     })
 }
 
-/// Reads a corosync.conf or hosts file that is to be checked. A file that cannot be read counts as
-/// an invalid argument.
 fn read(path: &Path) -> Result<SourceFile, CommandError> {
     let name = path.display().to_string();
     match quorate_conf::input::bytes(path) {
@@ -126,8 +119,8 @@ fn read(path: &Path) -> Result<SourceFile, CommandError> {
     }
 }
 
-/// Returns the path of this machine's corosync.conf. On Proxmox the original is in `/etc/pve`,
-/// where only root can read it, and other users get the copy in `/etc/corosync`.
+/// On Proxmox the original corosync.conf is in `/etc/pve`, where only root can read it. Other users
+/// get the copy in `/etc/corosync`.
 fn installed_file() -> Result<PathBuf, CommandError> {
     let [proxmox, plain] = ["/etc/pve/corosync.conf", "/etc/corosync/corosync.conf"];
     let found = [proxmox, plain]

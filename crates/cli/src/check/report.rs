@@ -10,7 +10,6 @@ use quorate_check::{
 use quorate_conf::{Advice, escape};
 use quorate_timeline::text::{Text, plural, wrap};
 
-/// The number of columns at which the list items of the report are wrapped.
 const WIDTH: usize = 80;
 /// The maximum number of items in each list of errors, changes, advice or notes. The rest is only
 /// counted.
@@ -18,16 +17,15 @@ const SHOWN: usize = 20;
 /// The widths of the four columns in the table of failures, without the spaces between them.
 const COLUMNS: [usize; 4] = [35, 19, 16, 6];
 
-/// The ANSI code for green text, which marks good news in the report.
+/// Green.
 const GOOD: &str = "32";
-/// The ANSI code for yellow text, which marks risks and uncertain results.
+/// Yellow.
 const WARNING: &str = "33";
-/// The ANSI code for bold red text, which marks errors and weaknesses.
+/// Bold red.
 const BAD: &str = "1;31";
-/// The ANSI code for bold text, which marks the titles of sections and columns.
+/// Bold.
 const TITLE: &str = "1";
 
-/// Returns the ANSI color for the effect that a failure has on the cluster.
 fn color(effect: Effect) -> &'static str {
     match effect {
         Effect::None => GOOD,
@@ -36,15 +34,14 @@ fn color(effect: Effect) -> &'static str {
     }
 }
 
-/// The text of `quorate check` while it is being built, with or without colors.
 struct Report {
     text: Text,
     has_colors: bool,
 }
 
 impl Report {
-    /// Appends one line to the report. Each of its `parts` is an ANSI color code, or an empty
-    /// string for no color, and a piece of text.
+    /// Appends one line. Each of its `parts` is an ANSI color code, or an empty string for no
+    /// color, and a piece of text.
     fn line(&mut self, parts: &[(&str, String)]) {
         let parts = parts.iter().map(|(color, part)| {
             let color = if self.has_colors { *color } else { "" };
@@ -63,23 +60,18 @@ impl Report {
         for line in wrap(&escape(text).replace(" -", "\0-"), WIDTH - indent.len()) {
             let line = line.replace('\0', " ");
             self.line(&[
-                // Only the first line shows the mark. Later lines get spaces instead.
                 (color, std::mem::replace(&mut mark, indent.clone())),
                 ("", line),
             ]);
         }
     }
 
-    /// Appends a blank line and the title of a section.
     fn title(&mut self, title: &str) {
         self.line(&[]);
         self.line(&[(TITLE, title.to_owned())]);
     }
 }
 
-/// Formats the result of analysing a corosync.conf as the text that `quorate check` prints. It has
-/// the file's errors, a summary of the cluster, advice, and a table of what each failure would do
-/// to quorum.
 pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
     let mut report = Report {
         text: Text::default(),
@@ -89,8 +81,7 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
     if let Some(edit) = &verdict.edit {
         report.edit(edit);
     }
-    // Describe the cluster. A file that is refused can still have a summary, which then holds for
-    // corosync 2.
+    // A file that is refused can still have a summary, which then holds for corosync 2.
     if !verdict.summary.is_empty() {
         let name = verdict.cluster_name.as_deref().unwrap_or("without a name");
         let version = if verdict.valid {
@@ -103,8 +94,7 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
     report.statements(&verdict.summary);
     report.advice("Advice", (WARNING, "!"), &verdict.advice);
     report.advice("Notes", ("", "-"), &verdict.notes);
-    // The table has a row for each kind of failure: who keeps quorum, who runs without it, and for
-    // how long corosync delivers no messages.
+    // The column "Stall" says for how long corosync delivers no messages.
     if !verdict.rows.is_empty() {
         report.line(&[]);
         report.table_line(TITLE, ["Failure", "Quorate", "Without quorum", "Stall"]);
@@ -124,9 +114,6 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
 }
 
 impl Report {
-    /// Appends a list of findings about the checked cluster, such as which failures it survives. A
-    /// strength is marked with `+`, a weakness with `!`, an uncertain result with `?`, and a plain
-    /// fact not at all.
     fn statements(&mut self, statements: &[Statement]) {
         for statement in statements {
             let (color, mark) = match statement.sign {
@@ -139,8 +126,7 @@ impl Report {
         }
     }
 
-    /// Appends the sections that compare corosync.conf with its older version in `--from`: each
-    /// changed key with what a reload would do to it, and the steps that apply the changes safely.
+    /// Appends the sections for `--from`.
     fn edit(&mut self, edit: &EditVerdict) {
         self.title(&format!("Changes from {}", edit.from));
         // A single change that corosync refuses keeps a reload from applying the others.
@@ -148,7 +134,6 @@ impl Report {
             .changes
             .iter()
             .any(|change| change.reload == ReloadEffect::Refused);
-        // List each changed key with the effect that a reload has on it.
         for change in edit.changes.iter().take(SHOWN) {
             let (color, mark, effect) = match change.reload {
                 ReloadEffect::Applied if is_refused => (
@@ -167,7 +152,7 @@ impl Report {
             self.item("", " ", "none");
         }
         self.more(edit.changes.len());
-        // Name the procedure in the title. The warnings that must be read first precede its steps.
+        // The warnings that must be read first precede the steps.
         let what = match edit.procedure {
             Procedure::Nothing => "nothing",
             Procedure::Reload => "reload",
@@ -180,7 +165,6 @@ impl Report {
         self.title(&format!("What to do: {what}"));
         let (precautions, rest) = edit.precautions_and_rest();
         self.statements(&precautions);
-        // Only the first line of a step shows its number. Further lines are aligned below it.
         for (number, step) in (1..).zip(&edit.steps) {
             let mut mark = format!("{number}.");
             for line in step.lines() {
@@ -191,8 +175,6 @@ impl Report {
         self.statements(&rest);
     }
 
-    /// Appends the line that says whether corosync accepts the file, and then the errors in the
-    /// file.
     fn errors(&mut self, verdict: &Assessment) {
         let Assessment { file, errors, .. } = verdict;
         let (color, text) = if verdict.valid {
@@ -213,8 +195,6 @@ impl Report {
                 self.line(&[(BAD, format!("{file}: {text}"))]);
             }
         }
-        // List each error as `LINE:COLUMN: REASON`, followed by corosync's own message if it has
-        // one.
         for error in errors.iter().take(SHOWN) {
             let place = [error.line, error.column].map(|n| n.unwrap_or(0).to_string());
             self.item(BAD, &format!("{}:", place.join(":")), &error.reason);
@@ -235,8 +215,7 @@ impl Report {
         }
     }
 
-    /// Appends the line "and N more" to a list that was cut off after `SHOWN` entries. `items` is
-    /// the list's full length. Does nothing if the whole list was shown.
+    /// Appends the line "and N more" if a list was cut off. `items` is the list's full length.
     fn more(&mut self, items: usize) {
         if items > SHOWN {
             self.item(
@@ -247,9 +226,7 @@ impl Report {
         }
     }
 
-    /// Appends a titled section with advice or notes about keys of corosync.conf, unless `items` is
-    /// empty. Each item begins with `mark` in `color`, and is followed by the drawbacks of taking
-    /// the advice.
+    /// Appends a section of advice or notes, unless `items` is empty.
     fn advice(&mut self, title: &str, (color, mark): (&str, &str), items: &[Advice]) {
         if !items.is_empty() {
             self.title(title);
@@ -271,13 +248,9 @@ impl Report {
         self.more(items.len());
     }
 
-    /// Appends a row to the table of failures. The row takes as many lines as its longest wrapped
-    /// cell.
     fn table_line(&mut self, color: &str, cells: [&str; 4]) {
-        // Wrap each cell, and then print one line of every cell at a time until all are used up.
         let mut columns =
             [0, 1, 2, 3].map(|column| wrap(cells[column], COLUMNS[column]).into_iter());
-        // The first column's continuation lines are indented by one space.
         let mut indent = "";
         loop {
             let line = columns.each_mut().map(Iterator::next);

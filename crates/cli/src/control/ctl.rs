@@ -1,4 +1,4 @@
-//! `quorate ctl`: controls a *served* cluster, which is a test cluster that `quorate serve` runs.
+//! `quorate ctl`: controls a served cluster.
 //!
 //! Each subcommand becomes a request on the cluster's control socket. Most requests carry an
 //! [`Operation`], so they have the same effect as the corresponding step of a scenario.
@@ -48,8 +48,6 @@ Examples:
   quorate ctl do 'set_votes = { node = 2, votes = 3, on = 1 }'
   quorate ctl status --json | jq '.nodes[] | select(.quorate) | .id'";
 
-/// Runs `quorate ctl`: connects to the selected cluster, and carries out the subcommand there. Only
-/// `list` needs no cluster.
 pub(crate) fn ctl(arguments: &Ctl) -> Result<Exit, CommandError> {
     if let Command::List = arguments.command {
         // List only the clusters that answer, because a server that was killed leaves its directory
@@ -71,9 +69,8 @@ pub(crate) fn ctl(arguments: &Ctl) -> Result<Exit, CommandError> {
     })
 }
 
-/// Implements `quorate ctl stop`: stops the test cluster, and prints the failures and warnings that
-/// it has collected, such as crashed programs. This command does the printing, because a server in
-/// the background has no terminal.
+/// Stops the cluster, and prints the failures and warnings that it has collected. This command does
+/// the printing, because a server in the background has no terminal.
 fn stop(client: Client) -> Result<Exit, CommandError> {
     // Only a decisive failure, such as a crash or a failed expectation, fails this command. A
     // script may provoke other failures on purpose, so they are only warnings.
@@ -109,17 +106,12 @@ fn command_line() -> String {
     words.trim_end().to_owned()
 }
 
-/// Translates a subcommand of `quorate ctl` into a request, sends that to the cluster, and waits
-/// for the reply. `list` and `stop` are handled elsewhere.
 fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
-    // Build the request. Most subcommands stand for an operation of a scenario, with the node names
-    // resolved to ids.
     let mut nodes = NodeResolver(&mut client);
     let change = |operation| Request::from(&operation);
     let request = match command {
         Command::List | Command::Stop => unreachable!("they have their own functions"),
-        // Only `status` prints a reply. Its JSON also has the old key names, which scripts may
-        // read.
+        // The JSON also has the old key names, which scripts may read.
         Command::Status { json } => {
             let status = client.status(ALL_EVENTS)?;
             if *json {
@@ -177,7 +169,6 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             on: on.as_ref().map(|on| nodes.one(on)).transpose()?,
         })),
         &Command::Setexpected { votes, ref on } => {
-            // Without `--on`, the first node that is up makes the request.
             let node = match on {
                 Some(node) => nodes.one(node)?,
                 None => {
@@ -199,7 +190,6 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
                 Device::Unregister => DeviceAction::Unregister,
             },
         })),
-        // This command reads the file, and the request carries its content to the cluster.
         Command::Reload { file } => {
             let text = quorate_conf::input::bytes(file);
             let text = text.map_err(CommandError::usage)?;
@@ -255,13 +245,12 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
     }
 }
 
-/// Converts the nodes on the command line, given as ids or names, to node ids. Asks the cluster for
-/// its node names only if an argument cannot be parsed without them.
+/// Converts the nodes on the command line, given as ids or names, to node ids.
 struct NodeResolver<'a>(&'a mut Client);
 
 impl NodeResolver<'_> {
-    /// Parses node arguments with `read`. The first attempt knows no node names, which is enough
-    /// for ids. If it fails, this function asks the cluster for the names, and calls `read` again.
+    /// The first call of `read` knows no node names, which is enough for ids. If it fails, `read`
+    /// is called again with the cluster's names.
     fn read<T>(
         &mut self,
         read: impl Fn(&NodeNames) -> Result<T, quorate_scenario::NodeNameError>,
@@ -272,7 +261,6 @@ impl NodeResolver<'_> {
         })
     }
 
-    /// Returns the id of the single node that an argument names, such as `2` or a host name.
     fn one(&mut self, word: &str) -> Result<NodeId, CommandError> {
         self.read(|names| names.node(word).map(NodeId))
     }
@@ -284,8 +272,7 @@ impl NodeResolver<'_> {
         self.read(|names| words.iter().map(|word| list(names, word)).collect())
     }
 
-    /// Returns the ids of all nodes that a subcommand's arguments name. For example, `1 3-5` gives
-    /// 1, 3, 4 and 5.
+    /// For example, the arguments `1 3-5` give 1, 3, 4 and 5.
     fn all(&mut self, list: &ctl_commands::Nodes) -> Result<Vec<NodeId>, CommandError> {
         Ok(self.lists(&list.nodes)?.concat())
     }

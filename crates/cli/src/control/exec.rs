@@ -86,8 +86,8 @@ fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf,
     })
 }
 
-/// Runs `quorate exec`: starts the user's program on a node of a running cluster, and returns the
-/// program's exit status. `ignores_interrupt` says whether the caller has ignored SIGINT.
+/// Returns the program's exit status. `ignores_interrupt` says whether this command was started
+/// with SIGINT ignored.
 pub(crate) fn exec(arguments: &Exec, ignores_interrupt: bool) -> Result<Exit, CommandError> {
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = cluster_directory(&run_dir);
@@ -95,15 +95,13 @@ pub(crate) fn exec(arguments: &Exec, ignores_interrupt: bool) -> Result<Exit, Co
     // Inside a `quorate run`, the run has already confined all its programs together, and itself
     // reports the programs that the preload library could not be loaded into.
     let not_preloaded = (!is_run(cluster)).then(|| {
-        // A private node, which is one with its own namespaces, needs no confinement: no abstract
-        // socket of the machine is reachable from its network namespace.
+        // A private node needs no confinement: no abstract socket of the machine is reachable from
+        // its network namespace.
         if !is_private(&run_dir) {
             arguments.confinement.apply();
         }
         NotPreloaded::from_now(cluster)
     });
-    // With the hidden option `--in-place`, the program replaces this process, and has `name` as its
-    // `argv[0]`.
     if let Some(name) = &arguments.in_place {
         let status = entry.run_in_place(name, &arguments.words);
         return status
@@ -133,8 +131,6 @@ pub(crate) fn exec(arguments: &Exec, ignores_interrupt: bool) -> Result<Exit, Co
     })
 }
 
-/// Runs `quorate env`: prints the variables that connect programs to a node, as `export` lines for
-/// a shell or as JSON.
 pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
     let node = arguments.node.as_ref().or(arguments.option.as_ref());
     let run_dir = run_dir(&arguments.cluster, node)?;
@@ -142,7 +138,7 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
         output::print_bytes(cluster_directory(&run_dir).as_os_str().as_encoded_bytes())?;
         return Ok(Exit::Success);
     }
-    // Variables are not enough to reach a node that runs a real corosync.
+    // Variables are not enough to reach a real node.
     if real::is_real(&run_dir) {
         return Err(CommandError::usage(anyhow!(
             "a running process cannot enter a real node; 'quorate exec' starts one there"
@@ -151,8 +147,6 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
     // The shell outlives this command, so the path of the preload library must stay valid.
     let library = preload::lasting_library().map_err(anyhow::Error::from)?;
     let variables = environment::of_node(&run_dir, &library);
-    // Warn of what variables cannot do: keep the shell away from this machine's real corosync, and
-    // move it into the node's namespaces.
     if !run_dir.parent().is_some_and(is_run) {
         warn_about_shell();
     }

@@ -43,7 +43,6 @@ pub(crate) struct ClusterSelection {
 }
 
 impl ClusterSelection {
-    /// Returns whether the command line names the cluster by `--name`.
     pub(crate) fn is_named(&self) -> bool {
         self.name.is_some()
     }
@@ -66,14 +65,12 @@ impl ClusterSelection {
     }
 }
 
-/// Returns the directory of a cluster, given the directory of one of its nodes.
 fn cluster_directory(run_dir: &Path) -> &Path {
     run_dir.parent().unwrap_or(run_dir)
 }
 
-/// Returns whether the test cluster whose files are in `directory` was started by `quorate run`,
-/// rather than by `quorate serve`. The path shows this, because only the directories of
-/// `quorate serve` are named after their cluster.
+/// Returns whether `directory` belongs to a `quorate run`. Only the directories of served clusters
+/// are named after their cluster.
 fn is_run(directory: &Path) -> bool {
     ClusterName::of_directory(directory).is_none()
 }
@@ -83,8 +80,6 @@ pub(crate) fn timeout() -> Option<Duration> {
     timeout_or(TIMEOUT)
 }
 
-/// Returns how long to wait for a reply: the time that `QUORATE_TIMEOUT_MS` sets, or else
-/// `default`.
 fn timeout_or(default: Duration) -> Option<Duration> {
     let options = Options::from_environment().ok();
     options

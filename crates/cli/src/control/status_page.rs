@@ -16,10 +16,8 @@ use crate::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
 /// counted.
 const MAX_FAILURES: usize = 3;
 
-/// Builds the page that shows a test cluster's `status` to the user: a summary, a row for each
-/// node, and the recent events.
 pub(crate) fn page(status: &Status) -> Page {
-    // Collect the programs of each node. A program with several connections is listed once.
+    // A program with several connections is listed once.
     let mut programs: BTreeMap<u32, Vec<String>> = BTreeMap::new();
     for connection in &status.connections {
         let programs = programs.entry(connection.node).or_default();
@@ -28,20 +26,17 @@ pub(crate) fn page(status: &Status) -> Page {
             programs.push(name);
         }
     }
-    // The first column fits the longest node id, and at least its heading "node".
     let ids = status.nodes.iter().map(|node| node.id.to_string().len());
     let width = ids.max().unwrap_or(0).max(4);
     let rows = status.nodes.iter().map(|node| {
         let programs = programs.get(&node.id).map(|names| names.join(" "));
         row(node, width, &programs.unwrap_or_default())
     });
-    // An event that belongs to no node is attributed to the cluster.
     let events = status.events.iter().map(|event| {
         let node = event.node.map(|node| format!("node {node}"));
         let place = node.unwrap_or_else(|| "cluster".to_owned());
         format!("{:>18} {place:<10} {}", seconds(event.time_us), event.text)
     });
-    // The title says how virtual time advances. At speed 0 it does so only on request.
     let pace = match status.speed {
         0.0 => "on request".to_owned(),
         1.0 => "with real time".to_owned(),
@@ -61,13 +56,10 @@ pub(crate) fn page(status: &Status) -> Page {
     }
 }
 
-/// Formats a time in microseconds as seconds, as in `12.345678 s`.
 fn seconds(time_us: u64) -> String {
     format!("{}.{:06} s", time_us / 1_000_000, time_us % 1_000_000)
 }
 
-/// Returns `NAME(PID)` for the process of a connection, or only the process id if the name is
-/// unknown.
 fn program_name(connection: &Connection) -> String {
     match connection.program.as_str() {
         "" => connection.process.to_string(),
@@ -75,11 +67,8 @@ fn program_name(connection: &Connection) -> String {
     }
 }
 
-/// Returns the lines that the status page shows above its table of nodes: the number of quorate
-/// nodes, the partitions, the scenario's remaining steps and the failures.
 fn summary(status: &Status) -> Vec<(Style, String)> {
-    // The first line counts the nodes, and is good news if any node is quorate. A paused or leaving
-    // node counts as up.
+    // A paused or leaving node counts as up.
     let up = status
         .nodes
         .iter()
@@ -99,8 +88,6 @@ fn summary(status: &Status) -> Vec<(Style, String)> {
         let text = format!("{} steps of the scenario remain", status.steps_left);
         summary.push((PLAIN, text));
     }
-    // Last come the errors: of the event log, the first few failed expectations with a count of the
-    // rest, and violated invariants.
     let mut errors: Vec<String> = status.log_error.iter().cloned().collect();
     let failures = status.failures.iter().take(MAX_FAILURES);
     errors.extend(failures.map(|failure| format!("FAILED: {failure}")));
@@ -118,8 +105,7 @@ fn summary(status: &Status) -> Vec<(Style, String)> {
     summary
 }
 
-/// Returns one node's row in the table of the status page. `width` is the width of the column with
-/// the node ids, and `programs` lists the programs that are connected to the node.
+/// `width` is the width of the column with the node ids.
 fn row(node: &NodeStatus, width: usize, programs: &str) -> Row {
     let (id, running) = (node.id, node.running.as_str());
     if node.state() == DaemonState::Down {

@@ -15,7 +15,6 @@ use quorate_spawn::embedded::EXPORT_LIST;
 
 use super::manifest::Manifest;
 
-/// The kind and the content of a file that `quorate export` writes.
 pub(super) enum Content {
     Text(String),
     Executable(Vec<u8>),
@@ -23,7 +22,6 @@ pub(super) enum Content {
     Link(&'static str),
 }
 
-/// A file that `quorate export` writes: its path and its content.
 pub(super) struct Entry {
     /// The path of the file, relative to the directory of the export.
     name: String,
@@ -42,9 +40,9 @@ impl Entry {
         Self::new(directory, file, Content::Text(text.to_owned()))
     }
 
-    /// Returns whether the existing `file` is just as an earlier `quorate export` wrote it,
-    /// according to that export's list of files, `manifest`. If this entry is a symbolic link, a
-    /// copy of the link's target counts too, because `cp -rL` and zip turn links into copies.
+    /// Returns whether `file` is unchanged since the export that wrote `manifest`. If this entry is
+    /// a symbolic link, a copy of the link's target counts too, because `cp -rL` and zip turn links
+    /// into copies.
     fn is_listed(&self, manifest: &Manifest, file: &Path) -> bool {
         manifest.describes(&self.name, file)
             || matches!(self.content, Content::Link(target) if manifest.describes(&format!("lib/{target}"), file))
@@ -52,9 +50,8 @@ impl Entry {
 }
 
 impl Content {
-    /// Returns the exported file's bytes, or for a symbolic link the name of its target. The export
-    /// stores their size and checksum, so that a later export can tell whether the file has
-    /// changed.
+    /// Returns what the manifest's checksum covers, which for a symbolic link is the name of its
+    /// target.
     fn bytes(&self) -> &[u8] {
         match self {
             Self::Text(text) => text.as_bytes(),
@@ -63,8 +60,7 @@ impl Content {
         }
     }
 
-    /// Returns whether the path `file` already has this content, so that the export need not write
-    /// it.
+    /// Returns whether `file` already has this content.
     fn is_in(&self, file: &Path) -> bool {
         match self {
             Self::Text(_) | Self::Executable(_) => {
@@ -76,7 +72,7 @@ impl Content {
         }
     }
 
-    /// Creates a new file or symbolic link with this content. Fails if the path exists.
+    /// Fails if the path exists.
     fn create(&self, file: &Path) -> io::Result<()> {
         let create = |mode| {
             File::options()
@@ -93,14 +89,13 @@ impl Content {
     }
 }
 
-/// Writes the files of an export, and a new manifest that lists them, into the directory `root`.
-/// Fails without changing any file if an entry would overwrite a file of the user.
+/// Writes the entries and a new manifest into `root`.
 pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
     let manifest_file = root.join("lib").join(EXPORT_LIST);
     let earlier = Manifest::read(&manifest_file).ok_or_else(|| conflict(&manifest_file))?;
 
-    // First find the files that must be written, and fail if one of them is the user's. A path is
-    // ours if nothing exists there, or if an earlier export has written its present content.
+    // A path is ours if nothing exists there, or if an earlier export has written its present
+    // content.
     let mut manifest = Manifest::new();
     let mut outdated = Vec::new();
     for entry in entries {
@@ -118,8 +113,6 @@ pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
         }
     }
 
-    // Then write all new contents under temporary names, and rename them only when all are
-    // complete.
     let mut staged = Vec::new();
     for entry in outdated {
         staged.push(StagedFile::write(root.join(&entry.name), &entry.content)?);
@@ -129,7 +122,6 @@ pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
     staged.into_iter().try_for_each(StagedFile::publish)
 }
 
-/// Returns the error for an existing file that the export must not overwrite.
 fn conflict(file: &Path) -> anyhow::Error {
     anyhow!(
         "{} is not an unchanged file of an earlier export, so nothing was written; move that file, or choose another directory",
@@ -159,7 +151,6 @@ impl StagedFile {
         Ok(staged)
     }
 
-    /// Renames the file to its final name, which replaces an older version atomically.
     fn publish(self) -> anyhow::Result<()> {
         fs::rename(&self.temporary, &self.file).with_context(|| self.file.display().to_string())
     }

@@ -12,12 +12,10 @@ use std::path::Path;
 
 use fnv::FnvHasher;
 
-/// The first words of the manifest, the file in which `quorate export` lists what it has written.
-/// They are the same in every release, and tell a manifest from a user's file of the same name.
+/// The first words of the manifest. They are the same in every release, and tell a manifest from a
+/// user's file of the same name.
 const SIGNATURE: &str = "# 'quorate export' wrote these files";
 
-/// The text of the file that lists what `quorate export` has written into a directory. A later
-/// export replaces only files that still match this list.
 pub(super) struct Manifest(String);
 
 impl Manifest {
@@ -27,8 +25,8 @@ impl Manifest {
         ))
     }
 
-    /// Reads a manifest. Returns an empty manifest if the file is missing, and `None` if the file
-    /// is unreadable or is not a manifest.
+    /// Returns an empty manifest if the file is missing, and `None` if the file is unreadable or is
+    /// not a manifest.
     pub(super) fn read(file: &Path) -> Option<Self> {
         if file.symlink_metadata().is_err() {
             return Some(Self::new());
@@ -65,7 +63,6 @@ impl Manifest {
     }
 }
 
-/// Returns the line `NAME SIZE CHECKSUM`, by which the manifest recognizes an unchanged file.
 fn line(name: &str, content: &[u8]) -> String {
     let mut checksum = FnvHasher::default();
     checksum.write(content);

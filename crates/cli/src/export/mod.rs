@@ -36,8 +36,6 @@ pub(crate) struct Arguments {
     directory: PathBuf,
 }
 
-/// Runs `quorate export`: collects the libraries, headers, pkg-config files, manual pages and this
-/// command, and writes them into the chosen directory.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let prefix = Prefix::new(&arguments.directory).map_err(CommandError::usage)?;
     let mut entries = libraries()?;
@@ -73,7 +71,6 @@ fn libraries() -> Result<Vec<Entry>, CommandError> {
     let mut entries = Vec::new();
     for (file, bytes) in embedded::libraries() {
         entries.push(Entry::new("lib", file, Content::Executable(bytes.to_vec())));
-        // Only a library with a full version in its name gets links.
         if let [name, "so", major, _, _] = Vec::from_iter(file.split('.'))[..] {
             for link in [format!("{name}.so.{major}"), format!("{name}.so")] {
                 entries.push(Entry::new("lib", &link, Content::Link(file)));
@@ -110,8 +107,6 @@ fn manual() -> Vec<Entry> {
     entries
 }
 
-/// Returns the text of a pkg-config file for an export into the directory `prefix`, by replacing
-/// the `@NAME@` placeholders in the file's template.
 fn fill_in(template: &str, prefix: &str) -> String {
     let log_directory = if Path::new("/etc/debian_version").exists() {
         "/var/log/corosync"

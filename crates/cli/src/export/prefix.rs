@@ -22,8 +22,6 @@ const UNESCAPED: &str = "/._-+=@^~()";
 pub(super) struct Prefix(String);
 
 impl Prefix {
-    /// Makes the directory of an export absolute. Fails if its path is not UTF-8, or has a
-    /// character that the build tools would misread.
     pub(super) fn new(directory: &Path) -> anyhow::Result<Self> {
         let path = without_parents(directory);
         let path = path.with_context(|| directory.display().to_string())?;
@@ -42,8 +40,6 @@ impl Prefix {
         Path::new(&self.0)
     }
 
-    /// Returns the export's directory as the value of `prefix` in a pkg-config file, with its
-    /// spaces escaped and without a final slash.
     pub(super) fn for_pkgconfig(&self) -> String {
         self.0.trim_end_matches('/').replace(' ', "\\ ")
     }

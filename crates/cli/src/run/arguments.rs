@@ -160,13 +160,11 @@ impl From<Pace> for quorate_schedule::Pace {
     }
 }
 
-/// Everything that `quorate run` needs to start, after its files have been read and its arguments
-/// validated.
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) scenario: Scenario,
-    /// The differences between the recording of `--replay` and what the simulator can reproduce of
-    /// it. Each is reported as a failed check of the run. Empty without `--replay`.
+    /// What the simulator cannot reproduce of the recording of `--replay`. Each deviation is
+    /// reported as a failed check.
     pub(super) deviations: Vec<Deviation>,
     /// All programs to start, with the main program first.
     pub(super) programs: Vec<Spec>,
@@ -176,17 +174,15 @@ pub(super) struct Plan {
     /// The local addresses of the run's own network, or `None` if it uses the machine's network.
     pub(super) own_addresses: Option<BTreeSet<IpAddr>>,
     pub(super) options: RunOptions,
-    /// The program to which `--debug` attaches a debugger, and when it does so.
     pub(super) debugging: Option<Debugging>,
     /// The directory in which the programs run, if that is not the working directory.
     pub(super) directory: Option<PathBuf>,
 }
 
 impl Arguments {
-    /// Reads the scenario or the recording, validates the arguments, and decides what to run.
     pub(super) fn plan(&self) -> anyhow::Result<Plan> {
-        // Get the scenario from the cluster options or from a recording. `inputs` are the files
-        // that were read, and `recorded` is the node on which the recording was made.
+        // `inputs` are the files that were read, and `recorded` is the node on which the recording
+        // was made.
         let (mut scenario, mut inputs, deviations, recorded) = match &self.replay {
             None => {
                 let loaded = self.cluster.scenario()?;
@@ -206,7 +202,6 @@ impl Arguments {
         self.properties
             .add_to(&mut scenario, directory.as_deref())?;
         scenario.timeout = self.timeout.or(scenario.timeout);
-        // Decide which programs run on which nodes.
         let names = NodeNames::of_config(&scenario.config);
         let placement = self.programs.place(&mut scenario, recorded)?;
         let main_node = placement.node;
@@ -226,7 +221,6 @@ impl Arguments {
         if programs.is_empty() && !has_steps {
             bail!("expected a program or a scenario; see --help");
         }
-        // Refuse outputs that would overwrite an input, a program or each other.
         let words = programs.iter().flat_map(|spec| &spec.words);
         inputs.extend(named_by(&scenario, words.map(AsRef::as_ref)));
         let outputs = [
@@ -278,7 +272,6 @@ impl Arguments {
         })
     }
 
-    /// Reads the file of `--replay`, and derives a scenario that reproduces the recorded events.
     fn read_recording(&self, file: &Path) -> anyhow::Result<Replay> {
         let name = file.display().to_string();
         let lines = crate::files::read_recording(file)?;

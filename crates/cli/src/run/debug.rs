@@ -29,8 +29,7 @@ pub(super) struct DebugArguments {
 }
 
 impl DebugArguments {
-    /// Parses `--debug NODE[:NAME][@TIME]`, and checks it against the programs of the run. Returns
-    /// `None` without that option.
+    /// Parses `--debug NODE[:NAME][@TIME]`. Returns `None` without that option.
     pub(super) fn debugging(
         &self,
         names: &NodeNames,

@@ -17,26 +17,19 @@ use std::time::Duration;
 
 use quorate_schedule::{Activity, ActivityKind, WallClockNotice};
 
-/// The events and logs that were collected during one run of a test cluster. `--check-determinism`
-/// compares those of two runs, and explains any difference from them. The logs of real corosync
-/// daemons help to explain a failure.
+/// What one run has collected, for the comparison with another run and to explain a failure.
 #[derive(Debug, Default)]
 pub(super) struct Trace {
     /// The virtual time and the JSON line of each event of the run.
     pub(super) events: Vec<(Duration, String)>,
-    /// When each program has connected to corosync, begun a wait, or continued.
     pub(super) activities: Vec<Activity>,
-    /// The simulator's warnings that a program may behave differently in each run. Such a program
-    /// has used the real clock, or has run threads outside the order that the simulator derives
-    /// from the random seed.
     pub(super) notices: Vec<WallClockNotice>,
-    /// The file name and content of each real daemon's log. Empty if `--keep` saves the logs
-    /// anyway.
+    /// The file name and content of each real daemon's log. Empty in a search, and if `--keep`
+    /// saves the logs anyway.
     pub(super) daemon_logs: Vec<(String, Vec<u8>)>,
 }
 
-/// Compares the events of two runs. If they differ, returns two messages: the first different
-/// event, and its probable cause.
+/// If the runs differ, returns two messages: the first different event, and its probable cause.
 pub(super) fn difference(mut runs: [Trace; 2]) -> Option<(String, String)> {
     let [first, second] = &runs;
     let index = index_of_difference(&first.events, &second.events)?;
@@ -58,7 +51,6 @@ fn index_of_difference<T: PartialEq>(first: &[T], second: &[T]) -> Option<usize>
     (0..longest).find(|&index| first.get(index) != second.get(index))
 }
 
-/// Returns the most probable reason why the events of two runs differ at the virtual time `at`.
 fn guess_cause(runs: &mut [Trace; 2], at: Duration) -> String {
     let mut notices = runs.iter().flat_map(|run| &run.notices);
     if let Some(WallClockNotice { program, what }) = notices.next() {
@@ -111,9 +103,8 @@ fn describe_activity(activity: &Activity) -> String {
     }
 }
 
-/// Describes the first point at which the two runs of `--check-determinism` have woken the
-/// programs' threads differently, or returns `None` if there is none. Wake-ups are recorded only if
-/// the simulator runs the threads one at a time, in an order that it derives from the random seed.
+/// Returns `None` if both runs have woken their threads alike. Wake-ups are recorded only with a
+/// seeded schedule.
 fn describe_different_wake_up(runs: &[Trace; 2]) -> Option<String> {
     let is_wake_up = |activity: &&Activity| matches!(activity.kind, ActivityKind::Continues(_));
     let first = Vec::from_iter(runs[0].activities.iter().filter(is_wake_up));

@@ -16,7 +16,6 @@ use quorate_scenario::log::Record;
 
 use crate::output;
 
-/// The destinations of a cluster's events: standard error and an optional file.
 #[derive(Debug, Default)]
 pub(crate) struct EventLog {
     /// Whether the events are kept off standard error, as with `--quiet`. The log file still gets
@@ -25,7 +24,6 @@ pub(crate) struct EventLog {
     file: Option<LogFile>,
 }
 
-/// The file of `--log`, which may be a pipe whose reader is slow or absent.
 #[derive(Debug)]
 struct LogFile {
     name: String,
@@ -35,8 +33,8 @@ struct LogFile {
 }
 
 impl EventLog {
-    /// Opens the log file, if there is a `path`. Opening a FIFO blocks until it has a reader, so
-    /// the caller must not have blocked the termination signals yet.
+    /// Opening a FIFO blocks until it has a reader, so the caller must not have blocked the
+    /// termination signals yet.
     pub(crate) fn open(quiet: bool, path: Option<&Path>) -> anyhow::Result<Self> {
         let file = path.map(|path| {
             let name = path.display().to_string();
@@ -55,9 +53,8 @@ impl EventLog {
         Ok(Self { quiet, file })
     }
 
-    /// Prints the events, and appends them to the log file. If the file cannot be written, reports
-    /// and returns that error once, and does without the file afterwards so that the run can
-    /// continue.
+    /// If the file cannot be written, reports and returns that error once, and does without the
+    /// file afterwards so that the run can continue.
     pub(crate) fn write(&mut self, records: &[Record]) -> io::Result<()> {
         for record in records.iter().filter(|record| !record.event.is_detail()) {
             if !self.quiet {
@@ -67,7 +64,6 @@ impl EventLog {
         let Some(log) = &mut self.file else {
             return Ok(());
         };
-        // `take` clears the flag, so only the very first line gets the version of the format.
         let line = |record: &Record| match std::mem::take(&mut log.is_empty) {
             true => record.to_first_json() + "\n",
             false => record.to_json() + "\n",
@@ -84,7 +80,6 @@ impl EventLog {
 }
 
 impl LogFile {
-    /// Writes all bytes, and waits whenever the pipe is full.
     fn write(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             match self.file.write(bytes) {

@@ -42,8 +42,6 @@ pub(crate) use verdict::print_verdict;
 use crate::exit::{CommandError, Exit};
 use crate::{files, output};
 
-/// Runs `quorate run`: validates the arguments, changes to the directory of the programs, and
-/// carries out the run.
 pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
     debug::advise_if_debugged(plan.options.node);
@@ -74,8 +72,6 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     output::relayed(|| run_plan(&arguments, &plan).map_err(CommandError::internal))
 }
 
-/// Runs the plan once, or twice for `--check-determinism`, reports the verdict, and returns the
-/// exit status.
 fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     let reports = Reports::open(arguments)?;
     let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
@@ -104,7 +100,6 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
             ..Verdict::new(&plan.scenario)
         });
     })?;
-    // With `--replay`, add a failed check for each place where the recording cannot be reproduced.
     let deviations = plan
         .deviations
         .iter()
@@ -117,7 +112,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         None => print_verdict(&verdict),
     }
     let daemon_logs = std::mem::take(&mut trace.daemon_logs);
-    // For `--check-determinism`, run again without writing `--log` or `--keep`, and compare.
+    // The second run writes neither `--log` nor `--keep`.
     if plan.options.has_second_run && !signals::is_terminating() {
         let log = EventLog::open(arguments.quiet, None)?;
         let (second_verdict, second) = run_once(arguments, plan, &signals, log, None)?;
@@ -146,9 +141,8 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     Ok(exit)
 }
 
-/// Compares the events of the two runs of `--check-determinism`. If they differ, prints the first
-/// difference and its probable cause, and returns a failed test case for the report. Returns `None`
-/// if they are equal.
+/// If the runs differ, prints the first difference and its probable cause, and returns a failed
+/// check.
 fn compare_runs(traces: [Trace; 2]) -> Option<Check> {
     let (difference, cause) = determinism::difference(traces)?;
     output::failure(format_args!("the second run differs: {difference}"));
@@ -160,9 +154,8 @@ fn compare_runs(traces: [Trace; 2]) -> Option<Check> {
     ))
 }
 
-/// Warns if a scenario that has passed is a find (a failure that a search has stored) of another
-/// release of Quorate. Its seed gives another order of events in this release, so the pass does not
-/// show that the bug is fixed.
+/// Warns if a scenario that has passed is a find of another release. Its seed gives another order
+/// of events in this release, so the pass does not show that the bug is fixed.
 fn warn_of_old_find(scenario: &Scenario) {
     if let Some(release) = scenario.found_by.as_ref().filter(|it| *it != RELEASE) {
         let file = &scenario.file;
@@ -173,9 +166,7 @@ fn warn_of_old_find(scenario: &Scenario) {
     }
 }
 
-/// Starts a test cluster, and runs the programs of `plan` in it. Returns the verdict (what has
-/// passed and failed), and the events and logs that were collected to explain it. `keep` is the
-/// directory in which to save the nodes' files.
+/// `keep` is the directory in which to save the nodes' files.
 fn run_once(
     arguments: &Arguments,
     plan: &Plan,
@@ -187,7 +178,7 @@ fn run_once(
     // sweeper for all its runs.
     let _sweeper = (!arguments.in_search).then(Sweeper::start).transpose()?;
     let is_compared = plan.options.has_second_run;
-    // Decide where the programs' output goes. A search and a test report both need a copy of it.
+    // A search and a test report both need a copy of the programs' output.
     let plain_output = if arguments.in_search {
         OutputMode::Logged
     } else if arguments.tap.is_some() || arguments.junit.is_some() {
@@ -203,8 +194,8 @@ fn run_once(
         records_activities: is_compared,
         ..arguments.cluster.setup(&plan.scenario, &plan.programs)?
     };
-    // The callback `log` receives the events of the run. Besides writing them, it keeps an excerpt
-    // with which a search explains a failure, and the events that two runs are compared by.
+    // Besides writing the events, the callback keeps an excerpt with which a search explains a
+    // failure, and the events by which two runs are compared.
     let events = RefCell::new(Vec::new());
     let excerpt = RefCell::new(FailureExcerpt::default());
     let log = Box::new(|records: &[Record]| {

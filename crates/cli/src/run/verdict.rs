@@ -14,8 +14,7 @@ use quorate_scenario::Verdict;
 use super::arguments::Arguments;
 use crate::{files, output};
 
-/// Prints the outcome of `quorate run` on standard error. For a failed run, these are its failures.
-/// For a successful run, they are warnings about what it could not examine.
+/// Prints the failures of a failed run, or else warnings about what the run could not examine.
 ///
 /// Warnings that the simulation has reached one of its limits are printed in both cases, because
 /// they may explain a failure. Failed programs come before the scenario's failed expectations,
@@ -35,8 +34,7 @@ pub(crate) fn print_verdict(verdict: &Verdict) {
     }
 }
 
-/// Sends the verdict as JSON to the `quorate search` that has started this run. `channel` is the
-/// run's original standard output, which the search reads.
+/// `channel` is the run's original standard output, which the search reads.
 pub(super) fn send_to_search(verdict: &Verdict, channel: File) -> io::Result<()> {
     let mut channel = BufWriter::new(channel);
     serde_json::to_writer(&mut channel, verdict)?;
@@ -51,17 +49,15 @@ pub(super) fn take_standard_output() -> io::Result<File> {
     Ok(reserved.into())
 }
 
-/// Writes the test reports that the options `--tap` and `--junit` ask for.
 pub(super) struct Reports<'a> {
     arguments: &'a Arguments,
-    /// The original standard output, if a report goes there. Programs then print to standard error,
-    /// so that their output does not corrupt the report.
+    /// The original standard output, if a report goes there.
     standard_output: Option<File>,
 }
 
 impl<'a> Reports<'a> {
-    /// Prepares the TAP and JUnit reports of a run, and reserves standard output if one of them is
-    /// to go there. Files are opened only when they are written.
+    /// Reserves standard output if a report is to go there. Files are opened only when they are
+    /// written.
     pub(super) fn open(arguments: &'a Arguments) -> io::Result<Self> {
         let mut files = arguments.tap.iter().chain(&arguments.junit);
         let is_reserved = files.any(|file| is_stdio(file));
@@ -72,8 +68,7 @@ impl<'a> Reports<'a> {
         })
     }
 
-    /// Writes the verdict to the files of `--tap` and `--junit`, as far as they are given. A
-    /// termination signal can interrupt this, because opening a FIFO may block.
+    /// A termination signal can interrupt the writing, because opening a FIFO may block.
     pub(super) fn write(&self, verdict: &Verdict) -> anyhow::Result<()> {
         let write = |file: &Option<PathBuf>, text: String| {
             let Some(file) = file else { return Ok(()) };

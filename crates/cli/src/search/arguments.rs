@@ -153,14 +153,13 @@ Examples:
   quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
   quorate search --scenario service.toml --duration 8h --finds finds --confirm";
 
-/// The number of runs that a search makes if neither `--runs` nor `--duration` is given.
+/// The default of `--runs`, unless `--duration` is given.
 const RUNS: u64 = 1000;
 
-/// The real time without progress after which a simulated run counts as hanging, unless `--timeout`
-/// is given.
+/// The default of `--timeout`: the real time without progress after which a run counts as hanging.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The default of `--timeout`, after which a run counts as hanging, if the search uses real
-/// corosync daemons. It is long because their timeouts pass in real time.
+/// The default of `--timeout` for real daemons. It is long because their timeouts pass in real
+/// time.
 const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Arguments {
@@ -188,9 +187,7 @@ impl Arguments {
         Ok(())
     }
 
-    /// Converts the command line to the settings of the crate `quorate-search`: the seed, the
-    /// number of runs and jobs, and the timeouts. The time limit of `--duration` starts with this
-    /// call.
+    /// The time limit of `--duration` starts with this call.
     pub(super) fn options(&self, scenario: &Scenario) -> Options {
         let mut replay_options = self.cluster.run_options();
         if self.real.real {
@@ -214,17 +211,14 @@ impl Arguments {
         }
     }
 
-    /// Returns the kinds of failures, such as `kill` or `partition`, that a search can generate for
-    /// this scenario, and for real daemons if `--real` is given. These are the kinds of
-    /// `--operations all`.
+    /// Returns the kinds of `--operations all`.
     pub(super) fn possible_kinds(&self, scenario: &Scenario) -> Vec<StepKind> {
         let all = StepKind::ALL.into_iter();
         all.filter(|kind| self.obstacle(*kind, scenario).is_none())
             .collect()
     }
 
-    /// Returns the reason why this search cannot generate steps of a kind, such as `cut`, or `None`
-    /// if it can. The reason is an error message for `--operations`.
+    /// Returns why this search cannot generate steps of a kind, or `None` if it can.
     fn obstacle(&self, kind: StepKind, scenario: &Scenario) -> Option<&'static str> {
         if kind.is_simulated_only() && self.real.real {
             Some("only the simulation can do this; remove it, or --real")
@@ -233,19 +227,14 @@ impl Arguments {
         }
     }
 
-    /// Returns the kinds of failures that the search generates as steps, as `--operations` and
-    /// `--faults` select them. A name with a leading `-` removes a kind, wherever that name stands
-    /// in the list. For example, `all,-pause` selects every possible kind but `pause`, and `-pause`
-    /// alone removes it from the default kinds.
+    /// Returns the kinds of steps that `--operations` and `--faults` select. A name with a leading
+    /// `-` removes a kind, wherever that name stands in the list. For example, `all,-pause` selects
+    /// every possible kind but `pause`, and `-pause` alone removes it from the default kinds.
     pub(super) fn kinds(&self, scenario: &Scenario) -> anyhow::Result<Vec<StepKind>> {
-        // Work out what the names `all` and `default` stand for. With real daemons, the default
-        // also includes `cut`.
         let all = self.possible_kinds(scenario);
         let mut default = all.clone();
         default
             .retain(|kind| kind.is_default(scenario) || (self.real.real && *kind == StepKind::Cut));
-        // Separate the names to remove from those to add. If none is to be added, start from the
-        // default kinds.
         let (left_out, added): (Vec<_>, Vec<_>) = self
             .operations
             .iter()
@@ -257,8 +246,6 @@ impl Arguments {
         } else {
             Vec::new()
         };
-        // Add the named kinds, each only once. `--faults` adds `fault`. A kind that this search
-        // cannot generate is an error if the user names it explicitly.
         let faults = self.faults.then_some("fault");
         for name in added.into_iter().chain(faults) {
             let mut named = match (name, StepKind::named(name)) {
@@ -273,7 +260,6 @@ impl Arguments {
             named.retain(|kind| !kinds.contains(kind));
             kinds.append(&mut named);
         }
-        // Remove last, so that the position of a `-NAME` in the list does not matter.
         for name in left_out {
             let unwanted = StepKind::named(&name[1..]).ok_or_else(|| unknown(name))?;
             // Only a power cut loses writes, so removing `power_off` also removes `lose_writes`.
@@ -287,7 +273,6 @@ impl Arguments {
         Ok(kinds)
     }
 
-    /// Returns the value of `--seed`, or else a new seed from the clock.
     fn seed(&self) -> u64 {
         self.cluster.seed().unwrap_or_else(|| {
             let since = std::time::SystemTime::UNIX_EPOCH
@@ -298,15 +283,12 @@ impl Arguments {
         })
     }
 
-    /// Returns the number of parallel runs: the value of `--jobs`, or else a default.
-    /// `is_in_lockstep` says whether the simulator and the programs run one at a time, in an order
-    /// that the seed decides. Such a run does not keep a processor busy, so the default is higher.
     fn jobs(&self, is_in_lockstep: bool) -> usize {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let default = match self.check {
             // The command of `--check` looks at files that parallel runs may share.
             Some(_) => 1,
-            // The simulator and the programs of a seeded run take turns, and leave a fifth of a
+            // In lockstep, the simulator and the programs take turns, and leave a fifth of a
             // processor idle.
             None if is_in_lockstep => processors + processors.div_ceil(2),
             None => processors,

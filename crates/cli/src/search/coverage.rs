@@ -13,13 +13,11 @@ use quorate_search::Explored;
 use quorate_search::histories::Novelty;
 use quorate_timeline::text::{plural, wrap};
 
-/// The width, in characters, of the column of row titles in the table that shows what a search has
-/// exercised.
+/// The width of the column with the titles of the rows.
 const INDENT: usize = 14;
 
-/// Returns a table of how often each operation, library call, error and event has occurred in the
-/// runs of a search, wrapped to `width` columns. Items that never happened are listed too, with a
-/// count of 0.
+/// Returns the table, wrapped to `width` columns. Operations and events that were possible but
+/// never happened are listed too, with a count of 0.
 pub(super) fn text(explored: &Explored, width: usize) -> String {
     let coverage = &explored.coverage;
     let mut rows = vec![
@@ -29,8 +27,7 @@ pub(super) fn text(explored: &Explored, width: usize) -> String {
         ("errors", items(&coverage.errors)),
         ("events", items(&coverage.events)),
     ];
-    // If the search has observed behaviours (short sequences of calls and events on a node), also
-    // show how many runs it has derived from earlier runs, and how long it kept finding new ones.
+    // The rows about new behaviours appear only if the search has observed any.
     if let Novelty {
         behaviours,
         runs,
@@ -53,8 +50,6 @@ pub(super) fn text(explored: &Explored, width: usize) -> String {
         .collect()
 }
 
-/// Formats the counters of one row of the coverage table as `NAME COUNT`, such as `kill 812`, with
-/// the most frequent first.
 fn items(counts: &Counts) -> Vec<String> {
     let mut counts = Vec::from_iter(&counts.0);
     counts.sort_by_key(|(_, times)| std::cmp::Reverse(**times));
@@ -64,14 +59,10 @@ fn items(counts: &Counts) -> Vec<String> {
         .collect()
 }
 
-/// Formats one row of the table that shows what a search has exercised: `title`, and then `items`
-/// such as `kill 812`, separated by commas and wrapped to `width` columns. An item is split only if
-/// it is longer than a line.
+/// An item is split only if it is longer than a line.
 fn row(title: &str, items: &[String], width: usize) -> String {
     let (space, mut lines) = (width - INDENT - 1, Vec::<String>::new());
     for item in items {
-        // Append the item to the last line if it fits. Otherwise end that line with a comma, and
-        // begin a new one.
         match lines.last_mut() {
             Some(line) if line.len() + item.len() + 2 <= space => *line += &format!(", {item}"),
             last => {

@@ -1,21 +1,19 @@
 //! Describes the status of a find in words, such as "new", "still fails" or "no longer fails". The
 //! messages of a search and its HTML overview use the same words.
 //!
-//! A *find* is a failing scenario that a search has stored. A later search runs it again to see
-//! whether the bug is fixed: first as stored, and if that passes, as *variants* with other seeds
-//! and timings.
+//! A later search runs a find again to see whether the bug is fixed: first as stored, and if that
+//! passes, as *variants* with other seeds and timings.
 
 use quorate_search::{Find, FindStatus, Passes};
 use quorate_timeline::text::plural;
 
 use crate::find_overrides;
 
-/// The note that a search prints for a find (a stored failing scenario) from which it has not yet
-/// removed the unnecessary steps. For other finds, it prints there how reliably they fail.
+/// Until a find is shrunk, this note stands where a search would say how reliably the find fails.
 pub(super) const NOT_SHRUNK: &str = "not shrunk yet, which the next search will do";
 
-/// Returns the status of a find (a stored failing scenario) in words, such as "still fails",
-/// followed by the ways in which its run differed from the stored version.
+/// Returns the status, followed by the ways in which the find's run differed from the stored
+/// version.
 pub(super) fn text(find: &Find) -> String {
     let found_by = format!("found by {}", find.description.release);
     let verdict = match &find.status {
@@ -34,9 +32,7 @@ pub(super) fn text(find: &Find) -> String {
     })
 }
 
-/// Returns whether this search has tried to replay `find`, a failing scenario that an earlier
-/// search has stored. The status of such a find is printed at once, so the summary at the end need
-/// not repeat it.
+/// Returns whether this search has tried to replay `find`, which an earlier search has stored.
 pub(super) fn was_tried(find: &Find) -> bool {
     !matches!(
         find.status,
@@ -44,8 +40,6 @@ pub(super) fn was_tried(find: &Find) -> bool {
     )
 }
 
-/// Describes how many variants of a stored failing scenario, with other seeds and timings, have
-/// passed in this search and in earlier searches.
 fn counts(passes: Passes) -> String {
     match passes.earlier {
         0 => passed(passes.now),
@@ -56,8 +50,6 @@ fn counts(passes: Passes) -> String {
     }
 }
 
-/// Returns the message that a scenario which once failed has now passed with its own seed, and in
-/// `variants` further runs with other seeds and timings.
 pub(super) fn passed(variants: usize) -> String {
     format!(
         "it passed with its own seed, and in {} with other seeds and timings",
@@ -65,8 +57,7 @@ pub(super) fn passed(variants: usize) -> String {
     )
 }
 
-/// Returns the line that a search prints for a find (a stored failing scenario): its directory, its
-/// status, and how reliably it fails.
+/// Returns the line that a search prints for a find.
 pub(super) fn line(find: &Find) -> String {
     let mut parts = vec![text(find)];
     if find.runs > 0 {

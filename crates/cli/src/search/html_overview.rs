@@ -1,5 +1,4 @@
-//! Writes the *overview*, an HTML page that lists all finds (stored failing scenarios) in the
-//! directory of `--finds`.
+//! Writes the *overview*, an HTML page that lists all finds in the directory of `--finds`.
 //!
 //! The page is rewritten whenever the finds change, so it is useful even if the search is killed.
 
@@ -17,26 +16,21 @@ use super::arguments::Arguments;
 use super::coverage;
 use super::find_status::{self, NOT_SHRUNK};
 
-/// The width, in characters, of the text table that shows in a search's HTML overview which
-/// operations and events its runs have exercised.
+/// The width of the coverage table, in characters.
 const WIDTH: usize = 120;
 
-/// The state of a search at the moment when its HTML overview is written: still running, or ended
-/// with these results.
+/// The state of the search at the moment when the overview is written.
 pub(super) enum Stage<'a> {
     Running,
     Ended {
-        /// The statistics of the randomly generated scenarios, such as how many have run and
-        /// failed, or `None` if the search has run none.
+        /// `None` if the search has run no histories.
         explored: Option<&'a Explored>,
-        /// The errors and warnings of the search. The HTML overview shows them above its list of
-        /// finds (stored failing scenarios).
+        /// The errors and warnings of the search.
         notes: Vec<String>,
     },
 }
 
-/// Writes the HTML page that lists the failures which are stored in the directory of `--finds`, and
-/// returns the page's path. Without that option, writes nothing and returns `None`.
+/// Returns the page's path. Without `--finds`, writes nothing and returns `None`.
 pub(super) fn write(
     arguments: &Arguments,
     options: &Options,
@@ -49,8 +43,7 @@ pub(super) fn write(
         .transpose()
 }
 
-/// Returns the whole HTML page, with a section for each of the `finds` (stored failing scenarios).
-/// Those that still fail come first, and among them the most frequent.
+/// The finds that still fail come first, and among them the most frequent.
 fn document(options: &Options, mut finds: Vec<&Find>, stage: &Stage<'_>) -> String {
     finds.sort_by_key(|find| (!find.fails_search(), std::cmp::Reverse(find.runs)));
     let failing = finds.iter().filter(|find| find.fails_search()).count();
@@ -69,9 +62,7 @@ fn document(options: &Options, mut finds: Vec<&Find>, stage: &Stage<'_>) -> Stri
     html::document(&title, &body)
 }
 
-/// Returns the HTML that goes above and below the list of failing scenarios. Above go the search's
-/// errors and warnings, or a note that it has not ended. Below goes the table of the operations and
-/// events that its runs have exercised.
+/// Returns the HTML that goes above the list of finds, and the HTML that goes below it.
 fn describe(stage: &Stage<'_>) -> (String, String) {
     let Stage::Ended { explored, notes } = stage else {
         return (
@@ -90,8 +81,6 @@ fn describe(stage: &Stage<'_>) -> (String, String) {
     (block(&notes.join("\n")), coverage.unwrap_or_default())
 }
 
-/// Returns the section of the HTML page for one find (a stored failing scenario): its failure,
-/// status and steps, the command that replays it, and links to its files.
 fn section(options: &Options, find: &Find) -> String {
     let stored = &find.description;
     let class = if find.fails_search() { "fails" } else { "" };
@@ -130,8 +119,6 @@ fn section(options: &Options, find: &Find) -> String {
     )
 }
 
-/// Returns HTML links to the files in the directory of a find (a stored failing scenario) that are
-/// meant for a human reader.
 fn links(find: &Find) -> String {
     // Percent-encode the name, because a user may have renamed the directory to anything.
     let name = find

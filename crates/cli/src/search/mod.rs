@@ -1,8 +1,6 @@
 //! `quorate search`: reads the arguments, and prints what the crate `quorate-search` finds.
 //!
-//! A search runs the user's programs through *histories*, which are random sequences of failures. A
-//! history that fails is *shrunk* to the steps that the failure needs, and stored as a *find*. With
-//! `--finds`, the search is part of a *campaign*: it keeps its finds in a directory, and first
+//! With `--finds`, the search is part of a *campaign*: it keeps its finds in a directory, and first
 //! tries the finds of earlier searches again.
 //!
 //! `arguments` declares the options, and `plan` decides from them what to run. `printer` and
@@ -32,8 +30,6 @@ use crate::exit::{CommandError, Exit};
 use crate::files;
 use crate::output::{describe, report, warn};
 
-/// Runs `quorate search`: tests the user's programs under random sequences of cluster failures, or
-/// with `--retry` repeats one failing scenario. Writes the results, and returns the exit status.
 pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
     arguments
@@ -53,7 +49,6 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     }
     let arguments = &arguments;
     let options = &arguments.options(plan.work.scenario());
-    // With `--finds`, load the finds of earlier searches, and warn of entries that cannot be used.
     let campaign = arguments
         .finds
         .as_deref()
@@ -66,8 +61,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
             path.display()
         ));
     }
-    // Prepare the runs, each of which is a `quorate run` subprocess. The sweeper removes their
-    // clusters' directories if this process is killed.
+    // The sweeper removes the directories of the runs' clusters if this process is killed.
     let _sweeper = Sweeper::start().map_err(CommandError::internal)?;
     if !arguments.real.real {
         arguments.confinement.apply();
@@ -113,8 +107,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     })
 }
 
-/// Runs the random histories, or with `--retry` the one failing scenario. `runs` is the value of
-/// `--runs`.
+/// `runs` is the value of `--runs`.
 fn run_work(search: &mut Search<'_>, work: Work, runs: Option<u64>) -> Result<(), SearchError> {
     match work {
         Work::Explore(generator) => search.run(generator),

@@ -1,9 +1,8 @@
 //! Reads the files of `quorate search`, and decides what the search runs.
 //!
-//! A search stores each failure as a scenario, a *find*, which must replay without the command line
-//! that has produced it. So this module merges the programs, properties and options of the command
-//! line into the TOML table of the scenario. Every random *history* that the search runs is that
-//! *base scenario* with further steps. For example:
+//! A find must replay without the command line that has produced it. So this module merges the
+//! programs, properties and options of the command line into the TOML table of the scenario. Every
+//! history is that *base scenario* with further steps. For example:
 //!
 //! ```text
 //! --nodes 5                   becomes   [cluster] with nodes = 5
@@ -28,31 +27,21 @@ use crate::cluster_arguments::LoadedScenario;
 use crate::files::{named_by, validate_outputs};
 use crate::program_arguments::Placement;
 
-/// Everything that `quorate search` needs to start, after its files have been read and its
-/// arguments validated.
 pub(super) struct Plan {
     pub(super) work: Work,
-    /// The programs, properties (shell commands that must succeed) and settings that the user has
-    /// given this search. When a find (a failing scenario that an earlier search has stored) runs
-    /// again, they replace the ones that were stored with it.
     pub(super) given: Given,
     /// The directory in which the programs run, if that is not the working directory.
     pub(super) directory: Option<PathBuf>,
 }
 
-/// What `quorate search` is to do: look for new failures in random histories (sequences of steps),
-/// or with `--retry` check whether one known failure is fixed.
 pub(super) enum Work {
-    /// Look for new failures, by running the scenarios with random steps, such as killing a node,
-    /// that this generator produces.
+    /// Look for new failures in the histories of this generator.
     Explore(Generator),
-    /// For `--retry`, run one scenario that has failed before, with other seeds and timings, to see
-    /// whether it still fails.
+    /// For `--retry`, run one scenario that has failed before, with other seeds and timings.
     Retry(Adopted),
 }
 
 impl Work {
-    /// Returns the scenario on which all runs of the search are based.
     pub(super) fn scenario(&self) -> &Scenario {
         match self {
             Self::Explore(generator) => generator.scenario(),
@@ -61,15 +50,11 @@ impl Work {
     }
 }
 
-/// The scenario on which `quorate search` bases its runs, after the programs and options of the
-/// command line have been merged into it.
+/// The base scenario, after the command line has been merged into it.
 struct Combined {
-    /// The complete scenario as a TOML table, including the programs and options of the command
-    /// line.
     table: Table,
     given: Given,
-    /// The node on which the user's main program runs. The shell command of `--check` runs there
-    /// too.
+    /// The node of the main program, where the command of `--check` runs too.
     node: NodeId,
     /// Whether the user has named a program on the command line, after `--` or with `--on`. Its
     /// path is relative to the user's working directory, so the search must then stay in that
@@ -78,7 +63,6 @@ struct Combined {
 }
 
 impl Arguments {
-    /// Reads the scenario, validates the arguments, and decides what to run.
     pub(super) fn plan(&self) -> anyhow::Result<Plan> {
         let file = self.cluster.scenario_file();
         let mut loaded = self.cluster.read_from(file)?;
@@ -116,10 +100,8 @@ impl Arguments {
         })
     }
 
-    /// Returns the task for `--retry` of a find (a failing scenario that a search has stored): to
-    /// run it again, with the programs and options of the command line merged in. `find` was read
-    /// from `file`. `options` is the scenario that the command line would describe without
-    /// `--scenario`.
+    /// `find` was read from `file`. `options` is the scenario that the command line would describe
+    /// without `--scenario`.
     fn retry_find(
         &self,
         file: &Path,
@@ -161,7 +143,6 @@ impl Arguments {
             keys.insert("default_node".to_owned(), node.0.into());
         }
         let has_typed_program = typed.is_some() || !placement.others.is_empty();
-        // Write the programs and the properties into the table.
         let (main, programs) = as_scenario_programs(placement, &scenario);
         base_scenario::set_main(&mut table, main.as_ref());
         base_scenario::set_default_node(&mut table, &scenario, node, main.is_some());
@@ -184,8 +165,7 @@ impl Arguments {
         })
     }
 
-    /// Returns the scenario settings that the user has chosen explicitly, as a TOML table. Only
-    /// these may override a find (a failing scenario that an earlier search has stored).
+    /// Returns the settings that the user has chosen explicitly, which alone may override a find.
     ///
     /// The result is `keys` without a number of nodes that is only the default, and with the values
     /// of `--libraries` and `--within`. `is_scenario` says whether `keys` come from a scenario
@@ -206,11 +186,10 @@ impl Arguments {
         keys
     }
 
-    /// Decides what the search does with the scenario in `combined`. Normally it runs the scenario
-    /// with random failures appended. With `--retry`, it runs the scenario itself repeatedly.
-    /// `name` is the scenario's name in error messages.
+    /// Decides what the search does with the scenario in `combined`. `name` is the scenario's name
+    /// in error messages.
     ///
-    /// `--retry` of a find (a failing scenario that a search has stored) uses `retry_find` instead.
+    /// `--retry` of a find uses `retry_find` instead.
     fn work(&self, name: &str, combined: &Combined) -> anyhow::Result<Work> {
         let text = toml::to_string(&combined.table)?;
         let read = |name: &str| {
@@ -228,8 +207,7 @@ impl Arguments {
         self.generator(base, combined.node).map(Work::Explore)
     }
 
-    /// Returns the generator that appends random failures to the scenario `base`, with the kinds of
-    /// `--operations` and at most `--steps` of them. `node` is where the command of `--check` runs.
+    /// `node` is where the command of `--check` runs.
     fn generator(&self, base: BaseScenario, node: NodeId) -> anyhow::Result<Generator> {
         let kinds = self.kinds(base.scenario())?;
         let check = self.check.clone().map(|command| HistoryCheck {
@@ -264,8 +242,6 @@ impl Arguments {
         Ok(generator)
     }
 
-    /// Fails if the search has nothing to run, if an output would overwrite an input, or if
-    /// `--keep` or `--confirm` cannot work.
     fn validate(&self, scenario: &Scenario, mut inputs: Vec<PathBuf>) -> anyhow::Result<()> {
         let only_runs_finds = self.finds.is_some() && self.runs == Some(0);
         if scenario.main.is_none() && scenario.programs.is_empty() && !only_runs_finds {
@@ -300,8 +276,7 @@ impl Arguments {
     }
 }
 
-/// Converts the programs of the command line to a scenario's `[main]` and `[[program]]` entries. A
-/// failing scenario needs them to replay without that command line.
+/// Converts the programs of the command line to a scenario's `[main]` and `[[program]]` entries.
 ///
 /// The programs of `--on` become `[[program]]` entries. In `quorate run` they are further main
 /// programs, but a scenario can have only one `[main]`.

@@ -3,9 +3,8 @@
 //! `quorate-search` prints nothing itself, but sends an [`Event`] for each result. This module
 //! prints the events, and writes the files that must survive if the search is killed.
 //!
-//! A *history* is the random sequence of steps of one run, and a *find* is a failing history that
-//! has been stored. A failed run usually causes `Failed` at once, `Shrunk` when its unneeded steps
-//! are removed, `Replayed` when it is known how reliably it fails, and with `--finds` also `Saved`.
+//! A failed run usually causes `Failed` at once, `Shrunk` when its unneeded steps are removed,
+//! `Replayed` when it is known how reliably it fails, and with `--finds` also `Saved`.
 
 use quorate_search::histories::{Generator, StepKind};
 use quorate_search::{Event, Explored, FailedRun, Observer, Options, Progress, find_text};
@@ -17,11 +16,8 @@ use super::progress::{Bar, above_bars, failure, report};
 use super::{coverage, find_status, html_overview, results};
 use crate::output;
 
-/// The hint that is printed if a failure has recurred in only some of its replays.
 const NOT_DETERMINISTIC: &str = "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs";
 
-/// Prints the progress and the failures of `quorate search` on standard error. The search reports
-/// them to it through the trait [`Observer`].
 pub(super) struct Printer<'a> {
     pub(super) arguments: &'a Arguments,
     pub(super) options: &'a Options,
@@ -120,7 +116,6 @@ impl Observer for Printer<'_> {
 }
 
 impl Printer<'_> {
-    /// Prints how many runs the search will make, from which seed, and for how long at most.
     fn report_extent(&self) {
         let runs = self
             .options
@@ -134,8 +129,8 @@ impl Printer<'_> {
         ));
     }
 
-    /// Prints the kinds of failures, such as `pause`, that the search could have simulated but has
-    /// not. This keeps the user from overrating a search that has found nothing.
+    /// Prints the kinds of steps that the search could have generated but has not. This keeps the
+    /// user from overrating a search that has found nothing.
     fn report_untried(&self, explored: &Explored, generator: &Generator) {
         let mut untried = self.arguments.possible_kinds(generator.scenario());
         // A kind also counts as tried if it has run as one of the scenario's own steps, or together
@@ -159,8 +154,6 @@ impl Printer<'_> {
     }
 }
 
-/// Prints what a scenario of a search does: the artificial delays that it uses, such as stalled
-/// threads, and its numbered steps.
 pub(super) fn show_steps(synopsis: &Synopsis) {
     synopsis.delays.iter().for_each(report);
     if !synopsis.steps.is_empty() {
@@ -170,8 +163,6 @@ pub(super) fn show_steps(synopsis: &Synopsis) {
     }
 }
 
-/// Prints the steps of a scenario that has failed, and the last lines that its programs have
-/// printed.
 fn show_synopsis(synopsis: &Synopsis) {
     show_steps(synopsis);
     if !synopsis.last_words.is_empty() {

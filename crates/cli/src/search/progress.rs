@@ -18,8 +18,7 @@ use crate::output;
 /// continues with other runs.
 static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
 
-/// The mutex that a thread holds while it draws a progress bar or prints a message, so that bars
-/// and messages do not garble each other on the terminal.
+/// A thread holds this mutex while it draws a bar or prints a message.
 static SCREEN: Mutex<()> = Mutex::new(());
 
 /// Erases the progress bars, and calls `print`. The next update of a bar draws the bars again,
@@ -31,12 +30,10 @@ pub(super) fn above_bars(print: impl FnOnce()) {
     print();
 }
 
-/// Prints a message on standard error, above the progress bars.
 pub(super) fn report(message: impl Display) {
     above_bars(|| output::report(message));
 }
 
-/// Prints a failure on standard error, above the progress bars.
 pub(super) fn failure(message: impl Display) {
     above_bars(|| output::failure(message));
 }
@@ -45,17 +42,14 @@ pub(super) fn failure(message: impl Display) {
 /// tenth of the elapsed time, so that a night's search does not fill a log.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The progress display of one activity of a search, such as running random scenarios or shrinking
-/// one that has failed. Dropping the value removes the bar from the screen.
+/// The progress of one activity of a search, such as running histories or shrinking.
 pub(super) struct Bar {
     bar: ProgressBar,
-    /// When progress was last printed as a plain line of text. Without a terminal, such lines
-    /// replace the bar, and this time limits how often they appear.
+    /// When progress was last printed as a plain line.
     reported: Mutex<Instant>,
 }
 
 impl Bar {
-    /// Creates a bar that is full after this number of runs.
     pub(super) fn of_runs(runs: u64) -> Self {
         Self::new(ProgressBar::new(runs), "{wide_bar} {msg}, {eta} left")
     }
@@ -96,7 +90,7 @@ impl Progress for Bar {
             (Activity::Replaying(all), _) => format!("replaying: {runs} of {all}"),
         };
         let _screen = SCREEN.lock();
-        // The bar is hidden if there is no terminal. Then print a line from time to time instead.
+        // The bar is hidden if there is no terminal.
         if !self.bar.is_hidden() {
             self.bar.set_message(message);
         } else if reported.elapsed() >= INTERVAL.max(self.bar.elapsed() / 10) {

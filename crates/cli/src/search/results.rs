@@ -1,13 +1,10 @@
-//! Writes the results of a search: the failing scenario, the warnings, the HTML overview and the
-//! JUnit report.
+//! Writes the results of a search: the find, the warnings, the HTML overview and the JUnit report.
 //!
 //! A search may have run for hours, so its results must not get lost. A failure is saved before it
 //! is shrunk, a scenario that cannot be written is printed instead, and an error in one output does
 //! not keep the others from being written.
 //!
-//! A *find* is a failing scenario that a search has stored, and *shrinking* removes the steps that
-//! its failure does not need. The JUnit report consists of `Check`s, each of which is one test
-//! case.
+//! The JUnit report consists of `Check`s, each of which is one test case.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -28,13 +25,10 @@ use super::{coverage, html_overview};
 use crate::files::{create, write};
 use crate::output;
 
-/// The error message for a search that proves nothing: all its runs have passed, but no simulated
-/// failure has hit a running program, and no check command has run.
 pub(super) const NOTHING_TESTED: &str = "the search has tested nothing, because no step or fault has \
     reached a living program; keep your program running, or give the search a property";
 
-/// Writes the scenario of a failed run to `--output` at once, before the search spends time on
-/// shrinking it, in case the search is killed meanwhile.
+/// Writes a failed run to `--output` before it is shrunk, in case the search is killed meanwhile.
 pub(super) fn save_early(arguments: &Arguments, options: &Options, found: &FailedRun) {
     // A busy machine may have caused this timeout, and the replays may yet show that there is no
     // failure.
@@ -54,16 +48,14 @@ fn is_regular(file: &&Path) -> bool {
     !is_stdio(file) && file.symlink_metadata().map_or(true, |meta| meta.is_file())
 }
 
-/// Writes all results at the end of a search, and prints its warnings. `error_text` describes the
-/// error that has ended the search early, if any. The failing scenario goes to standard output if
-/// there is no `--output`, or if that file cannot be written.
+/// `error_text` describes the error that has ended the search early, if any.
 pub(super) fn write_results(
     arguments: &Arguments,
     options: &Options,
     search: &Search<'_>,
     error_text: Option<&str>,
 ) -> anyhow::Result<()> {
-    // Write the failing scenario first. An error is returned only after the other outputs are done.
+    // An error is returned only after the other outputs are done.
     let mut scenario = String::new();
     let mut scenario_result = Ok(());
     if let Some(found) = &search.found {
@@ -102,8 +94,6 @@ pub(super) fn write_results(
     let warnings = Vec::from_iter(report.warnings().chain(too_short));
     warnings.iter().for_each(output::warn);
 
-    // Write the HTML overview and the JUnit report, and return the first error of all three
-    // outputs.
     let mut notes = Vec::from_iter(error_text.map(str::to_owned));
     notes.extend(warnings);
     let stage = html_overview::Stage::Ended { explored, notes };
@@ -141,9 +131,8 @@ fn write_scenario(
     Ok(())
 }
 
-/// Returns the test cases of a search's JUnit report: one for the runs as a whole, one for each
-/// find (stored failing scenario), and a skipped case for everything that the search has not
-/// examined. `error_text` describes an error that has ended the search early.
+/// Returns one test case for the runs as a whole, one for each find, and a skipped case for
+/// everything that the search has not examined.
 fn test_cases(
     arguments: &Arguments,
     options: &Options,
@@ -207,9 +196,6 @@ fn timeout_warning(runs: LongRuns) -> Option<String> {
     })
 }
 
-/// Returns the test case that represents a find (a stored failing scenario) in the JUnit report.
-/// The case fails if the find has failed or could not run, and is skipped if the search has ended
-/// before examining it fully.
 fn test_case_of_find(find: &Find) -> Check {
     let name = find.directory.display().to_string();
     let failure = match &find.status {
@@ -229,9 +215,9 @@ fn test_case_of_find(find: &Find) -> Check {
     Check::new(name, Duration::ZERO, failure)
 }
 
-/// Returns JUnit test cases, marked as skipped, that warn of a doubtful pass: a stored failing
-/// scenario (`find`) now passes, but the command line has replaced one of its properties (shell
-/// commands that must succeed). There is one case for each replaced command, which was not tested.
+/// Returns skipped test cases that warn of a doubtful pass: `find` now passes, but the command line
+/// has replaced one of its properties. There is one case for each replaced command, which was not
+/// tested.
 fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
     find.remarks
         .iter()
@@ -245,9 +231,7 @@ fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
         })
 }
 
-/// Returns a skipped JUnit test case for each check that some runs of the search had to leave out,
-/// so that the report shows what was not verified. Each case's message says in how many runs that
-/// happened.
+/// Returns a skipped test case for each check that some runs had to leave out.
 fn skipped_test_cases(explored: &Explored) -> Vec<Check> {
     let runs = plural(explored.runs, "run");
     let skipped = explored.skipped.iter();
@@ -256,8 +240,7 @@ fn skipped_test_cases(explored: &Explored) -> Vec<Check> {
         .collect()
 }
 
-/// Saves a generated scenario (`history`) that was too slow, and prints a warning with the file's
-/// path. The scenario has exceeded `--timeout` in parallel with other runs, but has passed alone.
+/// Saves a history that has exceeded `--timeout` in parallel with other runs, but has passed alone.
 /// `origin` names its run in the warning. The file goes next to that of `--output`, or else into
 /// the directory for temporary files.
 pub(super) fn keep_slow(arguments: &Arguments, options: &Options, origin: &str, history: &History) {

@@ -14,10 +14,8 @@ use nix::unistd::{Pid, dup2_stderr, dup2_stdin, dup2_stdout, getppid};
 
 use crate::exit::Exit;
 
-/// Starts the server of `quorate serve --detach` in the background, and returns when its cluster is
-/// ready or has failed to start. The server then has none of the standard streams of this command's
-/// caller open, and is not that caller's child. `owner` is the process of `--owner`, with whose
-/// exit the cluster stops.
+/// Returns when the cluster is ready or has failed to start. The server then has none of the
+/// standard streams of this command's caller open, and is not that caller's child.
 pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
     let words = std::env::args_os().skip(1).map(|word| match word.to_str() {
         Some("--detach") => "--detached".into(),
@@ -29,7 +27,6 @@ pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()?;
-    // The server closes both pipes when it is ready.
     let (mut output, mut errors) = (Vec::new(), Vec::new());
     if let Some(mut stdout) = child.stdout.take() {
         stdout.read_to_end(&mut output)?;
@@ -38,7 +35,6 @@ pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
         stderr.read_to_end(&mut errors)?;
     }
     crate::output::eprint(String::from_utf8_lossy(&errors));
-    // A server that has printed no introduction has failed, so pass its exit status on.
     if output.is_empty() {
         let status = child.wait()?;
         let code = status.code().and_then(|code| u8::try_from(code).ok());
@@ -56,9 +52,8 @@ pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// Redirects the standard streams of the background server to `/dev/null`. The
-/// `quorate serve --detach` that has started the server reads its output until end of file, and so
-/// learns that the cluster is ready.
+/// Redirects the server's standard streams to `/dev/null`, which tells `start` that the cluster is
+/// ready.
 pub(super) fn close_standard_streams() -> anyhow::Result<()> {
     let null = std::fs::OpenOptions::new()
         .read(true)

@@ -103,16 +103,12 @@ enum Pace {
     Manual,
 }
 
-/// Parses the factor of `--speed`, which is the number of virtual seconds that pass in a real
-/// second.
 fn speed(text: &str) -> Result<f64, &'static str> {
     let speed = text.parse().ok();
     let speed = speed.filter(|speed| (0.001..=1000.0).contains(speed));
     speed.ok_or("expected a number from 0.001 to 1000")
 }
 
-/// Runs `quorate serve`. With `--detach`, only starts another process that serves the cluster.
-/// Otherwise validates the scenario, and serves its cluster until that is stopped.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let result = if arguments.detach {
         background::start(arguments.owner)
@@ -158,9 +154,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     result.map_err(CommandError::internal)
 }
 
-/// Starts the scenario's cluster, serves it until it is stopped, and prints its verdict. `specs`
-/// are the programs that the scenario starts, and `corosync` is the daemon's executable for
-/// `--real`.
+/// `specs` are the programs that the scenario starts.
 fn serve(
     arguments: &Arguments,
     scenario: &Scenario,
@@ -170,8 +164,6 @@ fn serve(
     if arguments.detached {
         nix::unistd::setsid()?;
     }
-    // Prepare this process before the cluster starts: its output, its signals, and the watch on its
-    // owner.
     let prints_for_programs = !arguments.detached && !specs.is_empty();
     let _relay = prints_for_programs.then(Relay::start).transpose()?;
     let quiet = arguments.quiet || arguments.detached;
@@ -231,8 +223,8 @@ fn serve(
     Ok(Exit::of_run(&verdict))
 }
 
-/// Converts the error with which a cluster has failed to start. If a directory for the cluster's
-/// `name` exists, the message says that another server has taken that name.
+/// If the directory of the cluster `name` exists after a failed start, another server has taken
+/// that name.
 fn name_error(name: &ClusterName, error: DriverError) -> anyhow::Error {
     if name.directory().exists() {
         anyhow!("--name {name}: a cluster of this name is already served")
@@ -241,7 +233,6 @@ fn name_error(name: &ClusterName, error: DriverError) -> anyhow::Error {
     }
 }
 
-/// Returns the text that tells the user that the cluster is ready, and which commands use it.
 fn introduction(name: &ClusterName, scenario: &Scenario) -> String {
     const MAX_LISTED: usize = 16;
     let nodes = scenario.config.nodes();
@@ -268,9 +259,7 @@ fn introduction(name: &ClusterName, scenario: &Scenario) -> String {
     text
 }
 
-/// Returns a descriptor that becomes readable when the process of `--owner` exits, so that the
-/// cluster can stop with it. Fails if that process is not this process's parent, except in the
-/// `detached` background server.
+/// Returns a descriptor that becomes readable when the owner exits.
 fn watch_owner(owner: i32, detached: bool) -> anyhow::Result<OwnedFd> {
     let exit = exit_descriptor(owner).with_context(|| format!("--owner {owner}"))?;
     // If the owner has already exited, its process id may have been reused. So check, after opening

@@ -54,12 +54,11 @@ Exit status: 0; 1 with --once if there is nothing to show.";
 /// The pause between two queries of the cluster's state.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// The maximum number of corosync's events that `quorate watch` keeps for display. Older events are
-/// dropped.
+/// The maximum number of corosync's events that the page keeps.
 const MAX_EVENTS: usize = 256;
 
-/// The cluster that `quorate watch` shows. Each variant has what is needed to connect, and the
-/// present connection, which is `None` after an error until the next update has reconnected.
+/// Each variant has what is needed to connect, and the present connection, which is `None` after an
+/// error until the next update has reconnected.
 enum Source {
     /// A test cluster, which reports all its nodes through its control socket.
     Served(ClusterSelection, Option<Box<Client>>),
@@ -68,9 +67,8 @@ enum Source {
 }
 
 impl Source {
-    /// Chooses what `quorate watch` shows: the selected test cluster if it answers, and otherwise
-    /// the local corosync. If `corosync` is true, chooses corosync in any case. A cluster that
-    /// `--name` names must answer.
+    /// Chooses the selected test cluster if it answers, and otherwise the local corosync. If
+    /// `corosync` is true, chooses corosync in any case. A cluster that `--name` names must answer.
     fn new(cluster: &ClusterSelection, corosync: bool) -> anyhow::Result<Self> {
         if !corosync {
             match cluster.connect() {
@@ -82,8 +80,7 @@ impl Source {
         Ok(Source::Corosync(corosync_client::options()?, None))
     }
 
-    /// Queries the watched cluster, and puts its present state into `page`, which `quorate watch`
-    /// displays. If the query fails, marks the page as outdated and returns the error.
+    /// If the query fails, marks the page as outdated and returns the error.
     fn update(&mut self, page: &mut Page) -> anyhow::Result<()> {
         let updated = match self {
             Source::Served(cluster, client) => update_from_served(cluster, client, page),
@@ -102,8 +99,7 @@ impl Source {
     }
 }
 
-/// Connects to a test cluster if necessary, and replaces the page with the cluster's state. An
-/// error leaves `connection` empty, so that the next update reconnects.
+/// An error leaves `connection` empty, so that the next update reconnects.
 fn update_from_served(
     cluster: &ClusterSelection,
     connection: &mut Option<Box<Client>>,
@@ -119,8 +115,6 @@ fn update_from_served(
     Ok(())
 }
 
-/// Connects to corosync if necessary, adds its new events to the page, and replaces the rest of the
-/// page with a new snapshot.
 fn update_from_corosync(
     options: &Options,
     connections: &mut Option<Box<Connections>>,
@@ -160,8 +154,6 @@ fn add_event(page: &mut Page, text: &str) {
     page.events.drain(..surplus);
 }
 
-/// Runs `quorate watch`: updates the screen until the user quits, or prints a single page if
-/// `--once` is given or the output is not a terminal.
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     let mut source = Source::new(&arguments.cluster, arguments.corosync)?;
     let mut page = Page {

@@ -16,10 +16,9 @@ use ratatui::layout::Rect;
 
 use crate::page::Page;
 
-/// How long `quorate watch` waits for a key before it looks for new pages and signals again.
+/// How long the main thread waits for a key before it looks for new pages and signals again.
 const TICK: Duration = Duration::from_millis(50);
 
-/// The number of nodes by which Page Up and Page Down scroll.
 const PAGE_ROWS: usize = 10;
 
 const KEYS: &str = " q quits   arrows, Page Up, Page Down: more nodes";
@@ -56,8 +55,6 @@ pub(super) fn show(
     shown.context("terminal")
 }
 
-/// Draws the latest page and scrolls it as the keys ask, until the user quits or a termination
-/// signal arrives.
 fn run(
     terminal: &mut DefaultTerminal,
     mut page: Page,
@@ -105,7 +102,6 @@ fn is_quit(key: KeyEvent) -> bool {
     matches!(key.code, KeyCode::Char('q') | KeyCode::Esc) || (key.code, key.modifiers) == control_c
 }
 
-/// Changes the page's scroll position as a key asks for. `area` is the size of the screen.
 fn scroll(page: &mut Page, key: KeyCode, area: Rect) {
     let last = page.last_scroll(area);
     let now = page.scroll.min(last);
