@@ -17,7 +17,6 @@ use crate::SimDaemons;
 /// messages in a large group.
 const SEND_QUEUE: usize = 64 << 20;
 
-/// Returns the resource limits for the daemons' IPC server.
 pub(crate) fn limits() -> Limits {
     Limits {
         queued_bytes: SEND_QUEUE,
@@ -25,8 +24,7 @@ pub(crate) fn limits() -> Limits {
     }
 }
 
-/// The record that a node has closed a connection because its send queue reached the simulation's
-/// limit. Corosync has no such limit, so what follows would not have happened there.
+/// The record that a node has closed a connection because its send queue reached the limit.
 #[derive(Clone, Copy, Debug)]
 pub struct Overflow {
     node: NodeId,
@@ -50,8 +48,6 @@ impl fmt::Display for Overflow {
 }
 
 impl SimDaemons {
-    /// Records that a connection's send queue has overflowed, unless an earlier overflow is
-    /// recorded.
     pub(crate) fn note_overflow(&mut self, conn: ConnId) {
         let first = self.connections.get(&conn).map(|connection| Overflow {
             node: connection.node,

@@ -17,17 +17,11 @@ use std::time::Duration;
 
 use quorate_ipc::server::ConnId;
 
-/// The number of the first retry that the daemon delays, when a client repeats a refused request
-/// without a pause. Earlier retries are answered at once.
 const FIRST_DELAYED_RETRY: u32 = 16;
 
-/// The first virtual delay for a client that keeps repeating a refused request. It doubles with
-/// each further retry, up to [`LONGEST_DELAY`].
 const FIRST_DELAY: Duration = Duration::from_micros(100);
 const LONGEST_DELAY: Duration = Duration::from_millis(50);
 
-/// Detects clients that retry in a busy loop, by tracking the connections whose last request was
-/// refused with `CS_ERR_TRY_AGAIN` or `CS_ERR_BUSY`.
 #[derive(Debug, Default)]
 pub(crate) struct Retries {
     /// Whether the requests of busy loops are delayed at all. This must be false while virtual time
@@ -36,21 +30,18 @@ pub(crate) struct Retries {
     refused: BTreeMap<ConnId, Refusals>,
 }
 
-/// Tracks one client's retry loop: a series of requests on one connection that the daemon has all
-/// refused with `CS_ERR_TRY_AGAIN` or `CS_ERR_BUSY`.
+/// A series of requests on one connection that the daemon has all refused with `CS_ERR_TRY_AGAIN`
+/// or `CS_ERR_BUSY`.
 #[derive(Debug, Default)]
 struct Refusals {
     /// The virtual time at which the connection's last request was refused; `None` once the next
-    /// request has arrived. A request that arrives at this same time is a retry without a pause.
+    /// request has arrived.
     at: Option<Duration>,
-    /// How many times in a row the client has sent its next request at the same virtual time at
-    /// which the previous one was refused. A high count reveals a busy loop, which the daemon then
-    /// slows down.
+    /// How many times in a row the client has retried without a pause.
     retries: u32,
 }
 
 impl Retries {
-    /// Notes that a request was refused with an error that tells the client to try again.
     pub(crate) fn refused(&mut self, conn: ConnId, now: Duration) {
         self.refused.entry(conn).or_default().at = Some(now);
     }
@@ -59,9 +50,8 @@ impl Retries {
         self.refused.remove(&conn);
     }
 
-    /// Returns the virtual time by which to delay a request that arrives now, if its client keeps
-    /// retrying refused requests without a pause. Counts the request as one more retry, or resets
-    /// the count if it is not a retry.
+    /// Returns the virtual time by which to delay a request that arrives now. Counts the request as
+    /// one more retry, or resets the count if it is not a retry.
     pub(crate) fn delay(&mut self, conn: ConnId, now: Duration) -> Option<Duration> {
         let Refusals { at, retries } = self.refused.get_mut(&conn)?;
         // `take` forgets the refusal, so the series continues only if this request is refused too.
@@ -70,7 +60,6 @@ impl Retries {
             return None;
         }
         *retries = retries.saturating_add(1);
-        // The subtraction fails for the first retries, which get no delay.
         let factor = 2_u32.saturating_pow(retries.checked_sub(FIRST_DELAYED_RETRY)?);
         Some((FIRST_DELAY * factor).min(LONGEST_DELAY))
     }

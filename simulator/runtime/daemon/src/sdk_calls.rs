@@ -1,5 +1,4 @@
-//! Holds calls of libncssdk (Novell's SDK) until a scenario's faults and `on_call` steps have
-//! applied to them.
+//! Holds calls of libncssdk until a scenario's faults and `on_call` steps have applied to them.
 //!
 //! The library implements these calls itself, so the daemons get no request to which a fault could
 //! apply. Instead, a node has a socket for each function that the scenario *watches*, which means
@@ -25,45 +24,31 @@ use quorate_scenario::fault::{Action, Call, Fault};
 use crate::{DaemonError, SimDaemons, fault_injection};
 use quorate_cluster::Cluster;
 
-/// Holds a program at the start of a call of libncssdk (Novell's cluster library), so that the
-/// scenario can make the call fail or run a step first. Contains the functions that the scenario
-/// names, their sockets, and the callers that wait for permission to continue.
 #[derive(Debug, Default)]
 pub(crate) struct SdkCalls {
     watched: Vec<WatchedCall>,
-    /// A listening socket for each function of libncssdk, on each node, that a scenario's fault or
-    /// `on_call` step names. The library connects to it at the start of a call, and waits for
-    /// permission to continue.
     sockets: Vec<(Call, UnixListener)>,
-    /// The programs that wait at the start of a call of libncssdk, to which the scenario's faults
-    /// and `on_call` steps have not yet been applied, the oldest first.
+    /// The calls to which the faults and `on_call` steps have not yet been applied, the oldest
+    /// first.
     undecided: VecDeque<(Call, UnixStream)>,
-    /// A call of libncssdk (Novell's cluster library) whose outcome is decided, but not sent yet:
-    /// the socket on which the calling program waits, and the name of the error to inject, if any.
-    /// The next pass of the event loop sends the answer.
+    /// The answer that the next pass sends: the caller's socket, and the name of the error to
+    /// inject, if any.
     decided: Option<(UnixStream, Option<&'static str>)>,
-    /// The pid of the program that the simulation last permitted to begin a call of libncssdk. The
-    /// permission wakes that program, so the scheduler takes this value and waits for it to block
-    /// again.
+    /// The pid of the program that was answered last. The answer wakes that program, so the
+    /// scheduler takes this value and waits for it to block again.
     pub(crate) woken: Option<u32>,
 }
 
-/// Counts the calls of one libncssdk function on one node, which a scenario's fault or `on_call`
-/// step names. The library must ask the simulation for permission before each such call. If more
-/// calls have returned than have asked, the program uses a library that does not ask.
+/// Counts the calls of one watched function on one node. If more calls have returned than have
+/// asked for permission to begin, the program uses a library that does not ask.
 #[derive(Debug)]
 struct WatchedCall {
     call: Call,
-    /// How often libncssdk has asked the simulation for permission to begin a call of this function
-    /// on this node.
     asked: u64,
-    /// How often libncssdk has reported that a call of this function on this node has returned.
     returned: u64,
 }
 
 impl SdkCalls {
-    /// Accepts the pending connections by which libncssdk asks for permission to begin a call, and
-    /// queues them until the scenario's faults and `on_call` steps are applied to that call.
     pub(crate) fn accept(&mut self) {
         for (call, socket) in &self.sockets {
             while let Ok((caller, _)) = socket.accept() {
@@ -72,15 +57,14 @@ impl SdkCalls {
         }
     }
 
-    /// Returns whether any program is blocked at the start of a libncssdk call, waiting for the
-    /// simulation's permission to continue. Only connections that `accept` has picked up count.
+    /// Returns whether any program waits for an answer. Only connections that `accept` has picked
+    /// up count.
     pub(crate) fn are_waiting(&self) -> bool {
         self.decided.is_some() || !self.undecided.is_empty()
     }
 
-    /// Counts libncssdk's report that a call of `function` on a node has returned, if a scenario's
-    /// fault or `on_call` step names that function. More returns than requests for permission
-    /// reveal calls that the scenario has missed.
+    /// Counts libncssdk's report that a call of `function` has returned, if the function is
+    /// watched.
     pub(crate) fn returned(&mut self, node: NodeId, function: &str) {
         if let Some(watched) = self.find(node, function) {
             watched.returned += 1;
@@ -94,8 +78,7 @@ impl SdkCalls {
 }
 
 impl SimDaemons {
-    /// Makes libncssdk wait for the simulation's permission at the start of each of these calls, so
-    /// that a scenario can make the call fail or run an `on_call` step first.
+    /// Makes libncssdk wait for the simulation's permission at the start of each of these calls.
     ///
     /// # Errors
     ///
@@ -113,9 +96,6 @@ impl SimDaemons {
             .try_for_each(|node| self.listen_for_sdk_calls(node))
     }
 
-    /// Creates the sockets on which a node's programs ask for permission to begin a call of
-    /// libncssdk. The node's directory gets one socket for each function that a scenario's fault or
-    /// `on_call` step names on that node.
     pub(crate) fn listen_for_sdk_calls(&mut self, node: NodeId) -> Result<(), DaemonError> {
         let calls = self.sdk_calls.watched.iter().map(|watched| watched.call);
         for call in calls.filter(|call| call.node == node) {
@@ -128,9 +108,8 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Returns the libncssdk functions, each with its node, whose calls have bypassed the
-    /// scenario's faults and `on_call` steps. That happens if the library does not ask the
-    /// simulation for permission before a call, as the library of an earlier release does not.
+    /// Returns the watched functions whose calls have bypassed the faults and `on_call` steps. That
+    /// happens with the library of an earlier release, which does not ask for permission.
     pub fn missed_sdk_calls(&self) -> impl Iterator<Item = Call> {
         let watched = self.sdk_calls.watched.iter();
         let missed = watched.filter(|watched| watched.returned > watched.asked);
@@ -145,10 +124,8 @@ impl SimDaemons {
             .filter(|fault| matches!(fault.action, Action::SdkError(_)))
     }
 
-    /// Serves a program that waits for permission to begin a call of libncssdk. That takes two
-    /// calls of this function: the first runs the scenario's `on_call` steps and chooses the error
-    /// that a fault injects, if any, and the second sends the answer. Returns whether a program was
-    /// waiting.
+    /// Serves a program that waits at the start of a call. That takes two calls of this function:
+    /// the first decides, and the second answers. Returns whether a program was waiting.
     pub(crate) fn serve_sdk_call<E: From<DaemonError>>(
         &mut self,
         on_call: &mut impl FnMut(&mut Cluster, &Call) -> Result<(), E>,
@@ -180,8 +157,6 @@ impl SimDaemons {
     }
 }
 
-/// Creates the non-blocking Unix socket `run_dir/function`. libncssdk connects to it to ask the
-/// simulation for permission to begin a call of that function.
 fn listen(run_dir: &Path, function: &str) -> io::Result<UnixListener> {
     // The path of a socket must be short, so reach the directory through a descriptor.
     let directory = File::open(run_dir)?;

@@ -60,9 +60,7 @@ impl SimDaemons {
         Ok(!self.closed.is_empty() || self.can_serve_sdk_call() || self.server.receive_input()?)
     }
 
-    /// Returns whether a program waits at the start of a libncssdk call for the cluster's answer,
-    /// and may get it at once. In lockstep (a seeded run), such a call has to wait until all
-    /// programs are blocked.
+    /// In lockstep, a call of libncssdk has to wait until all programs are blocked.
     fn can_serve_sdk_call(&self) -> bool {
         self.sdk_calls.are_waiting() && !self.server.is_in_lockstep()
     }
@@ -95,8 +93,6 @@ impl SimDaemons {
             // Serving the call may have woken a process, and lockstep wakes only one at a time.
             return Ok(true);
         }
-        // The kernel closes the connections of an exiting process in any order: wait for all of
-        // them, then close them in the order in which they were opened.
         let some_closed = !self.closed.is_empty();
         let limit = if some_closed { Some(EXIT_GRACE) } else { limit };
         // In lockstep, no program has run since the server last polled, so the server knows whether
@@ -104,19 +100,17 @@ impl SimDaemons {
         let may_have_reports = !self.server.is_in_lockstep()
             || self.server.is_side_channel_readable()
             || self.ncs_reports.has_unhandled();
-        // Collect what clients have done, and libncssdk's reports.
         let events = self.poll(limit)?;
         let events = self.drop_lost_multicasts(events);
         let has_refused = std::mem::take(&mut self.has_refused);
         let has_reports = may_have_reports && self.handle_ncs_reports();
         let has_served =
             some_closed || has_served_sdk || has_reports || !events.is_empty() || has_refused;
-        // Nothing has arrived, so the series of disconnects is over.
+        // A series of disconnects ends when nothing arrives, or with any other event.
         if events.is_empty() {
             self.reap_closed()?;
         }
         for event in events {
-            // Any other event ends a series of disconnects.
             if !matches!(event, ServerEvent::Disconnected { .. }) {
                 self.reap_closed()?;
             }
@@ -130,9 +124,6 @@ impl SimDaemons {
         Ok(has_served)
     }
 
-    /// Handles one event of the IPC server: a client has connected, sent a request or disconnected.
-    /// `on_call` runs the scenario steps that a client's call triggers. A disconnect is only
-    /// queued, for `reap_closed`.
     fn handle_server_event<E: From<DaemonError>>(
         &mut self,
         event: ServerEvent,
@@ -164,15 +155,12 @@ impl SimDaemons {
     }
 
     /// Returns whether a node has begun to accept clients since the last call, so that programs
-    /// must be given time to connect. This concerns only a node that imitates a slowly starting
-    /// corosync, by refusing the first connection.
+    /// must be given time to connect. This happens only after a slow start.
     pub fn take_readiness(&mut self) -> bool {
         std::mem::take(&mut self.has_become_ready)
     }
 
     /// Removes the connections that clients have closed, after handling their delayed requests.
-    /// They are removed in the order in which they were opened, so that the kernel's order of
-    /// closing does not reach the log.
     pub(crate) fn reap_closed(&mut self) -> Result<(), DaemonError> {
         let mut closed = std::mem::take(&mut self.closed);
         closed.sort_by_key(|(conn, _)| Some(self.connections.get(conn)?.number));
@@ -184,10 +172,9 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Does what must precede the handling of a client's call: counts the call, lets `on_call` run
-    /// the scenario steps that it triggers, and sends clients the resulting replies and events.
-    /// Skips unknown requests (`function` is `None`), and the connections on which libncssdk only
-    /// tests that corosync's ring works.
+    /// Counts a client's call, lets `on_call` run the steps that it triggers, and sends clients the
+    /// resulting replies and events. Skips unknown requests (`function` is `None`), and the
+    /// connections on which libncssdk only tests the ring.
     fn before_call<E: From<DaemonError>>(
         &mut self,
         conn: ConnId,
@@ -206,8 +193,7 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Polls the server for new connections, requests and disconnects, and decides for each
-    /// handshake whether the node admits the client.
+    /// Polls the server, and decides for each handshake whether the node admits the client.
     fn poll(&mut self, limit: Option<Duration>) -> Result<Vec<ServerEvent>, DaemonError> {
         let nodes = &mut self.nodes;
         let owner = self.owner;
@@ -249,7 +235,6 @@ impl SimDaemons {
             if client.requested_size == PROBE_MESSAGE_SIZE {
                 return Ok(());
             }
-            // Admit the client, unless an injected fault refuses it with an errno.
             fault_injection::connect_error(cluster, *node, client.service).map_or(Ok(()), Err)
         };
         Ok(self.server.poll(limit, admit)?)

@@ -11,32 +11,26 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use quorate_random::Rng;
 
-/// The virtual time after which a slow start of corosync ends even if no program has tried to
-/// connect.
+/// The virtual time after which a slow start ends even if no program has tried to connect.
 const LONGEST_START: Duration = Duration::from_secs(3);
 
-/// One in this many starts of corosync is slow, and refuses the first connection.
 const SLOW_START_ONE_IN: u64 = 2;
 
-/// The nodes that will refuse the first connection after their start.
 #[derive(Debug, Default)]
 pub struct SlowStarts {
     is_enabled: bool,
-    /// The nodes whose newly started corosync will refuse the first connection, each with the
-    /// virtual time at which it accepts clients even if none has tried to connect.
+    /// The nodes in a slow start, each with the virtual time at which that start ends at the
+    /// latest.
     ends: BTreeMap<NodeId, Duration>,
 }
 
 impl SlowStarts {
-    /// Turns on the imitation of a slowly starting corosync. From now on, some nodes refuse the
-    /// first connection after their start, and the run's seed chooses which.
     pub fn enable(&mut self) {
         self.is_enabled = true;
     }
 
-    /// Decides at random whether a node's corosync that starts at `now` is slow, and so refuses the
-    /// first connection. Draws a random number even while slow starts are disabled, so that
-    /// enabling them does not shift later draws.
+    /// Decides at random whether a node's start at `now` is slow. Draws a random number even while
+    /// slow starts are disabled, so that enabling them does not shift later draws.
     pub(crate) fn draw(&mut self, node: NodeId, now: Duration, rng: &mut Rng) {
         let is_slow = rng.one_in(SLOW_START_ONE_IN);
         if self.is_enabled && is_slow {
@@ -44,13 +38,12 @@ impl SlowStarts {
         }
     }
 
-    /// Returns whether a node is in a slow start, and so has to refuse the next connection.
     pub(crate) fn is_starting(&self, node: NodeId, now: Duration) -> bool {
         self.ends.get(&node).is_some_and(|end| now < *end)
     }
 
-    /// Ends a node's imitation of a slowly starting corosync, so that it accepts connections from
-    /// now on. Called when a client has tried to connect, or a program has waited for the node.
+    /// Ends a node's slow start, because a client has tried to connect, or a program has waited for
+    /// the node.
     pub fn end(&mut self, node: NodeId) {
         self.ends.remove(&node);
     }

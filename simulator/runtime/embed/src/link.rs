@@ -14,8 +14,8 @@ use crate::table::{self, Recipe};
 /// The file name of a shared library, and its content.
 pub(crate) type Library = (String, Vec<u8>);
 
-/// Links all libraries that `libraries.txt` in the directory `abi` lists, and returns the file name
-/// and content of each. The output goes into a temporary directory below `scratch`.
+/// Links all libraries that `libraries.txt` in the directory `abi` lists. The output goes into a
+/// temporary directory below `scratch`.
 pub(crate) fn link_all(abi: &Path, scratch: &Path) -> io::Result<Vec<Library>> {
     let linker = Linker {
         abi,
@@ -33,12 +33,10 @@ pub(crate) fn link_all(abi: &Path, scratch: &Path) -> io::Result<Vec<Library>> {
 struct Linker<'a> {
     /// The directory that contains the version script `NAME.map` of each library.
     abi: &'a Path,
-    /// The temporary directory that receives the linked libraries.
     output: PathBuf,
 }
 
 impl Linker<'_> {
-    /// Runs the C compiler to link one library, and returns the library's name and content.
     fn link(&self, recipe: &Recipe<'_>) -> io::Result<Library> {
         let archive = rustc::rlib_of(recipe.archive)?.with_extension("a");
         // For the file libcpg.so.4.1.0, the SONAME is libcpg.so.4 and the version script is

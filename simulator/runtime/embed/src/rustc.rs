@@ -27,8 +27,8 @@ fn values_of(name: &str) -> impl Iterator<Item = String> {
     })
 }
 
-/// Returns whether the compiler that runs this procedural macro is producing real code. That is
-/// false under `cargo check`, rustdoc or an editor, where the libraries need not be embedded.
+/// Returns false under `cargo check`, rustdoc or an editor, where the libraries need not be
+/// embedded.
 pub(crate) fn generates_code() -> bool {
     let kinds = Vec::from_iter(values_of("--emit")).join(",");
     if kinds.is_empty() {
@@ -38,7 +38,6 @@ pub(crate) fn generates_code() -> bool {
     kinds.split(',').any(|kind| kind.starts_with("link"))
 }
 
-/// Returns whether the code is compiled with a sanitizer (`-Zsanitizer`).
 pub(crate) fn has_sanitizer() -> bool {
     values_of("sanitizer").next().is_some()
 }

@@ -9,20 +9,17 @@
 //! group   all                  -shared
 //! ```
 
-/// The inputs from which one shared library is linked.
 pub(crate) struct Recipe<'a> {
     /// The library's full file name, such as `libcpg.so.4.1.0`.
     pub(crate) file: &'a str,
-    /// The name of the Rust crate whose static library (`.a`) is linked to make this shared
-    /// library.
+    /// The name of the crate whose static library (`.a`) is linked.
     pub(crate) archive: &'a str,
-    /// The linker options for this library. `abi/libraries.txt` defines named groups of options:
-    /// these are the groups that the library's row lists, followed by the group "all".
+    /// The linker options of the groups that the library's row lists, followed by those of the
+    /// group `all`.
     pub(crate) options: Vec<&'a str>,
 }
 
-/// Parses the text of `abi/libraries.txt`, and returns its libraries in the order in which they
-/// must be linked.
+/// Returns the table's libraries in the order in which they must be linked.
 pub(crate) fn recipes(table: &str) -> Vec<Recipe<'_>> {
     let words = table.lines().map(str::split_whitespace);
     let rows: Vec<Vec<&str>> = words.map(Iterator::collect).collect();

@@ -26,39 +26,33 @@ use crate::node_processes::NodeProcesses;
 /// The process id of init, which adopts an orphan unless an ancestor of the orphan is a subreaper.
 const INIT: u32 = 1;
 
-/// The programs that tests have started on the nodes themselves and have announced on the control
-/// socket (*attached*), with the daemons that those programs have forked. Dropping this value kills
-/// them.
+/// The attached programs, with the daemons that they have forked. Dropping this value kills them.
 #[derive(Debug, Default)]
 pub(crate) struct Attached {
     /// The programs' first processes and their daemons, by process id. Each has its node, and a
     /// descriptor that becomes readable when the process exits.
     running: BTreeMap<u32, (NodeId, OwnedFd)>,
-    /// The socket directory of each node on which a test has started a process.
+    /// The socket directory of each node that has had an attached program.
     run_dirs: BTreeMap<NodeId, PathBuf>,
-    /// The process ids of the tests that have attached a program, and of their ancestors. A
-    /// simulated power cut must never kill these processes.
+    /// The process ids of the tests that have attached a program, and of their ancestors. A power
+    /// cut must never kill these processes.
     clients: BTreeSet<u32>,
-    /// The children of init, and of other processes that adopt orphans, as of the last scan of
-    /// `/proc` for daemons that tests' programs have forked. The next scan skips these ids.
+    /// The children of init, and of other processes that adopt orphans, as of the last scan for
+    /// daemons. The next scan skips these ids.
     examined: BTreeSet<u32>,
     /// Whether the attached programs have been sent SIGTERM, because the cluster is stopping.
     pub(crate) is_stopping: bool,
-    /// Every program that a test has started and has told the cluster about, by the id of its first
-    /// process. An entry stays after the program's exit, so that the exit can be judged.
+    /// Every attached program, by the id of its first process. An entry stays after the program's
+    /// exit, so that the exit can be judged.
     pub(crate) spawned: BTreeMap<u32, Spawned>,
 }
 
-/// A program that a test has started as its own child, and whose process id the test has sent to
-/// the cluster with `Request::Attach`.
 #[derive(Debug)]
 pub(crate) struct Spawned {
     pub(crate) node: NodeId,
-    /// The process id of the test, which is the parent of the program's first process.
     pub(crate) parent: u32,
-    /// The exit status of the process that the test has started, as read from `/proc` while that
-    /// process was a zombie. It is `None` while the process runs, or if the test has reaped it
-    /// first.
+    /// The exit status of the first process, as read from `/proc` while that process was a zombie.
+    /// It is `None` while the process runs, or if the test has reaped it first.
     pub(crate) status: Option<i32>,
     /// What the test has told the cluster about the program, such as its name and its exit status.
     pub(crate) note: Note,
@@ -96,14 +90,10 @@ impl Attached {
         self.running.keys().copied()
     }
 
-    /// Returns the node and the process id of each program that a test has started, and of each
-    /// daemon that such a program has forked, if it is still running.
     pub(crate) fn survivors(&self) -> impl Iterator<Item = (NodeId, u32)> {
         self.running.iter().map(|(&id, &(node, _))| (node, id))
     }
 
-    /// Stores what a test has told the cluster about the programs that it has started, such as
-    /// their names and exit statuses, for judging their exits later.
     pub(crate) fn annotate(&mut self, notes: Vec<Note>) {
         for note in notes {
             if let Some(spawned) = self.spawned.get_mut(&note.process) {
@@ -134,9 +124,8 @@ impl Attached {
         has_exited
     }
 
-    /// Finds the daemons that the tests' programs have forked and left behind as orphans, and
-    /// begins to track them. The search repeats until it meets no new process, because a daemon may
-    /// fork a second time meanwhile.
+    /// Begins to track the orphans that the attached programs have left behind. The scan repeats
+    /// until it meets no new process, because a daemon may fork a second time meanwhile.
     fn follow_daemons(&mut self) {
         // An orphan becomes a child of init, of a subreaper among the tests and their ancestors, or
         // of a private node's own init. Only in the last case does the parent identify the node.
@@ -163,10 +152,9 @@ impl Attached {
         }
     }
 
-    /// Adds the orphan `process` to the tracked processes if it runs on a node of this cluster, and
-    /// so is a daemon that a test's program has forked. Pass its node as `private_node` if it was
-    /// adopted by the init of that node's own PID namespace. Otherwise the node is read from the
-    /// process's environment.
+    /// Tracks the orphan `process` if it runs on a node of this cluster. `private_node` is the node
+    /// whose init has adopted the orphan. Without that node, the process's environment identifies
+    /// the node.
     fn follow(&mut self, process: u32, private_node: Option<NodeId>) {
         if self.clients.contains(&process) || self.running.contains_key(&process) {
             return;
@@ -182,16 +170,14 @@ impl Attached {
         }
     }
 
-    /// Returns the node whose sockets are in `run_dir`, if a test has started a program on that
-    /// node.
     fn node_of(&self, run_dir: Option<PathBuf>) -> Option<NodeId> {
         let run_dir = run_dir?;
         let (node, _) = self.run_dirs.iter().find(|(_, dir)| **dir == run_dir)?;
         Some(*node)
     }
 
-    /// Sends SIGTERM to the programs that tests have started, and from now on to each process that
-    /// they leave behind.
+    /// Sends SIGTERM to the attached programs, and from now on to each process that they leave
+    /// behind.
     pub(crate) fn stop(&mut self) {
         if self.run_dirs.is_empty() || self.is_stopping {
             return;
@@ -210,9 +196,8 @@ impl Attached {
         self.is_adopter(node, parent) || self.run_dirs.get(&node).is_some_and(has_exited)
     }
 
-    /// Returns whether `process` adopts the orphans on `node`, such as the daemons that tests'
-    /// programs fork. Init always does. A test or one of its ancestors may do so as a subreaper,
-    /// unless the node has its own PID namespace.
+    /// Returns whether `process` adopts the orphans on `node`. Init always does. A test or one of
+    /// its ancestors may do so as a subreaper, unless the node is private.
     pub(crate) fn is_adopter(&self, node: NodeId, process: u32) -> bool {
         self.run_dirs.get(&node).is_some_and(|run_dir| {
             let is_shared = NodeProcesses::of(run_dir).init.is_none();
@@ -220,16 +205,15 @@ impl Attached {
         })
     }
 
-    /// Prepares a power cut of these nodes: sends SIGSTOP to all processes that tests have started
-    /// on them, so that no process can react to the death of another. Dropping the result kills the
-    /// processes.
+    /// Prepares a power cut of these nodes: sends SIGSTOP to all processes of their attached
+    /// programs, so that no process can react to the death of another.
     pub(crate) fn freeze(&mut self, nodes: &[NodeId]) -> Frozen {
         self.remove_exited();
         Frozen(freeze_all(|| with_descendants(self.roots(nodes))))
     }
 
-    /// Returns the processes that tests have started on these nodes, and the daemons that have
-    /// forked away from them. A power cut kills these processes and their descendants.
+    /// Returns the attached programs on these nodes, and the daemons that have forked away from
+    /// them.
     fn roots(&self, nodes: &[NodeId]) -> Vec<u32> {
         if self.run_dirs.is_empty() {
             return Vec::new();
@@ -256,13 +240,11 @@ fn terminate(process: u32) {
 impl Drop for Attached {
     fn drop(&mut self) {
         let nodes: Vec<_> = self.run_dirs.keys().copied().collect();
-        // Dropping the frozen processes kills them.
         drop(self.freeze(&nodes));
     }
 }
 
-/// The processes of nodes that are losing power, which have received SIGSTOP so that they notice
-/// nothing more. Dropping this value kills them.
+/// The stopped processes of nodes that are losing power. Dropping this value kills them.
 #[derive(Debug)]
 pub(crate) struct Frozen(Vec<u32>);
 

@@ -27,7 +27,7 @@ use rustix::process::geteuid;
 
 use quorate_schedule::process::{ancestors, run_dir_of};
 
-/// The size of `sun_path`, the field for the name in the address of a Unix socket.
+/// The size of `sun_path`.
 const MAX_ADDRESS_LEN: usize = 108;
 
 /// How long to wait for a new connection to close if its listening process cannot be identified.
@@ -38,10 +38,8 @@ const EXIT_TIME: Timespec = Timespec {
     tv_nsec: 500_000_000,
 };
 
-/// Starts a thread that connects programs to each other's abstract Unix sockets. They cannot do
-/// that themselves, because the confinement that keeps them from the machine's own corosync blocks
-/// those sockets too. So a program passes its socket to this thread, which listens in the directory
-/// `cluster` and lasts as long as the process.
+/// Starts the thread that connects the programs' sockets. It listens in the directory `cluster`,
+/// and lasts as long as the process.
 ///
 /// # Errors
 ///

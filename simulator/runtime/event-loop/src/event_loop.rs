@@ -1,8 +1,8 @@
 //! Contains the event loop, which runs every test cluster.
 //!
 //! Each pass serves the programs' requests, and then lets one thing happen that can wake a program.
-//! With a seeded schedule, the loop runs *in lockstep*: it first waits until all threads are
-//! blocked. It then takes the first of these that there is:
+//! In lockstep, the loop first waits until all threads are blocked. It then takes the first of
+//! these that there is:
 //!
 //! 1. a reply that a node holds for a program;
 //! 2. a thread of a check, which takes no virtual time;
@@ -35,8 +35,8 @@ const BATCH: usize = 1000;
 /// library reports events such as crashes by appending to a file, which the loop has to poll.
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The real time for which the event loop may sleep before its next iteration. With `None`, it
-/// sleeps until a descriptor becomes readable.
+/// The real time for which the event loop may sleep before its next pass. With `None`, it sleeps
+/// until a descriptor becomes readable.
 type Timeout = Option<Duration>;
 
 const AT_ONCE: Timeout = Some(Duration::ZERO);
@@ -44,65 +44,57 @@ const AT_ONCE: Timeout = Some(Duration::ZERO);
 /// The reason for which the event loop has returned. The caller may run the loop again.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stop {
-    /// The code that manages the programs (the `Programs` given to `EventLoop::run`) has asked the
-    /// loop to return, for example because the programs or the scenario have ended.
+    /// `Programs::collect` has asked the loop to return, for example because the programs have
+    /// ended, or a signal has arrived.
     Ended,
-    /// A control client, a signal or the exit of the cluster's owner has asked the cluster to stop.
+    /// The stop that a control client or `EventLoop::begin_stop` has begun is over.
     Requested,
 }
 
-/// The hooks through which the event loop lets its caller, such as `quorate run`, manage the
-/// processes on the nodes. Each iteration of the loop (a *pass*) begins with `collect`, may call
-/// `act`, and ends with `follow`.
+/// The hooks through which the event loop lets its caller manage the processes on the nodes. Each
+/// pass begins with `collect`, may call `act`, and ends with `follow`.
 pub trait Programs {
-    /// Collects the programs' output and exit statuses, and the caller's signals, at the start of
-    /// each pass. `is_readable` says whether a watched descriptor may have input. Returns a reason
-    /// if the loop has to stop.
+    /// Collects the programs' output and exit statuses, and the caller's signals. `is_readable`
+    /// says whether a watched descriptor may have input. Returns a reason if the loop has to stop.
     fn collect(&mut self, testbed: &mut Testbed<'_>, is_readable: bool) -> Result<Option<Stop>>;
 
-    /// Starts and signals programs as the scenario's steps and the control clients have asked in
-    /// this iteration of the event loop. Returns the real time after which the next iteration is
-    /// needed.
+    /// Starts and signals programs as the steps and the control clients have asked in this pass.
+    /// Returns the real time after which the next pass is needed.
     fn follow(&mut self, testbed: &mut Testbed<'_>) -> Result<Option<Duration>>;
 
-    /// Returns the process ids of the running shell commands that examine the programs: a step's
-    /// `check`, or a property such as an invariant. Virtual time waits for them as it waits for
-    /// programs.
+    /// Returns the process ids of the running commands of checks and properties. Virtual time waits
+    /// for them as it waits for programs.
     fn commands(&self) -> Vec<u32> {
         Vec::new()
     }
 
-    /// Returns the virtual time at which the implementer next has something to do, such as
-    /// restarting a program. The event loop does not advance time beyond it before it has called
-    /// [`Self::act`].
+    /// Returns the virtual time of the caller's next action. The event loop does not advance time
+    /// beyond it before it has called [`Self::act`].
     fn next_action(&self, _testbed: &Testbed<'_>) -> Option<Duration> {
         None
     }
 
-    /// Returns a virtual time to which the event loop must advance even with `--pace manual`, where
-    /// time otherwise advances only when a control client asks. An example is the deadline by which
-    /// programs have to exit after SIGTERM.
+    /// Returns a virtual time to which the event loop must advance even at the manual pace. An
+    /// example is the deadline by which programs have to exit after SIGTERM.
     fn needed_time(&self) -> Option<Duration> {
         None
     }
 
     /// Returns whether the caller has something to do, such as ending the run, as soon as the
-    /// programs have settled (finished reacting to the last change of the cluster).
+    /// programs have settled.
     fn awaits_settling(&self, _testbed: &Testbed<'_>) -> bool {
         false
     }
 
-    /// Lets the implementer act before virtual time advances to `at`. If this returns true, time
-    /// does not advance yet, and the event loop runs another iteration first, for example so that a
-    /// debugger can attach. The extra iteration must not change what happens in the run.
+    /// Lets the caller intervene before virtual time advances to `at`. If this returns true, the
+    /// event loop runs another pass first, for example so that a debugger can attach. The extra
+    /// pass must not change what happens in the run.
     fn intervenes(&mut self, _at: Duration) -> bool {
         false
     }
 
-    /// Does one thing that is due, such as starting or signalling a program, or starting a command
-    /// that tests the programs. `is_settled` says that the programs have finished reacting to the
-    /// last change of the cluster. Returns the real time for which the event loop may then sleep,
-    /// or `None` if nothing was due.
+    /// Performs one action that is due. Returns the real time for which the event loop may then
+    /// sleep, or `None` if nothing was due.
     ///
     /// Unless virtual time follows the wall clock, the loop calls this only while all programs are
     /// blocked, so the action happens at the same point in every run.
@@ -113,9 +105,8 @@ pub trait Programs {
 /// scheduler's decisions.
 #[derive(Debug)]
 pub struct EventLoop<'a> {
-    /// The cluster that the loop drives: its nodes, scenario, scheduler and log. This field comes
-    /// first, so that the testbed removes its files before the control connections are closed.
-    /// Clients take the closed connection to mean that no file is left.
+    /// This field comes first, so that the testbed removes its files before the control connections
+    /// are closed. Clients take the closed connection to mean that no file is left.
     pub testbed: Testbed<'a>,
     control: ControlServer,
     watchdog: Watchdog,
@@ -150,8 +141,8 @@ impl<'a> EventLoop<'a> {
         self.testbed.observed.owner = owner;
     }
 
-    /// Begins the orderly stop of a cluster that `quorate serve` keeps running, as if a control
-    /// client had sent `stop`. The stop proceeds while the event loop runs.
+    /// Begins the orderly stop of a served cluster, as if a control client had sent `stop`. The
+    /// stop proceeds while the event loop runs.
     pub fn begin_stop(&mut self) {
         // The process id 0 says that no client has asked for the stop.
         self.control.begin_stop(&mut self.testbed, 0);
@@ -195,8 +186,7 @@ impl<'a> EventLoop<'a> {
         }
     }
 
-    /// Blocks until a program sends something, a watched descriptor is readable, or the timeout
-    /// expires. Returns whether a watched descriptor may be readable.
+    /// Returns whether a watched descriptor may be readable.
     fn wait(&mut self, timeout: Option<Duration>) -> Result<bool> {
         // A report of the preload library does not wake the loop, and is logged with the time at
         // which it is read. So the wait must be short.
@@ -228,9 +218,8 @@ impl<'a> EventLoop<'a> {
         )
     }
 
-    /// Does the main work of one iteration of the loop: serves the programs' requests, and advances
-    /// the cluster unless a program is still running. Returns the real time after which the next
-    /// iteration is needed.
+    /// Does the main work of a pass: serves the programs' requests, and advances the cluster unless
+    /// a program is still running.
     fn pass(&mut self, programs: &mut dyn Programs) -> Result<Timeout> {
         let scheduler = self.testbed.scheduler();
         let pace = scheduler.pace();
@@ -240,7 +229,6 @@ impl<'a> EventLoop<'a> {
         if matches!(pace, Pace::Real(_)) && self.catch_up(programs)? {
             return Ok(AT_ONCE);
         }
-        // Without lockstep, answer the programs' requests as they arrive.
         if !is_in_lockstep && self.testbed.serve()? {
             if pace == Pace::Idle {
                 // Wait briefly before examining threads, because the program's next request often
@@ -258,8 +246,8 @@ impl<'a> EventLoop<'a> {
         }
 
         let agenda = self.agenda(programs);
-        // Find out whether all programs are blocked. In lockstep their requests are answered only
-        // then. Time may skip only if the deadline of every thread is known too.
+        // In lockstep, requests are answered only while all programs are blocked. Time may skip
+        // only if the deadline of every thread is known too.
         let mut state = program_state::poll(
             &mut self.testbed,
             &agenda,
@@ -286,10 +274,8 @@ impl<'a> EventLoop<'a> {
         self.advance(programs, state)
     }
 
-    /// Moves the simulation forward until a program may have been woken. It runs what is due in the
-    /// order of virtual time: events of the cluster, steps of the scenario, and actions of
-    /// `programs` such as a restart. `state` says whether all programs were found asleep. Returns
-    /// the real time for which the event loop may then sleep.
+    /// Runs the events, steps and actions that are due, in the order of virtual time, until a
+    /// program may have been woken.
     fn advance(&mut self, programs: &mut dyn Programs, state: ProgramsState) -> Result<Timeout> {
         // Discard earlier activity, so that the loop below sees only what it causes itself.
         advance::take_activity(&mut self.testbed);
@@ -337,9 +323,9 @@ impl<'a> EventLoop<'a> {
         Ok(AT_ONCE)
     }
 
-    /// Advances virtual time to match the wall clock, for `--pace real`, and runs the cluster's
-    /// events that have become due. Returns true if it has stopped early after a step of the
-    /// scenario, whose signals the caller must deliver to the programs first.
+    /// Advances virtual time to the wall clock at the real pace, and runs the events that have
+    /// become due. Returns true if it has stopped early after a step, whose signals the caller must
+    /// deliver to the programs first.
     fn catch_up(&mut self, programs: &dyn Programs) -> Result<bool> {
         for _ in 0..BATCH {
             let agenda = self.agenda(programs);
@@ -353,9 +339,8 @@ impl<'a> EventLoop<'a> {
         Ok(false)
     }
 
-    /// Builds the input from which the scheduler decides what happens next: when the cluster's next
-    /// event, the scenario's next step and the next action on a program are due, and how far the
-    /// control clients and the tests need virtual time to advance.
+    /// Builds the scheduler's agenda, including what the caller, the control clients and the tests
+    /// wait for.
     fn agenda(&self, programs: &dyn Programs) -> Agenda {
         let mut requested = Agenda {
             action: programs.next_action(&self.testbed),

@@ -22,8 +22,7 @@ pub fn warn_of_evicted(testbed: &mut Testbed<'_>) {
     if allowed.contains(&Allowed::LostConnection) {
         return;
     }
-    // Collect the processes that were told that their node has left the cluster, with the time.
-    // Copy them, because adding a warning below needs the testbed again.
+    // Copy the evicted processes, because adding a warning needs the testbed again.
     let all = testbed
         .backend
         .daemons()
@@ -71,8 +70,6 @@ pub fn shortage<'a>(testbed: &'a Testbed<'_>) -> Option<&'a Shortage> {
     testbed.backend.server().shortage().or(of_threads)
 }
 
-/// Returns the first connection that a simulated node has closed because its queue of events was
-/// full.
 pub fn overflow(testbed: &mut Testbed<'_>) -> Option<Overflow> {
     testbed.backend.daemons()?.overflow()
 }
@@ -90,9 +87,8 @@ pub fn take_notices(testbed: &mut Testbed<'_>) -> Vec<String> {
     notices
 }
 
-/// Removes and returns the scheduler's log of what the programs have done and when, such as
-/// connecting to corosync or beginning to wait. `--check-determinism` compares the logs of two runs
-/// to explain why they differ.
+/// Takes the scheduler's log of what the programs have done and when. `--check-determinism`
+/// compares the logs of two runs to explain why they differ.
 pub fn take_activities(testbed: &mut Testbed<'_>) -> Vec<Activity> {
     let activities = testbed.state.scheduler.findings_mut().activities();
     activities.and_then(Option::take).unwrap_or_default()
@@ -128,9 +124,9 @@ pub fn client_processes(testbed: &mut Testbed<'_>) -> Option<Vec<ClientProcess>>
     Some(testbed.backend.daemons()?.client_processes(since))
 }
 
-/// Makes the simulated cluster record two things for `quorate search`. One is the calls and events
-/// at which a later run could inject a failure. The other is hashes of what the programs have gone
-/// through, which show whether this run has reached something new. Does nothing with real daemons.
+/// Makes the simulated cluster record two things for a search: the points, and hashes of what the
+/// programs have gone through, which show whether this run has reached something new. Does nothing
+/// with real daemons.
 pub fn begin_observations(testbed: &mut Testbed<'_>) {
     if let Some(daemons) = testbed.backend.daemons() {
         daemons.record_behaviours();
@@ -153,9 +149,8 @@ pub(crate) fn publish_warnings(testbed: &mut Testbed<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Returns a skipped check, which the user sees as a warning, for each thing that the programs have
-/// needed so far and the simulation cannot provide, such as a partition of their own TCP
-/// connections.
+/// Returns a skipped check for each thing that the programs have needed so far and the simulation
+/// cannot provide.
 pub(crate) fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
     let now = testbed.now();
     let error = testbed.read_reports().err();
@@ -185,7 +180,6 @@ pub(crate) fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
     checks
 }
 
-/// Warns that a CPG group is so large that a real corosync would have crashed.
 fn oversized_group(group: &[u8], now: Duration) -> Check {
     // Programs often count the terminating NUL as a part of the group's name.
     let group = group.strip_suffix(b"\0").unwrap_or(group).escape_ascii();
@@ -197,8 +191,6 @@ fn oversized_group(group: &[u8], now: Duration) -> Check {
     )
 }
 
-/// Returns a warning that injected faults and `on_call` steps have had no effect on a program's
-/// call of this function, because the program has the libncssdk of an earlier release.
 fn missed_sdk_call(Call { node, function }: Call, now: Duration) -> Check {
     Check::skipped(
         format!("faults and on_call for {} on node {node}", function.name),
@@ -208,7 +200,6 @@ fn missed_sdk_call(Call { node, function }: Call, now: Duration) -> Check {
     )
 }
 
-/// Warns that a `[[fault]]` for libncssdk has matched no call, and so has tested nothing.
 fn unused_sdk_fault(fault: &Fault, now: Duration) -> Check {
     let function = fault.function.map_or("a function of the SDK", |it| it.name);
     Check::skipped(
@@ -218,7 +209,6 @@ fn unused_sdk_fault(fault: &Fault, now: Duration) -> Check {
     )
 }
 
-/// Warns that a program has read a network counter of cmap, for which a simulated node answers 0.
 fn unmeasured_key(key: &str, now: Duration) -> Check {
     let reason =
         "a simulated node has no packets or latencies, and answers 0; pass --real to measure them";

@@ -16,16 +16,15 @@ use quorate_schedule::{Agenda, Findings as _, Pace};
 use crate::advance;
 use crate::testbed::Testbed;
 
-/// The real time for which a run must have waited for something without a time limit, such as a
-/// program's exit, before it is examined for signs that it is endless.
+/// The real time that a wait without a time limit must have lasted before it is examined for signs
+/// that it is endless.
 const EXAMINE_AFTER: Duration = Duration::from_secs(4);
 
-/// The virtual time that a run may wait at one step of its scenario before the user is warned that
-/// it may never end, even though its cluster or its programs are still active.
+/// The virtual time at one step after which a run looks endless, even though its cluster or its
+/// programs are still active.
 const LONGEST_STEP: Duration = Duration::from_secs(600);
-/// The time that a run may wait at one step of its scenario before the user is warned that it may
-/// never end, if virtual time follows the wall clock. It is shorter than [`LONGEST_STEP`], because
-/// the user has to sit through this time.
+/// Replaces [`LONGEST_STEP`] if virtual time follows the wall clock. It is shorter, because the
+/// user has to sit through this time.
 const LONGEST_REAL_STEP: Duration = Duration::from_secs(60);
 
 /// The interval at which a slow run is examined for signs that it is endless. The signs must also
@@ -35,16 +34,14 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The most threads that the explanation of a hang lists.
 const LISTED_THREADS: usize = 40;
 
-/// Notices when a scenario has stayed at one step for so long that the run may never end.
 #[derive(Debug, Default)]
 pub struct HangDetector {
-    /// The number of the scenario's steps that had run at the last call of `observe`. A different
-    /// number means progress, which resets the detector.
+    /// The number of steps that had run at the last call of `observe`.
     step: usize,
     /// The virtual time at which the run reached its present step.
     began_at: Duration,
-    /// The real time at which the run began to wait for something that may never happen, such as a
-    /// call of a program. It is `None` if the run is in no such wait.
+    /// The real time at which a wait without a time limit began, or `None` if the run is in no such
+    /// wait.
     unbounded_since: Option<Instant>,
     /// The real time since which the run has looked endless without interruption.
     endless_since: Option<Instant>,
@@ -52,10 +49,10 @@ pub struct HangDetector {
 }
 
 impl HangDetector {
-    /// Checks whether the run is stuck at a step of its scenario, and if so calls `report` with the
-    /// warning that it may never end, once for each step. Pass true as `is_bounded` while the run
-    /// waits for something with a time limit, such as a `progress` command; such a wait causes no
-    /// warning. Returns the real time after which to call this function again.
+    /// Calls `report` with a warning if the run looks endless, at most once for each step.
+    /// `is_bounded` says that the run waits for something with a time limit, such as a `progress`
+    /// command, which causes no warning. Returns the real time after which to call this function
+    /// again.
     pub fn observe(
         &mut self,
         testbed: &Testbed<'_>,
@@ -63,7 +60,6 @@ impl HangDetector {
         report: impl FnOnce(&str),
     ) -> Option<Duration> {
         let (step, due) = (testbed.player().position(), testbed.player().due());
-        // A new step of the scenario is progress, so start measuring anew.
         if step != self.step {
             *self = Self {
                 step,
@@ -71,7 +67,6 @@ impl HangDetector {
                 ..Self::default()
             };
         }
-        // Note when a wait without a time limit has begun.
         if is_bounded {
             self.unbounded_since = None;
         } else if self.unbounded_since.is_none() && self.is_unbounded(testbed) {
@@ -87,7 +82,6 @@ impl HangDetector {
         }
         let since = self.endless_since.get_or_insert_with(Instant::now);
         let rest = RECHECK_INTERVAL.saturating_sub(since.elapsed());
-        // Warn, and name the option that would end this kind of wait.
         if rest.is_zero() {
             self.is_reported = true;
             let remedy = match due {
@@ -102,10 +96,6 @@ impl HangDetector {
         Some(rest)
     }
 
-    /// Returns whether the run seems stuck at its present step of the scenario. That is so if all
-    /// programs are asleep for good in an inactive cluster, or if the step has lasted for a minute
-    /// or more of virtual time (`LONGEST_STEP` or `LONGEST_REAL_STEP`). Real time alone is no
-    /// evidence, because the machine may just be slow.
     fn looks_endless(&self, testbed: &Testbed<'_>) -> bool {
         let scheduler = testbed.scheduler();
         let agenda = advance::agenda(testbed, Agenda::default());

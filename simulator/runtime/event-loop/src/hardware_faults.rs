@@ -12,12 +12,10 @@ use quorate_schedule::Scheduler;
 use quorate_schedule::disk::{Disks, Event};
 use rustix::io::Errno as SystemError;
 
-/// The directories, relative to the root, that a node with its own Linux namespaces keeps in
-/// memory. A simulated power cut loses all their files.
+/// The directories, relative to the root, that a private node keeps in memory. A power cut loses
+/// all their files.
 const VOLATILE: [&str; 2] = ["run", "dev/shm"];
 
-/// The state of the scenario's faults of disks and clocks: which writes a power cut loses, which
-/// disks were made to fail, and how far each node's date has been shifted.
 #[derive(Debug)]
 pub(crate) struct HardwareFaults {
     /// The files whose unsynced writes a power cut loses, as `lose_writes` has last set them.
@@ -29,17 +27,16 @@ pub(crate) struct HardwareFaults {
     pub(crate) skews: BTreeMap<NodeId, i64>,
     /// The error with which each node's disk was last made to fail.
     errors: BTreeMap<NodeId, Errno>,
-    /// Statistics of the disk errors and the lost writes that have hit programs, from which
-    /// `quorate search` reports what it has tried.
+    /// The disk errors and the lost writes that have hit programs, from which a search reports what
+    /// it has tried.
     pub(crate) coverage: Coverage,
-    /// The last error that has kept a disk fault or a change of a node's date from being simulated.
-    /// It is stored until [`Self::validate`] returns it.
+    /// The last error that has kept a fault from being simulated, until [`Self::validate`] returns
+    /// it.
     error: Option<io::Error>,
 }
 
-/// Returns an error message if `operation` works only on simulated nodes whose programs run in
-/// virtual time, as a disk fault does, and this cluster is not such a one. Returns `None` if the
-/// operation can run.
+/// Returns an error message if `operation` requires simulated nodes and virtual time, and this
+/// cluster lacks them.
 pub(crate) fn refusal(operation: &Operation, scheduler: &mut Scheduler) -> Option<String> {
     let is_impossible = operation.requires_virtual_time() && disks(scheduler).is_none();
     let advice = "use 'run --pace idle' or 'serve --pace manual'";
@@ -51,7 +48,7 @@ pub(crate) fn refusal(operation: &Operation, scheduler: &mut Scheduler) -> Optio
     })
 }
 
-/// Returns the simulated disks of the nodes, or `None` unless the programs run in virtual time.
+/// Returns `None` unless the programs run in virtual time.
 pub(crate) fn disks(scheduler: &mut Scheduler) -> Option<&mut Disks> {
     Some(scheduler.hardware()?.disks())
 }
@@ -77,9 +74,8 @@ impl HardwareFaults {
         }
     }
 
-    /// Carries out the operations that affect a node's disk or date (`lose_writes`, `power_off`,
-    /// `disk_error` and `clock_step`), and returns the events to log. The programs that lose power
-    /// must already be halted. An error is kept for `validate`.
+    /// Carries out the operations that affect a node's disk or date, and returns the events to log.
+    /// The programs that lose power must already be halted. An error is kept for `validate`.
     pub(crate) fn apply(
         &mut self,
         now: Duration,
@@ -101,9 +97,7 @@ impl HardwareFaults {
         records
     }
 
-    /// Carries out `operation` if it affects a node's disk or date (`lose_writes`, `power_off`,
-    /// `disk_error` or `clock_step`), and ignores it otherwise. Returns the node and a text for the
-    /// event log, such as `the disk works again`, if there is something to log.
+    /// Returns the node and a text for the event log, if there is something to log.
     fn operate(
         &mut self,
         operation: &Operation,
@@ -159,8 +153,8 @@ impl HardwareFaults {
         Ok(None)
     }
 
-    /// Takes what the simulated disks have done to programs since the last call, as events for the
-    /// log: the file operations that have failed, and the writes that were lost.
+    /// Takes the failed file operations and the lost writes since the last call, as events for the
+    /// log.
     pub(crate) fn take_events(&mut self, scheduler: &mut Scheduler) -> Vec<Record> {
         let events = disks(scheduler).map(|disks| std::mem::take(&mut disks.events));
         let records = events
@@ -174,8 +168,7 @@ impl HardwareFaults {
         records.collect()
     }
 
-    /// Turns a write that a power cut has lost, or a file operation that an injected disk error has
-    /// made fail, into an event for the log. Also counts it in the statistics for `quorate search`.
+    /// Turns a disk's event into an event for the log, and counts it in `coverage`.
     fn describe(&mut self, node: NodeId, event: Event) -> LogEvent {
         match event {
             Event::Lost(path, loss) => {
@@ -204,9 +197,9 @@ impl HardwareFaults {
         self.error.take().or(failure).map_or(Ok(()), Err)
     }
 
-    /// Returns a warning (a skipped check) for each `lose_writes` or `disk_error` of the scenario
-    /// that has affected no file, and so has tested nothing, as when a program keeps its files
-    /// elsewhere.
+    /// Returns skipped checks if `lose_writes` or one of its entries has matched no file, or if no
+    /// `disk_error` has made a call fail. Such a fault has tested nothing, as when a program keeps
+    /// its files elsewhere.
     pub(crate) fn unexamined(&self, now: Duration, scheduler: &mut Scheduler) -> Vec<Check> {
         let Some(disks) = disks(scheduler) else {
             return Vec::new();

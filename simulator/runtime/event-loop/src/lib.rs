@@ -7,17 +7,12 @@
 //! what happens next, and applies that to the testbed. The loop's caller manages the processes
 //! through the trait [`Programs`], and finally gets the verdict from the [`judge`].
 //!
-//! These terms recur in the crate:
+//! These terms recur in the crate, beside those of the glossary:
 //!
 //! * A *step* is one entry of the scenario, such as killing a node. The *player* runs the steps.
 //! * A *pass* is one iteration of the event loop.
-//! * A *served* cluster runs under a name, and tests or `quorate ctl` control it as *control
-//!   clients*. The cluster of `quorate run` is not served.
-//! * Programs are *blocked* while all their threads sleep in the kernel. They have *settled* once
-//!   they have finished reacting to the last change of the cluster.
-//! * The *pace* says how virtual time passes: it skips ahead whenever the programs are blocked
-//!   (idle), advances on request (manual), or follows the wall clock (real).
-//! * A *private node* runs its programs in Linux namespaces of its own.
+//! * The *control clients* of a served cluster are the tests and the `quorate ctl` commands that
+//!   control it.
 #![forbid(unsafe_code)]
 
 mod advance;

@@ -1,5 +1,5 @@
-//! Answers the programs of a seeded run, which runs *in lockstep*: the daemons hold back their
-//! replies and events, and the scheduler releases them so that only one process wakes at a time.
+//! Answers the programs in lockstep: the daemons hold their replies and events, and the scheduler
+//! releases them so that only one process wakes at a time.
 
 use std::time::Duration;
 
@@ -8,10 +8,8 @@ use quorate_schedule::{Influence, Output};
 use crate::error::Result;
 use crate::testbed::Testbed;
 
-/// Handles the programs' requests in a deterministic run (a seeded schedule), and sends at most one
-/// reply, so that only one process wakes. Call this while all programs are blocked. Returns a
-/// timeout of zero if a program may be running again, so that the loop has to wait for it to block,
-/// and otherwise `None`.
+/// Handles the programs' requests, and sends at most one reply. Call this while all programs are
+/// blocked. Returns a timeout of zero if a program may be running again, and otherwise `None`.
 pub(crate) fn serve(testbed: &mut Testbed<'_>) -> Result<Option<Duration>> {
     let position = testbed.player().position();
     let has_served = testbed.serve()?;
@@ -43,9 +41,9 @@ pub(crate) fn release(testbed: &mut Testbed<'_>, kind: Output) -> Result<bool> {
     Ok(true)
 }
 
-/// Handles the programs' requests, and sends at once every reply and event that is due. A
-/// deterministic run normally sends them to one process at a time. It uses this function while a
-/// program waits in real time, because the order cannot be controlled then anyway.
+/// Handles the programs' requests, and sends at once every reply and event that is due. The loop
+/// does this while a program waits in real time, because the order cannot be controlled then
+/// anyway.
 pub(crate) fn release_all(testbed: &mut Testbed<'_>) -> Result<()> {
     testbed.backend.receive_input()?;
     testbed.serve()?;

@@ -9,15 +9,12 @@ use quorate_scenario::Check;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::message::Event;
 
-/// The number of recent events that are kept for control clients.
 const MAX_EVENTS: usize = 256;
 
 /// A function that receives the cluster's events before programs see them. An error means that the
 /// event log is incomplete.
 pub type LogSink<'a> = Box<dyn FnMut(&[Record]) -> io::Result<()> + 'a>;
 
-/// A cluster's event log. It passes each event to a `LogSink`, and keeps the recent events for
-/// control clients.
 pub struct Log<'a> {
     write: LogSink<'a>,
     error: Option<io::Error>,
@@ -81,8 +78,7 @@ impl<'a> Log<'a> {
         self.error.as_ref()
     }
 
-    /// Returns the recent events that a control client has not seen, given the number of the last
-    /// event that it has seen. Events are numbered from 1.
+    /// Returns the recent events with a higher number. Events are numbered from 1.
     pub(crate) fn events_after(&self, number: u64) -> Vec<Event> {
         let later = |event: &&Event| event.number > number;
         self.recent.iter().filter(later).cloned().collect()

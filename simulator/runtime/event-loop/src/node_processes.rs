@@ -7,11 +7,9 @@ use std::path::Path;
 
 use quorate_preload_protocol::programs::NAMESPACES;
 
-/// Looks up the processes of one node by the ids that they report themselves. If the node has its
-/// own PID namespace, those ids are valid only in the node's own `/proc`.
 pub(crate) struct NodeProcesses {
-    /// The id of the first process in the node's own PID namespace, which adopts the node's
-    /// orphans. It is `None` if the node has no namespaces.
+    /// The id of a private node's init, which adopts the node's orphans, or `None` if the node is
+    /// not private.
     pub(crate) init: Option<u32>,
 }
 

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use quorate_scenario::{NodeId, ProgramAction, Signal, Target, TargetError};
 use quorate_schedule::process::freeze;
 
-/// One program on one node, as the event loop knows it. The loop needs this to find the program
-/// that a step of the scenario names, and to wait until its processes are blocked.
+/// One program on one node. The loop needs this to find the program that a step names, and to wait
+/// until its processes are blocked.
 #[derive(Clone, Debug)]
 pub struct NodeProgram {
     pub node: NodeId,
@@ -18,25 +18,20 @@ pub struct NodeProgram {
     pub process: Option<u32>,
 }
 
-/// The event loop's list of the programs on the nodes, with a queue of the signals, starts and
-/// power cuts that were requested for them. The loop only queues these actions. The code that owns
-/// the processes, such as `quorate run`, carries them out.
+/// The programs on the nodes, and the actions that were requested for them. The loop only queues
+/// these actions, and its caller carries them out.
 #[derive(Debug, Default)]
 pub struct NodePrograms {
     /// Every program on the nodes, whether it is running or not. The caller of the event loop keeps
     /// this list up to date.
     pub all: Vec<NodeProgram>,
-    /// The signals, starts and power cuts that the scenario or a control client has requested, each
-    /// with the programs to which it applies. They wait here until the code that owns the
-    /// processes, such as `quorate run`, takes them and carries them out.
     pub(crate) actions: Vec<(Target, ProgramAction)>,
     /// The nodes on which no program has been started since they lost power.
     pub(crate) powered_off: BTreeSet<NodeId>,
 }
 
 impl NodePrograms {
-    /// Queues the signals, starts and power cuts that operations have requested for programs. A
-    /// program that is to be killed or stopped is frozen at once, before the daemons close its
+    /// A program that is to be killed or stopped is frozen at once, before the daemons close its
     /// connections: a machine that loses power does not see corosync die.
     pub(crate) fn queue(&mut self, actions: Vec<(Target, ProgramAction)>) {
         for (target, action) in actions {

@@ -1,8 +1,9 @@
 //! Polls whether the programs are running or blocked, because virtual time may advance only while
 //! all of them are blocked.
 //!
-//! The poll also collects what the scheduler has seen the threads do meanwhile: calls of fsync and
-//! stalls, which can trigger steps, and concurrent multicasts on one handle, which fail the run.
+//! This module also collects what the scheduler has seen the threads do meanwhile: calls of fsync
+//! and stalls, which can trigger steps, and concurrent multicasts on one handle, which fail the
+//! run.
 
 use quorate_scenario::{Check, ClusterEvent, NodeId};
 use quorate_schedule::{Agenda, Findings as _, Influence, ProgramsState};
@@ -12,9 +13,8 @@ use crate::error::Result;
 use crate::hardware_faults;
 use crate::testbed::Testbed;
 
-/// Returns whether the programs are running or blocked (asleep in the kernel), which decides
-/// whether virtual time may advance. `commands` are the processes of checks and properties, which
-/// count like programs. A program with an unanswered request does not count as blocked.
+/// `commands` are the processes of checks and properties, which count like programs. A program with
+/// an unanswered request does not count as blocked.
 pub(crate) fn poll(
     testbed: &mut Testbed<'_>,
     agenda: &Agenda,
@@ -76,7 +76,6 @@ fn poll_threads(
     })?)
 }
 
-/// Fails the run if two threads of a program have multicast on one CPG handle at the same time.
 fn report_concurrent_sender(testbed: &mut Testbed<'_>) {
     let findings = testbed.state.scheduler.findings_mut();
     if let Some(program) = findings.take_concurrent_sender() {
@@ -87,8 +86,6 @@ fn report_concurrent_sender(testbed: &mut Testbed<'_>) {
     }
 }
 
-/// Passes each call of fsync that a program has begun since the last time on to the scenario,
-/// because a step may be set to run at such a call (`on_event`).
 fn count_syncs(testbed: &mut Testbed<'_>) -> Result<()> {
     let Testbed { backend, state, .. } = testbed;
     let syncs =
@@ -99,9 +96,6 @@ fn count_syncs(testbed: &mut Testbed<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Counts the *stalls* that have just begun, because a step of the scenario may be waiting for one.
-/// A stall is a pause that the scheduler inserts into a thread, so that other things can happen
-/// between two of its statements.
 pub(crate) fn count_stalls(testbed: &mut Testbed<'_>) -> Result<()> {
     let Testbed { backend, state, .. } = testbed;
     for node in state.scheduler.take_stalls() {
@@ -110,10 +104,9 @@ pub(crate) fn count_stalls(testbed: &mut Testbed<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Tells `testbed.state.settling`, which decides when the programs have finished reacting to a
-/// change of the cluster, of two reasons to wait longer: messages are in flight, or the scheduler
-/// is delaying the start of a child process. Call this only while all programs are blocked (asleep
-/// in the kernel).
+/// Tells `testbed.state.settling` of two reasons to wait longer: messages are in flight, or the
+/// scheduler is delaying the start of a child process. Call this only while all programs are
+/// blocked.
 pub(crate) fn observe_traffic(testbed: &mut Testbed<'_>) {
     let slow_start = testbed.scheduler().slow_start();
     testbed.state.settling.excuse(slow_start);

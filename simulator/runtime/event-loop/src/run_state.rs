@@ -13,30 +13,26 @@ use crate::log::{Log, LogSink};
 use crate::node_programs::NodePrograms;
 use crate::settle::Settling;
 
-/// The state of a test cluster that is the same for simulated and real nodes: the progress of its
-/// scenario, its scheduler, its programs and its log.
+/// The state of a test cluster that is the same for simulated and real nodes.
 #[derive(Debug)]
 pub struct RunState<'a> {
     pub scenario: &'a Scenario,
     pub player: ScenarioPlayer<'a>,
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
-    /// Whether the run waits longer than usual for the programs to react, so that one of them can
-    /// fence (power off) another node. That normally happens only after the cluster has split;
-    /// [`Self::await_fencing`] sets this flag to get the longer wait without a split.
+    /// Whether [`Self::await_fencing`] has been called.
     pub is_fencing_awaited: bool,
     pub programs: NodePrograms,
     pub(crate) hardware_faults: HardwareFaults,
     pub(crate) limits: Limits,
     pub log: Log<'a>,
-    /// The virtual time at which a program was last started. It is kept so that a step of the
-    /// scenario that is due at the same instant waits until the new program has run. While such a
-    /// step is waiting, further starts do not change the value.
+    /// The virtual time at which a program was last started. A step that is due at the same instant
+    /// waits until the new program has run. While such a step is waiting, further starts do not
+    /// change the value.
     pub(crate) program_started_at: Option<Duration>,
     /// Whether the user has been told that a program's queue of events has overflowed.
     pub(crate) is_overflow_reported: bool,
-    /// How many entries of `player.checks()`, the list of the run's passed and failed expectations,
-    /// have been handed to the event log. Logging resumes at this index, so none is logged twice.
+    /// How many entries of `player.checks()` have been handed to the event log.
     checks_logged: usize,
 }
 
@@ -63,16 +59,15 @@ impl<'a> RunState<'a> {
         }
     }
 
-    /// Returns whether the scenario's next step is due at the same virtual instant at which a
-    /// program was last started. If so, the programs' runnable threads run first. That makes the
-    /// step late, which is not reported as a failure.
+    /// Returns whether the next step is due at the instant at which a program was last started. If
+    /// so, the programs' runnable threads run first. That makes the step late, which is not
+    /// reported as a failure.
     pub(crate) fn is_step_due_at_program_start(&self) -> bool {
         self.program_started_at.map(Due::At) == Some(self.player.due())
     }
 
-    /// Brings the rest of the simulator up to date after the state of the cluster's nodes has
-    /// changed. It halts the programs on nodes that lose power, logs the nodes' new events, and
-    /// updates the clocks and disks that programs see.
+    /// Halts the programs on nodes that lose power, logs the nodes' new events, and updates the
+    /// clocks and disks that programs see.
     pub(crate) fn after_change(&mut self, nodes: &mut dyn Nodes) {
         self.programs.queue(nodes.take_program_actions());
         self.player.verify_if_idle(nodes);
@@ -94,17 +89,16 @@ impl<'a> RunState<'a> {
         }
     }
 
-    /// Lengthens the virtual time that programs get to react to a change of the cluster, so that
-    /// one of them can fence (power off) another node. This lasts for the rest of the run. Without
-    /// this call, programs get that extra time only after the cluster has split.
+    /// Lengthens the programs' time to settle for the rest of the run, so that one of them can
+    /// fence another node. Without this call, programs get that extra time only after the cluster
+    /// has split.
     pub fn await_fencing(&mut self) {
         self.is_fencing_awaited = true;
         self.update_settling();
     }
 
-    /// Chooses how much virtual time programs get to react to a change of the cluster. That is
-    /// normally the scenario's `settle`. While they may be fencing a node, they get at least the
-    /// scenario's `within`, because fencing is commonly delayed for longer than `settle`.
+    /// Programs normally get the scenario's `settle`. While they may be fencing a node, they get at
+    /// least the scenario's `within`, because fencing is commonly delayed for longer than `settle`.
     fn update_settling(&mut self) {
         let has_programs = self.programs.processes().next().is_some();
         self.settling.time = self.scenario.settle;

@@ -1,5 +1,4 @@
-//! Decides when programs have *settled*, which means that they have finished reacting to the last
-//! change of the cluster.
+//! Decides when programs have settled after the last change of the cluster.
 //!
 //! That all programs are blocked is not enough: a daemon may be sleeping before it reconnects. But
 //! the run cannot wait for every timer either, because periodic timers never end. So programs get
@@ -21,35 +20,26 @@
 use std::ops::Range;
 use std::time::Duration;
 
-/// The least virtual time for which continuous messages between programs make a run wait for a
-/// pause. After that wait, the programs count as having finished reacting to a change of the
-/// cluster. The wait normally equals the scenario's `settle`, clamped between this value and
-/// `LONGEST_TRAFFIC`.
+/// The least virtual time for which a run waits for a pause in the messages. The wait equals the
+/// time to settle, clamped between this value and `LONGEST_TRAFFIC`.
 const SHORTEST_TRAFFIC: Duration = Duration::from_millis(50);
-/// The most virtual time for which continuous messages between programs make a run wait for a
-/// pause, before it takes the programs to have finished reacting to a change of the cluster. The
-/// limit is needed because many daemons never stop sending.
 const LONGEST_TRAFFIC: Duration = Duration::from_secs(1);
 
-/// Tracks the virtual time that programs get to react to the last change of the cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Settling {
-    /// The virtual time that programs get to react to a change of the cluster, such as a partition.
-    /// It is the scenario's `settle`, or more while they may have to fence a node.
+    /// The virtual time that programs get to settle. It is the scenario's `settle`, or more while
+    /// they may have to fence a node.
     pub(crate) time: Duration,
     changed_at: Duration,
     /// The total time for which the scheduler has delayed the start of child processes
-    /// (`slow_children`) since the cluster's last change. It is added to the programs' time to
-    /// react.
+    /// (`slow_children`) since the last change. It is added to the time to settle.
     held_for: Duration,
-    /// The virtual time up to which delays have been added to `held_for`. These are the delays that
-    /// the scheduler puts before the start of a child process (`slow_children`). Remembering the
-    /// end of the latest one keeps it from being counted twice.
+    /// The end of the latest delay in `held_for`, which keeps that delay from being counted twice.
     held_until: Duration,
     /// The time since which messages have been in flight without a pause.
     traffic_since: Option<Duration>,
-    /// The virtual time by which corosync will have served all requests of programs that an
-    /// injected fault is delaying. The programs cannot have finished reacting before then.
+    /// The virtual time by which all requests that faults are delaying will have been served. The
+    /// programs cannot have settled before then.
     delayed_until: Duration,
 }
 
@@ -61,8 +51,6 @@ impl Settling {
         }
     }
 
-    /// Records that the cluster has changed at the virtual time `now`. The time that programs get
-    /// to react starts anew.
     pub(crate) fn changed(&mut self, now: Duration) {
         self.changed_at = now;
         self.held_for = self.held_until.saturating_sub(now);
@@ -73,24 +61,23 @@ impl Settling {
         self.changed_at
     }
 
-    /// Returns the virtual time at which the programs' time to react to the last change is over.
+    /// Returns the virtual time at which the time to settle is over.
     pub(crate) fn end(&self) -> Duration {
         self.changed_at + self.time + self.held_for
     }
 
     /// Records that the scheduler is delaying the start of a child process during the virtual times
-    /// `held`, so that the delay does not count against the programs' time to react.
+    /// `held`, so that the delay does not count against the programs' time to settle.
     pub(crate) fn excuse(&mut self, held: Range<Duration>) {
-        // Count each delay once, and only if it begins before the time to react is over.
+        // Count each delay once, and only if it begins before the time to settle is over.
         if held.end > self.held_until && held.start <= self.end() {
             self.held_for += held.end - held.start;
         }
         self.held_until = held.end;
     }
 
-    /// Records since when messages have been in flight without a pause, because the run waits for a
-    /// pause only for a limited time. Call this while all programs are blocked. `delayed` is the
-    /// virtual time by which all requests that an injected fault delays will have been served.
+    /// Records since when messages have been in flight without a pause. Call this while all
+    /// programs are blocked. `delayed` is the new value for `delayed_until`.
     pub(crate) fn observe(&mut self, now: Duration, has_traffic: bool, delayed: Option<Duration>) {
         self.traffic_since = has_traffic.then(|| self.traffic_since.unwrap_or(now));
         if self.traffic_end().is_some_and(|end| now < end) {
@@ -98,20 +85,15 @@ impl Settling {
         }
     }
 
-    /// Returns the virtual time at which the run gives up waiting for the programs to stop sending
-    /// messages, and takes them to have finished reacting to the last change of the cluster.
-    /// Returns `None` if no message is in flight.
+    /// Returns the virtual time at which the run gives up waiting for a pause in the messages, or
+    /// `None` if no message is in flight.
     fn traffic_end(&self) -> Option<Duration> {
         let awaited = self.time.clamp(SHORTEST_TRAFFIC, LONGEST_TRAFFIC);
         Some(self.end().max(self.traffic_since? + awaited))
     }
 
-    /// Returns whether the programs have finished reacting to the last change of the cluster. The
-    /// caller must check that they are asleep, and that the cluster has stopped changing.
-    ///
-    /// If messages are in flight (`has_traffic`), the programs count as finished once a time limit
-    /// has passed. Otherwise they have finished unless `deadline`, the earliest wake-up of a
-    /// program, is soon after the change, as when a daemon sleeps before it reconnects.
+    /// Returns whether the programs have settled. `deadline` is the earliest wake-up of a program.
+    /// The caller must check that the programs are blocked, and that the cluster is stable.
     pub(crate) fn is_over(
         &self,
         now: Duration,

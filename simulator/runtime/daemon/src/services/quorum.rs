@@ -25,29 +25,24 @@ const TRACK_NOW: u32 = CS_TRACK_CURRENT | CS_TRACK_CHANGES;
 /// The flags of `quorum_trackstart` that ask for a notification of each later change.
 const TRACK_CHANGES: u32 = CS_TRACK_CHANGES | CS_TRACK_CHANGES_ONLY;
 
-/// The quorum service of one node: the state that it reports, and its clients.
 #[derive(Debug, Default)]
 pub(crate) struct Quorum {
     quorate: bool,
-    /// The ring (membership) for which votequorum last decided on quorum. `quorate` and `members`
-    /// belong to that decision.
+    /// The ring for which votequorum last decided on quorum. `quorate` and `members` belong to that
+    /// decision.
     ring: RingId,
     members: Vec<u32>,
-    /// The id of the node's latest ring (membership), which clients are told together with the
-    /// nodes that have joined and left. This service learns of a ring before votequorum decides
-    /// whether it is quorate, so this ring can be newer than `ring`.
+    /// The node's latest ring. This service learns of a ring before votequorum decides whether it
+    /// is quorate, so this ring can be newer than `ring`.
     synchronized_ring: RingId,
     synchronized_members: Vec<u32>,
-    /// The clients that have sent a request. Corosync notifies the newest connection first.
+    /// The clients that have sent a request.
     clients: BTreeMap<ConnId, QuorumClient>,
 }
 
-/// What a client of the quorum service has asked for.
 #[derive(Clone, Copy, Debug, Default)]
 struct QuorumClient {
-    /// The version of libquorum's API that the client uses: 0 or 1.
     model: u32,
-    /// Whether the client is notified of changes.
     tracking: bool,
 }
 
@@ -63,8 +58,6 @@ impl Quorum {
         bytes: &[u8],
     ) -> Result<(), BadRequest> {
         let request = Request::decode(bytes)?;
-        // Work on a copy of the client's state, which is stored at the end. A new client uses model
-        // 0 and tracks nothing.
         let mut client = self.clients.get(&conn).copied().unwrap_or_default();
         match request {
             Request::GetQuorate => {
@@ -76,7 +69,6 @@ impl Quorum {
                 server.reply(conn, reply.as_bytes());
             }
             Request::ModelGetType { model } => {
-                // With this request, the client also chooses its model (the version of the API).
                 let error = if model > 1 {
                     CS_ERR_INVALID_PARAM
                 } else {
@@ -92,7 +84,6 @@ impl Quorum {
                     self.notify_members(server, conn, client, &[], &[]);
                     self.notify_quorum(server, conn, client);
                 }
-                // Subscribing to changes a second time is an error.
                 let changes = flags & TRACK_CHANGES != 0;
                 let error = if changes && client.tracking {
                     CS_ERR_EXIST
@@ -142,8 +133,6 @@ impl Quorum {
         }
     }
 
-    /// Stores votequorum's decision whether the `members` of a ring are quorate, and notifies the
-    /// clients that track changes.
     pub(crate) fn update(
         &mut self,
         server: &mut Server,
@@ -159,8 +148,6 @@ impl Quorum {
         }
     }
 
-    /// Sends a client the ring's members, with the nodes that have joined and left. Only clients of
-    /// model 1, the newer version of libquorum's API, have a callback for this event.
     fn notify_members(
         &self,
         server: &mut Server,
@@ -180,8 +167,6 @@ impl Quorum {
         }
     }
 
-    /// Tells a client whether the node is quorate, in the event format of the version of
-    /// libquorum's API (the model) that the client uses.
     fn notify_quorum(&self, server: &mut Server, conn: ConnId, client: QuorumClient) {
         let event = match client.model {
             0 => Event::Notification {

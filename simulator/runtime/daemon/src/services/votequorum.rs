@@ -10,7 +10,6 @@ use zerocopy::IntoBytes;
 
 use engine::{NodeId, Reply};
 
-/// Decodes a client's message into a request for the votequorum engine.
 pub(crate) fn decode(bytes: &[u8]) -> Result<engine::Request, BadRequest> {
     Ok(match Request::decode(bytes)? {
         Request::GetInfo { nodeid } => engine::Request::GetInfo {
@@ -62,8 +61,6 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<engine::Request, BadRequest> {
     })
 }
 
-/// Returns whether a request exists only in votequorum 8.1 and later, as do those that set and get
-/// a quorum device's extra information.
 pub(crate) fn requires_8_1(request: &engine::Request) -> bool {
     matches!(
         request,
@@ -82,7 +79,6 @@ pub(crate) fn is_multicast(request: &engine::Request) -> bool {
     )
 }
 
-/// Encodes the votequorum engine's reply, and sends it to the client.
 pub(crate) fn reply(server: &mut Server, conn: ConnId, reply: Reply) {
     match reply {
         Reply::Status(error) => server.reply(conn, status(reply_id::STATUS, error)),

@@ -24,8 +24,7 @@ pub use simulated::Simulated;
 use crate::error::Result;
 use crate::run_state::RunState;
 
-/// What the event loop asks the nodes to do next: let virtual time pass, or run a step of the
-/// scenario.
+/// What the event loop asks the nodes to do next.
 #[derive(Clone, Copy, Debug)]
 pub enum Change {
     /// Run the cluster's next event.
@@ -39,23 +38,19 @@ pub enum Change {
     WholeStep,
 }
 
-/// Says when the nodes will next act without a step of the scenario or a call of a program, and
-/// whether something is still under way, such as a new membership. The scheduler needs this to
-/// decide how far virtual time may skip.
+/// What the nodes will do without a step or a call of a program. The scheduler needs this to decide
+/// how far virtual time may skip.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PendingWork {
     /// The virtual time of the cluster's next event.
     pub event: Option<Duration>,
-    /// Whether the cluster's next internal event, such as a timer or the arrival of a message, can
-    /// change anything that a program sees. If not, the run need not wait for that event.
+    /// Whether the cluster's next event can change anything that a program sees. If not, the run
+    /// need not wait for that event.
     pub is_event_awaited: bool,
-    /// Whether the cluster has finished changing: its membership has formed, and no timeout is
-    /// about to change a node. Messages may still be in flight, and requests delayed.
     pub is_stable: bool,
     /// Whether a message is in flight, or a fault delays a request.
     pub has_traffic: bool,
-    /// The virtual time by which all programs' requests that an injected fault is delaying will
-    /// have been served.
+    /// The virtual time by which all requests that faults are delaying will have been served.
     pub delayed_until: Option<Duration>,
 }
 
@@ -65,48 +60,40 @@ pub trait Backend {
     /// Returns the state of the nodes, against which a scenario checks its expectations.
     fn nodes(&self) -> &dyn Nodes;
 
-    /// Returns the server for corosync's IPC, at whose sockets programs connect to simulated nodes.
-    /// It also owns the cluster's directory and the descriptors that the event loop waits for, so
-    /// it exists with real daemons too.
+    /// Returns the IPC server. It also owns the cluster's directory and the descriptors that the
+    /// event loop waits for, so it exists with real daemons too.
     fn server(&self) -> &Server;
 
-    /// Sleeps until there is input for the event loop, such as a program's request to corosync, or
-    /// until `timeout` expires. Returns whether one of the extra descriptors that the caller has
-    /// registered with `Testbed::watch_fd` is readable.
+    /// Sleeps until there is input for the event loop, or until `timeout` expires. Returns whether
+    /// a descriptor that the caller has registered with `Testbed::watch_fd` is readable.
     fn wait(&mut self, timeout: Option<Duration>) -> Result<bool>;
 
-    /// Creates the scheduler for the programs on these nodes. Real daemons ignore the pace, and
-    /// follow the wall clock.
+    /// Real daemons ignore `pace`, and follow the wall clock.
     fn scheduler(&self, scenario: &Scenario, pace: Pace) -> io::Result<Scheduler>;
 
     /// Starts the nodes and runs the scenario's setup. Returns when the cluster is idle.
     fn start(&mut self, run: &mut RunState<'_>) -> Result<()>;
 
-    /// Returns when the nodes will next act by themselves, and whether they are stable.
     fn pending_work(&self) -> PendingWork;
 
-    /// Lets virtual time pass on the nodes, or runs the scenario's next step.
     fn change(&mut self, run: &mut RunState<'_>, change: Change) -> Result<()>;
 
-    /// Applies an operation, such as a partition that a control client has asked for, to the nodes
-    /// outside the scenario's steps. The inner result is a `Refusal` if the operation is
-    /// impossible, and otherwise corosync's return code.
+    /// Applies an operation outside the scenario's steps, as a control client asks. The inner
+    /// result is a `Refusal` if the operation is impossible, and otherwise corosync's return code.
     fn operate(
         &mut self,
         run: &mut RunState<'_>,
         operation: &Operation,
     ) -> Result<std::result::Result<CsError, Refusal>>;
 
-    /// Returns the open connections of programs to the nodes' corosync.
     fn connections(&self) -> Vec<Connection>;
 
     /// Returns whether the programs run in this machine's network namespace, and so have to be kept
     /// from connecting to the machine's own corosync.
     fn shares_network(&self) -> bool;
 
-    /// Completes the power cut of a node that has its own Linux namespaces: ends the namespaces in
-    /// `machine`, which kills the processes inside. The backend for real daemons does nothing,
-    /// because it ends the namespaces together with the daemons.
+    /// Completes the power cut of a private node: ends the namespaces in `machine`, which kills the
+    /// processes inside.
     fn follow_power_off(&self, machine: &mut Machine) -> io::Result<()>;
 
     /// Returns the logs of real daemons, under names such as `node1-corosync.log`.
@@ -121,8 +108,7 @@ pub trait Backend {
     /// Returns whether a node's corosync has been started, but has yet to accept connections.
     fn is_starting(&self, node: NodeId) -> bool;
 
-    /// Returns the simulated daemons, which record what programs do, or `None` if the daemons are
-    /// real.
+    /// Returns `None` if the daemons are real.
     fn daemons(&mut self) -> Option<&mut SimDaemons> {
         None
     }
@@ -134,9 +120,9 @@ pub trait Backend {
         Processes::default()
     }
 
-    /// Reads the requests that programs have sent to the simulated corosync daemons, without
-    /// answering them yet. Returns true if the event loop has input to handle before virtual time
-    /// may advance, from a program or on another descriptor that it watches.
+    /// Reads the programs' requests, without answering them yet. Returns true if the event loop has
+    /// input to handle before virtual time may advance, from a program or on another descriptor
+    /// that it watches.
     fn receive_input(&mut self) -> Result<bool> {
         Ok(false)
     }
@@ -146,9 +132,8 @@ pub trait Backend {
         Ok(false)
     }
 
-    /// Tells the scenario of an event in a program on a node, so that a step that waits for the
-    /// event (`on_event`) can run. The event is a call of fsync, or a *stall*: a pause that the
-    /// scheduler inserts into a thread.
+    /// Tells the scenario of an fsync or a stall in a program, so that a step that waits for that
+    /// event (`on_event`) can run.
     fn count_program_event(
         &mut self,
         _run: &mut RunState<'_>,
@@ -159,15 +144,14 @@ pub trait Backend {
     }
 
     /// Returns, once, the id of a process that a simulated daemon has woken as a side effect, for
-    /// example by accepting its connection. A deterministic run lets only one process run at a
-    /// time, so it must wait until that process sleeps again before it wakes another.
+    /// example by accepting its connection. In lockstep, that process must block again before
+    /// another is woken.
     fn take_woken(&mut self) -> Option<u32> {
         None
     }
 
-    /// Sends a program the replies or events that the scheduler has chosen to deliver next. In a
-    /// deterministic run (a seeded schedule) the daemons hold back all their output until this
-    /// call, so that only one process wakes at a time.
+    /// Sends a program the replies or events that the scheduler has chosen. In lockstep, the
+    /// daemons hold all their output until this call.
     fn release(&mut self, _run: &mut RunState<'_>, _release: &Release) -> Result<()> {
         Ok(())
     }
@@ -177,8 +161,8 @@ pub trait Backend {
         false
     }
 
-    /// Tells the daemons whether virtual time is skipping ahead. If so, the daemons delay their
-    /// reply to a program that repeats a refused request in a tight loop. That program would
-    /// otherwise never block, and so keep time from advancing.
+    /// Tells the daemons whether virtual time is skipping ahead. If so, they delay a program that
+    /// repeats a refused request in a busy loop. That program would otherwise never block, and so
+    /// keep time from advancing.
     fn throttle_busy_loops(&mut self, _is_skipping: bool) {}
 }

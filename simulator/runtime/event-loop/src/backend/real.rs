@@ -20,15 +20,11 @@ use super::{Backend, Change, PendingWork};
 use crate::error::Result;
 use crate::run_state::RunState;
 
-/// The interval at which the state of the real daemons is polled.
 const INTERVAL: Duration = Duration::from_millis(20);
 
-/// The backend of `--real`: nodes that run the real corosync, whose state the event loop polls in
-/// real time.
 #[derive(Debug)]
 pub struct Real {
-    /// The real corosync daemons and their nodes. This field comes first, so that the daemons end
-    /// before the server removes their directory.
+    /// This field comes first, so that the daemons end before the server removes their directory.
     cluster: RealCluster,
     /// An IPC server without listeners. It only provides the cluster's directory and waits for
     /// descriptors.
@@ -48,8 +44,7 @@ impl Real {
         Ok(server.map_err(DaemonError::from)?)
     }
 
-    /// Creates the backend for real daemons that use the server's directory. The cluster's time
-    /// starts now.
+    /// The cluster's time starts now.
     #[must_use]
     pub fn new(server: Server, cluster: RealCluster) -> Self {
         let created = Instant::now();
@@ -79,7 +74,7 @@ impl Real {
     }
 
     /// Passes what the real daemons have done on to the log and to the scenario's expectations. If
-    /// the cluster has changed, the programs' time to react starts anew.
+    /// the cluster has changed, the programs' time to settle starts anew.
     fn update_state(&mut self, run: &mut RunState<'_>) {
         let now = self.cluster.now();
         let changed_at = self.cluster.changed_at().max(run.settling.changed_at());
@@ -107,7 +102,6 @@ impl Real {
         Ok(())
     }
 
-    /// Runs an operation of the scenario's setup, and waits until the cluster is idle.
     fn set_up(&mut self, run: &mut RunState<'_>, operation: &Operation) -> Result<()> {
         self.operate(run, operation)?.map_err(io::Error::other)?;
         self.poll_until(run, RealCluster::is_idle)
@@ -221,9 +215,8 @@ impl Backend for Real {
         false
     }
 
-    /// Does nothing after a power cut. The Linux namespaces of a node with a real corosync have
-    /// already ended together with its daemons. Ending them again could hit a node that has
-    /// rebooted since.
+    /// Does nothing, because the node's namespaces have already ended together with its daemons.
+    /// Ending them again could hit a node that has rebooted since.
     fn follow_power_off(&self, _: &mut Machine) -> io::Result<()> {
         Ok(())
     }

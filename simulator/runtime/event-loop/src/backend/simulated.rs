@@ -22,8 +22,7 @@ use super::{Backend, Change, PendingWork};
 use crate::error::{DriverError, Result};
 use crate::run_state::RunState;
 
-/// The default backend: a model of the cluster inside this process, with the simulated corosync
-/// daemons to which programs connect.
+/// The default backend.
 #[derive(Debug)]
 pub struct Simulated(pub SimDaemons);
 
@@ -59,8 +58,6 @@ impl Simulated {
         })?;
         let now = self.0.cluster().now();
         if run.scheduler.is_in_lockstep() {
-            // Hand the new replies and events to the scheduler, which decides when each is
-            // delivered.
             for output in self.0.take_outputs() {
                 run.scheduler.hold(output.held, output.at, output.sender);
             }
@@ -74,9 +71,8 @@ impl Simulated {
         Ok(result)
     }
 
-    /// Changes the simulated cluster from outside, as for a step of the scenario, by calling
-    /// `change` through `apply`. It then restarts the time that programs get to react, and tells
-    /// the scheduler that any thread may have been woken.
+    /// Changes the cluster from outside, as a step does. Beyond `apply`, this restarts the
+    /// programs' time to settle, and tells the scheduler that any thread may have been woken.
     fn disturb<'a, R>(
         &mut self,
         run: &mut RunState<'a>,
@@ -88,10 +84,8 @@ impl Simulated {
         Ok(result)
     }
 
-    /// Brings the log, the programs' clocks and disks, and the scenario's expectations up to date
-    /// after requests of programs, which may have changed the cluster.
+    /// Makes the updates of `apply` after requests of programs, which may have changed the cluster.
     fn follow_programs(&mut self, run: &mut RunState<'_>) -> Result<()> {
-        // The change is empty, because only the updates around it are needed.
         self.apply(run, |_, _| ())
     }
 }
@@ -234,8 +228,7 @@ impl Backend for Simulated {
             Ok::<_, DriverError>(())
         };
         let has_served = self.0.serve_with(Some(Duration::ZERO), on_call)?;
-        // If a node that was slow to start now accepts connections, the programs get their time to
-        // react again.
+        // After a slow start, the programs get their time to settle again.
         let has_become_ready = self.0.take_readiness();
         if has_become_ready {
             run.settling.changed(self.0.cluster().now());

@@ -21,15 +21,11 @@ use crate::testbed::Testbed;
 use stop::{STOP, StopStage};
 use waits::{ClientWait, Polled};
 
-/// Serves a cluster's control socket, and keeps the requests that cannot be answered yet.
 #[derive(Debug)]
 pub(crate) struct ControlServer {
     socket: ControlSocket,
-    /// The name by which tests and `quorate ctl` find the cluster, as with `quorate serve`. It is
-    /// `None` for the cluster of `quorate run`.
+    /// The name of a served cluster, or `None` for the cluster of `quorate run`.
     name: Option<ClusterName>,
-    /// The requests whose reply has to wait for virtual time or for programs, by the client's
-    /// connection.
     waits: BTreeMap<ConnectionId, ClientWait>,
     stage: StopStage,
     /// The id of the process that has first asked the cluster to stop, or 0 if no client has asked.
@@ -52,8 +48,6 @@ impl ControlServer {
         })
     }
 
-    /// Returns whether the cluster belongs to `quorate run`, in which case no test controls it from
-    /// outside.
     pub(crate) fn belongs_to_run(&self) -> bool {
         self.name.is_none()
     }
@@ -80,19 +74,14 @@ impl ControlServer {
             .collect()
     }
 
-    /// Writes to `requested`, the scheduler's list of what is due, how far virtual time has to
-    /// advance so that the pending requests of control clients can be answered.
     pub(crate) fn add_time_requests(&self, testbed: &Testbed<'_>, requested: &mut Agenda) {
         waits::add_time_requests(self.waits.values(), testbed, requested);
     }
 
-    /// Replies to the control clients whose wait ends now that all programs are blocked (asleep in
-    /// the kernel), and returns whether there were any. `is_settled` says that the programs have
-    /// also finished reacting to the last change of the cluster. Call this only while all programs
-    /// are blocked.
+    /// Replies to the control clients whose wait ends now that all programs are blocked, and
+    /// returns whether there were any. Call this only while all programs are blocked.
     pub(crate) fn reply(&mut self, testbed: &Testbed<'_>, is_settled: bool) -> bool {
         let before = self.waits.len();
-        // Send each reply that is ready, and keep only the waits that have none.
         self.waits.retain(|&client, wait| {
             let reply = wait.reply_if_blocked(testbed, is_settled);
             reply
@@ -140,7 +129,6 @@ impl ControlServer {
             }
             timeouts.push(Duration::ZERO);
         }
-        // Forget the waits of clients that have disconnected.
         self.waits
             .retain(|&client, _| client == STOP || self.socket.has(client));
         if self.stage == StopStage::AwaitingBlocked && !self.waits.contains_key(&STOP) {

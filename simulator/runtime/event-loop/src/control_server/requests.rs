@@ -1,8 +1,8 @@
 //! Carries out the requests of control clients.
 //!
 //! Some requests, such as killing a node or reading the status, are answered at once. Others wait
-//! for virtual time or for programs. Those are stored as a `ClientWait`, and answered when its
-//! condition holds.
+//! for virtual time or for programs. Such a request is stored as a `ClientWait`, and answered when
+//! its condition holds.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -40,7 +40,6 @@ impl ControlServer {
         let until = match request {
             Request::Change { step, files } => return change(testbed, &step, &files).map(Some),
             Request::Reboot { node } => {
-                // A reboot is a power cut, followed by `power_on` unless the cut was refused.
                 let mut change =
                     |key| change(testbed, &format!("{key} = {node}"), &BTreeMap::new());
                 return Ok(Some(match change("power_off")? {
@@ -112,7 +111,6 @@ impl ControlServer {
                 limit: Duration::from_millis(limit_ms),
             },
         };
-        // Store the wait. The event loop replies once its condition holds or it times out.
         self.waits.insert(client, ClientWait::new(until, process));
         Ok(None)
     }
@@ -124,7 +122,7 @@ impl ControlServer {
         let player = testbed.player();
         let run = &testbed.state;
         let ids = |group: Vec<NodeId>| group.iter().map(|node| node.0).collect();
-        // Describe each node. One that corosync.conf does not list is named by its id.
+        // A node that corosync.conf does not list is named by its id.
         let names = cluster.config().nodes().iter();
         let names: BTreeMap<_, _> = names.map(|node| (node.id, node.name.as_str())).collect();
         let nodes = cluster.ids().into_iter().map(|node| {
@@ -137,7 +135,6 @@ impl ControlServer {
                 ..node_status(cluster, node, name)
             }
         });
-        // The client also gets each check that has failed so far.
         let failed = player
             .checks()
             .iter()
@@ -186,9 +183,8 @@ fn run_next(testbed: &mut Testbed<'_>) -> Result<Reply> {
     Ok(done(testbed, first.is_some()))
 }
 
-/// Carries out `Request::Change`: parses `step`, an operation in a scenario's syntax such as `kill
-/// = 3`, and runs it. `files` has the contents of the files that the operation names. The reply is
-/// a refusal if the operation is invalid or impossible now.
+/// Carries out `Request::Change`. `step` is an operation in a scenario's syntax, such as
+/// `kill = 3`, and `files` contains the files that the operation names.
 fn change(
     testbed: &mut Testbed<'_>,
     step: &str,
@@ -232,8 +228,6 @@ fn change(
     })
 }
 
-/// Chooses the kind of refusal for a control client's operation that was not accepted: `State` if
-/// the operation is only impossible in the cluster's present state, and otherwise `Invalid`.
 fn kind_of(error: &ScenarioError) -> ErrorKind {
     match error {
         ScenarioError::Scenario {

@@ -1,9 +1,8 @@
 //! Stops a served cluster in stages, from the request to stop to the verdict.
 //!
 //! First, the cluster checks how the programs use corosync, because that cannot be seen once they
-//! have disconnected. Then the programs that tests have started get SIGTERM, and time to exit.
-//! After that the event loop returns. The loop's caller computes the verdict, which is the reply to
-//! the request.
+//! have disconnected. Then the attached programs get SIGTERM, and time to exit. After that the
+//! event loop returns. The loop's caller computes the verdict, which is the reply to the request.
 
 use quorate_control_protocol::{ConnectionId, Summary};
 use quorate_scenario::{Check, DaemonState};
@@ -14,34 +13,29 @@ use super::{ControlServer, done};
 use crate::judge;
 use crate::testbed::Testbed;
 
-/// The key in `ControlServer::waits` under which a stopping cluster waits for its programs to go to
-/// sleep or to exit. The other keys there are the ids of control connections. No connection has
-/// this id, so the stop continues even if the client that has asked for it disconnects.
+/// The key in `ControlServer::waits` under which a stopping cluster waits for its programs. No
+/// connection has this id, so the stop continues even if the client that has asked for it
+/// disconnects.
 pub(super) const STOP: ConnectionId = 0;
 
-/// Says how far a cluster has come on its way from a request to stop, through ending the tests'
-/// programs, to the verdict.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum StopStage {
-    /// Nobody has asked the cluster to stop.
     #[default]
     Serving,
     /// The cluster has been asked to stop, but has not sent SIGTERM yet. If a program has not
     /// reconnected to corosync or has unread events, the cluster stays here until all programs are
-    /// asleep. That lets the program catch up before it is warned about.
+    /// blocked. That lets the program catch up before it is warned about.
     AwaitingBlocked,
-    /// The cluster has sent SIGTERM to the programs that tests have started, and waits for them to
-    /// exit. `has_time` is false if virtual time must stand still meanwhile, for example because it
-    /// would otherwise run a step of the scenario that the test has not reached.
+    /// The cluster has sent SIGTERM to the attached programs, and waits for them to exit.
+    /// `has_time` is false if virtual time must stand still meanwhile, for example because it would
+    /// otherwise run a step of the scenario that the test has not reached.
     Terminating { has_time: bool },
-    /// The programs that tests have started have exited, or their time to exit is over. The event
-    /// loop has returned, and its caller computes the verdict.
+    /// The attached programs have exited, or their time to exit is over.
     Over,
 }
 
 impl ControlServer {
-    /// Begins to stop the cluster, unless it is already stopping. `requester` is the id of the
-    /// process that has asked for the stop.
+    /// `requester` is the id of the process that has asked for the stop.
     pub(crate) fn begin_stop(&mut self, testbed: &mut Testbed<'_>, requester: u32) {
         if self.stage != StopStage::Serving {
             return;
@@ -56,8 +50,8 @@ impl ControlServer {
         }
     }
 
-    /// Enters the next stage of stopping the cluster, if the present stage is over. Returns true
-    /// exactly once, when the programs of tests have exited or their time to exit is over.
+    /// Enters the next stage, if the present stage is over. Returns true exactly once, on entering
+    /// `StopStage::Over`.
     pub(crate) fn continue_stop(&mut self, testbed: &mut Testbed<'_>) -> bool {
         if self.waits.contains_key(&STOP) {
             return false;
@@ -80,7 +74,7 @@ impl ControlServer {
     }
 
     /// Records a warning for each program that has not reconnected to corosync or does not read its
-    /// events, and then sends SIGTERM to the programs that tests have started.
+    /// events, and then sends SIGTERM to the attached programs.
     fn terminate(&mut self, testbed: &mut Testbed<'_>) {
         let misuses = judge::misuses(testbed);
         testbed.observed.tolerated.extend(misuses);
@@ -102,7 +96,6 @@ impl ControlServer {
         }
     }
 
-    /// Sends the verdict to the clients that have asked the cluster to stop.
     pub(crate) fn reply_to_stop(&mut self, testbed: &Testbed<'_>, summary: &Summary) {
         for client in self.stop_clients.drain(..) {
             self.socket

@@ -21,37 +21,34 @@ use super::done;
 use crate::testbed::Testbed;
 
 /// The longest real time for which the reply to a control client is delayed by programs that
-/// neither go to sleep nor compute. Such programs may keep calling corosync, or wait for a debugger
-/// or for the reader of their output.
+/// neither block nor compute. Such programs may keep calling corosync, or wait for a debugger or
+/// for the reader of their output.
 const BLOCKING_LIMIT: Duration = Duration::from_secs(5);
 
-/// The time that the programs of a test get from SIGTERM to SIGKILL, both in virtual and in real
-/// time. `quorate run` gives its programs the same time by default.
+/// The time that attached programs get from SIGTERM to SIGKILL, both in virtual and in real time.
+/// `quorate run` gives its programs the same time by default.
 pub(super) const TIME_TO_STOP: Duration = Duration::from_secs(10);
 
-/// A cap on the real time that one iteration of the event loop is charged against
-/// [`BLOCKING_LIMIT`], the time for which a reply waits for the programs to go to sleep. Without
-/// the cap, one slow iteration on a busy machine could use up that time.
+/// The most real time that one pass is charged against [`BLOCKING_LIMIT`]. Without this cap, one
+/// slow pass on a busy machine could use up that limit.
 const LONGEST_PASS: Duration = POLL.saturating_mul(2);
 
 /// The interval at which virtual time catches up while a client has asked it to follow the wall
 /// clock.
 const TICK: Duration = Duration::from_millis(5);
 
-/// A control client's request that gets its reply only when a condition holds, for example when
-/// virtual time has reached a value or a program has exited.
 #[derive(Debug)]
 pub(super) struct ClientWait {
     until: Until,
-    /// The process ids of the control client that waits for the reply, and of its ancestors.
-    /// Virtual time may advance without waiting for these processes to go to sleep.
+    /// The process ids of the control client and of its ancestors. Virtual time does not wait for
+    /// these processes to block.
     clients: Vec<u32>,
-    /// The real time from which this request's timeout is measured. It starts as the request's
-    /// arrival, and is reset when the wait moves on to [`Until::Blocked`]. From then on it is the
-    /// time of the last poll, so that each poll can subtract the elapsed time from `time_left`.
+    /// The real time from which the timeout is measured, which is at first the request's arrival.
+    /// In [`Until::Blocked`] it is the time of the last poll, and in `Until::Never` that of the
+    /// last tick.
     since: Instant,
-    /// The real time for which the request will still wait for all programs to go to sleep. At
-    /// zero, the client gets its reply although some program is awake.
+    /// The real time for which the request will still wait for all programs to block. At zero, the
+    /// client gets its reply although some program is awake.
     time_left: Duration,
 }
 
@@ -61,56 +58,54 @@ pub(super) enum Until {
     /// Wait until virtual time has reached this value.
     Time(Duration),
     /// Wait until programs have `count` connections to the corosync of `node`, and then until they
-    /// have settled (finished reacting).
+    /// have settled.
     Connected {
         node: NodeId,
         count: usize,
         limit: Duration,
     },
-    /// Wait until the cluster has finished changing, and the programs have finished reacting to
-    /// that.
-    Settled { limit: Duration },
-    /// Wait until virtual time reaches `time`, or until `process`, a program that a test has
-    /// started, exits. Then also wait until all programs are blocked (asleep in the kernel).
+    Settled {
+        limit: Duration,
+    },
+    /// Wait until virtual time reaches `time`, or until the attached program `process` exits. Then
+    /// also wait until all programs are blocked.
     Exit {
         time: Duration,
         process: Option<u32>,
     },
     /// Wait until all programs are blocked. The reply says whether the given process has exited.
-    Blocked { process: Option<u32> },
-    /// Wait until all programs that tests have started have exited, but at most until this virtual
-    /// time.
+    Blocked {
+        process: Option<u32>,
+    },
+    /// Wait until all attached programs have exited, but at most until this virtual time.
     Stopped(Duration),
     /// Never reply, and keep virtual time in step with the wall clock until the control client
     /// disconnects. The value is the virtual time to advance to next.
     Never(Duration),
 }
 
-/// Says whether a control client's wait has ended after a pass of the event loop.
 pub(super) enum Polled {
-    /// The control client's request cannot be answered yet. The value is the real time after which
-    /// to check it again, or `None` if no timer is needed.
+    /// The value is the real time after which to poll the wait again, or `None` if no timer is
+    /// needed.
     Pending(Option<Duration>),
     Over(Reply),
 }
 
-/// Tells the scheduler, by writing to `requested`, how far virtual time should advance for the
-/// pending requests of all control clients. If several requests wait until a fixed time, the
-/// earliest time wins, because virtual time must not skip past the end of any wait.
+/// Writes to `requested` how far virtual time should advance for these waits. If several of them
+/// last until a fixed time, the earliest time wins, because virtual time must not skip past the end
+/// of any wait.
 pub(super) fn add_time_requests<'a>(
     waits: impl Iterator<Item = &'a ClientWait>,
     testbed: &Testbed<'_>,
     requested: &mut Agenda,
 ) {
     let (now, pace) = (testbed.now(), testbed.scheduler().pace());
-    // The earliest fixed end wins. If no wait has a fixed end, the wait that asks for most time
-    // decides.
+    // If no wait has a fixed end, the wait that asks for most time decides.
     let (mut limits, mut settled, mut tick, mut connected) = (Vec::new(), None, None, None);
     for wait in waits {
         match wait.until {
             Until::Time(time) => limits.push(time),
-            // If the cluster follows the wall clock, waiting for a program's exit must not make
-            // time skip.
+            // At the real pace, waiting for a program's exit must not make time skip.
             Until::Exit { .. } | Until::Stopped(_) if matches!(pace, Pace::Real(_)) => {}
             Until::Stopped(time) if !have_stopped(testbed, time) => limits.push(time),
             Until::Exit { time, process } if now < time && !has_exited(testbed, process) => {
@@ -133,14 +128,11 @@ pub(super) fn add_time_requests<'a>(
     requested.time_request = limit.or(settled).or(tick).or(connected).unwrap_or_default();
 }
 
-/// Returns whether a process that a test has started is no longer running. It is false if no
-/// process is given.
+/// Returns false if no process is given.
 fn has_exited(testbed: &Testbed<'_>, process: Option<u32>) -> bool {
     process.is_some_and(|process| testbed.attached.processes().all(|other| other != process))
 }
 
-/// Returns whether all programs that tests have started have exited, or virtual time has reached
-/// `deadline`.
 fn have_stopped(testbed: &Testbed<'_>, deadline: Duration) -> bool {
     testbed.now() >= deadline || testbed.attached.processes().next().is_none()
 }
@@ -155,8 +147,7 @@ impl ClientWait {
         }
     }
 
-    /// Returns whether the wait will end with a reply. A request to follow the wall clock lasts
-    /// until its client disconnects.
+    /// Returns whether the wait will end with a reply.
     pub(super) fn has_end(&self) -> bool {
         !matches!(self.until, Until::Never(_))
     }
@@ -165,10 +156,8 @@ impl ClientWait {
         &self.clients
     }
 
-    /// Returns the reply to the waiting control client if its condition is met, or `None` if the
-    /// client has to wait on. Call this only while all programs are blocked (asleep in the kernel),
-    /// so that the client sees their whole reaction. `is_settled` says that they have also finished
-    /// reacting to the last change of the cluster, which `Until::Settled` requires.
+    /// Returns the reply, or `None` if the client has to wait on. Call this only while all programs
+    /// are blocked, so that the client sees their whole reaction.
     pub(super) fn reply_if_blocked(
         &self,
         testbed: &Testbed<'_>,
@@ -193,9 +182,8 @@ impl ClientWait {
         }
     }
 
-    /// Checks whether a control client's wait has ended or has timed out, whatever the programs are
-    /// doing. If the wait has several conditions in a row, such as a program's exit and then the
-    /// blocking of the others, this moves on to the next.
+    /// Checks whether the wait has ended or has timed out, whatever the programs are doing. Moves
+    /// on to the wait's next stage, if the present stage is over.
     pub(super) fn poll(&mut self, testbed: &mut Testbed<'_>) -> Polled {
         let (now, passed) = (testbed.now(), self.since.elapsed());
         let timeout = |text| Polled::Over(Reply::refused(ErrorKind::Timeout, text));
@@ -265,10 +253,8 @@ impl ClientWait {
         Polled::Pending(Some(POLL))
     }
 
-    /// Counts down `time_left`, the real time for which the reply to this request still waits for
-    /// all programs to go to sleep. The countdown pauses while a program's thread is computing. The
-    /// scheduler limits that by CPU time instead, so a busy machine does not change a test's
-    /// result.
+    /// Counts down `time_left`, except while a program's thread is computing. The scheduler limits
+    /// that by CPU time instead, so a busy machine does not change a test's result.
     fn count_down(&mut self, testbed: &Testbed<'_>) {
         let passed = std::mem::replace(&mut self.since, Instant::now()).elapsed();
         if !testbed.scheduler().findings().has_working_thread() {
@@ -276,8 +262,8 @@ impl ClientWait {
         }
     }
 
-    /// Returns the node and the process of each connection to corosync, except for the control
-    /// client's own connections.
+    /// Returns the node and the process of each connection to corosync, except for those of the
+    /// control client and its ancestors.
     fn connections(&self, testbed: &Testbed<'_>) -> impl Iterator<Item = (NodeId, u32)> {
         let all = testbed.backend.connections().into_iter();
         let others = all.filter(|connection| !self.clients.contains(&connection.process));

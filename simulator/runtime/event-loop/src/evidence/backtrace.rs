@@ -145,7 +145,6 @@ impl fmt::Display for Frame {
     }
 }
 
-/// Prints an indented, numbered line for each frame of the backtrace.
 impl fmt::Display for Backtrace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0

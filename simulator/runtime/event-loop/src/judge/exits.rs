@@ -1,5 +1,5 @@
 //! Decides whether a crash, a sanitizer's report or an error status of an unsupervised program
-//! fails a test. A program is *unsupervised* if a test or a shell has started it, and not Quorate.
+//! fails a test.
 //!
 //! A test may provoke any of these on purpose, and then asks for the program's exit status. So the
 //! verdict depends on who has collected that status:
@@ -31,11 +31,11 @@ use crate::findings;
 use crate::node_processes::NodeProcesses;
 use crate::testbed::Testbed;
 
-/// Says whether a test has collected the exit status of a process, and so knows how it has ended.
+/// Says whether a test has collected the exit status of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Collection {
-    /// The test has not called wait(2) for the process, so it does not know the exit status. The
-    /// process still runs, is a zombie, or is an orphan.
+    /// The test has not called wait(2) for the process. The process still runs, is a zombie, or is
+    /// an orphan.
     Uncollected,
     /// The status was collected as a side effect, for example by Python's `terminate` or by a
     /// shell, so the test's code has not seen it.
@@ -44,8 +44,7 @@ enum Collection {
     Asked,
 }
 
-/// A process whose exit is to be judged: a program that a test has started, or any other process
-/// that has reported a failure through the preload library.
+/// A process whose exit is to be judged.
 #[derive(Debug)]
 struct Subject {
     node: NodeId,
@@ -62,27 +61,20 @@ struct Subject {
     /// One line of a sanitizer's report about the process, if there is a report: its summary, or
     /// else its first line that is known.
     report: Option<String>,
-    /// Whether the user gets a warning if this process exits with an error status that the test
-    /// never collects. It is true for a client of corosync, unless the client has an excuse such as
-    /// having lost its corosync.
+    /// Whether an error status that the test never collects causes a warning. It is true for a
+    /// client of corosync, unless the client has an excuse such as having lost its corosync.
     must_succeed: bool,
 }
 
-/// Says whether the bad exit of a process fails the test, or only causes a warning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Severity {
     Failure,
-    /// The exit causes a warning, but does not fail the test. The value is the entry of the
-    /// scenario's `allow` list that turns the warning off.
+    /// The value is the entry of the scenario's `allow` list that turns the warning off.
     Warning(Allowed),
 }
 
 impl Subject {
-    /// Decides whether this process's crash, sanitizer report or error status fails the test or
-    /// only causes a warning. Returns how the process has ended, with that decision, or `None` if
-    /// there is nothing to report. A test that has asked for the exit status may have provoked the
-    /// exit on purpose, and is judged more leniently; the table at the top of this file has the
-    /// rules.
+    /// Applies the table at the top of this file. Returns `None` if there is nothing to report.
     fn judge(&self) -> Option<(ProgramEnd, Severity)> {
         use Collection::{Asked, Uncollected, Unseen};
         let warning = Severity::Warning(Allowed::WorkerCrash);
@@ -112,8 +104,7 @@ impl Subject {
     }
 }
 
-/// Adds the bad exits of the programs that a test or a shell has started to a verdict: crashes,
-/// sanitizer reports and error statuses. Each becomes a failure or a warning. A failure is added
+/// Adds the failures and warnings of the unsupervised programs to a verdict. A failure is added
 /// only by the first call that finds it, whereas a warning is added by every call.
 pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
     // An error can be ignored here, because the verdict has a separate check for unreadable
@@ -171,8 +162,6 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
     }
 }
 
-/// Adds a failure to the verdict for the program `name`, which has crashed or has a sanitizer's
-/// report, as `end` says. `text` is the message for the user, and `at` the virtual time.
 fn add_failure(verdict: &mut Verdict, text: String, at: Duration, name: String, end: ProgramEnd) {
     verdict.checks.push(Check {
         is_of_exit: true,
@@ -197,19 +186,17 @@ fn describe_crash(testbed: &Testbed<'_>, node: NodeId, process: u32, end: &Progr
     format!("the crash on node {node}: {core_file}\n{backtrace}")
 }
 
-/// Lists the processes whose exits could fail a test, each with what is known about its exit. These
-/// are the programs that tests have started, any other process that has reported a failure through
-/// the preload library, and the test's zombie children that had connected to corosync.
+/// Lists the attached programs, any other process that has reported a failure through the preload
+/// library, and the test's zombie children that had connected to corosync.
 fn list_subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
     let lost = clients_without_corosync(testbed);
     let testbed = &*testbed;
-    // Begin with the programs that tests have announced on the control socket.
     let mut programs = BTreeMap::new();
     for (&id, spawned) in &testbed.attached.spawned {
         programs.insert(id, examine_attached(testbed, id, spawned, &lost));
     }
-    // Assign each failure that the preload library has reported either to one of those programs, or
-    // to an entry for the failing process alone.
+    // Assign each reported failure either to an attached program, or to an entry for the failing
+    // process alone.
     let mut others = BTreeMap::new();
     for end in &testbed.observed.ends {
         let program = programs.get(&end.program);
@@ -268,7 +255,6 @@ impl Subject {
         }
     }
 
-    /// Merges a failure that the preload library has reported into what is known about the process.
     fn add(&mut self, end: &ReportedEnd) {
         self.at = end.at;
         if self.name.is_empty() {
@@ -291,8 +277,7 @@ impl Subject {
     }
 }
 
-/// Collects what is known about the exit of a program that a test has started. `lost` lists the
-/// processes that have lost their connection to corosync.
+/// `lost` lists the processes that have lost their connection to corosync.
 fn examine_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) -> Subject {
     let (note, observed) = (&spawned.note, &testbed.observed);
     // A process stays the test's child, if only as a zombie, until the test collects its status.
@@ -343,10 +328,9 @@ fn printed_report(output: &Path) -> Option<String> {
     lines.find(|line| is_sanitizer_summary(line))
 }
 
-/// Works out whether and how the test has collected the exit status of a failed process, from who
-/// its parent was and whether it is still in `/proc`. This is for processes that the test has not
-/// registered with `Request::Attach`. `is_attached` says that the process descends from a
-/// registered program.
+/// Works out how the test has collected the status of a failed process that is not the first
+/// process of an attached program. `is_attached` says that the process descends from such a
+/// program.
 fn collection_of(testbed: &Testbed<'_>, end: &ReportedEnd, is_attached: bool) -> Collection {
     let (test, adopters) = match testbed.observed.test_lineage.split_first() {
         Some((test, ancestors)) => (Some(*test), ancestors),
@@ -371,8 +355,8 @@ fn collection_of(testbed: &Testbed<'_>, end: &ReportedEnd, is_attached: bool) ->
     }
 }
 
-/// Returns the ids of the processes that have lost their corosync, as when it was killed, and have
-/// not connected to it again. That excuses an error status of such a process.
+/// Returns the processes that have lost their corosync, and have not connected again. That excuses
+/// an error status.
 fn clients_without_corosync(testbed: &mut Testbed<'_>) -> Vec<u32> {
     let all = findings::client_processes(testbed).unwrap_or_default();
     // `None`, for a process that has never lost corosync, is less than any time.

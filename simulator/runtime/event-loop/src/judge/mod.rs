@@ -26,9 +26,8 @@ pub use usage::misuse_of;
 pub(crate) use usage::{misuses, warn_of_evicted_if_settled};
 
 /// Adds to a verdict all that the cluster knows at its end: the results of the scenario's
-/// expectations, the failures of programs that tests have started, what the simulation could not
-/// examine, and the statistics for a search. `exit_code` is compared with the scenario's key of
-/// that name.
+/// expectations, the failures of unsupervised processes, what the simulation could not examine, and
+/// the statistics for a search. `exit_code` is compared with the scenario's key of that name.
 pub fn conclude(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Option<i32>) {
     let now = testbed.now();
     let trace = testbed.backend.daemons().map(SimDaemons::client_trace);

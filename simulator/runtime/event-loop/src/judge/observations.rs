@@ -23,21 +23,16 @@ use crate::limits::Death;
 use crate::testbed::Testbed;
 use rustix::process::Signal;
 
-/// What a cluster has learnt about the processes that tests and shells have started on its nodes:
-/// which have connected, and which have failed. The verdict is computed from this when the cluster
-/// stops.
 #[derive(Debug)]
 pub(crate) struct Observations {
-    /// Whether this is a named cluster, as of `quorate serve`, on which tests and shells start
-    /// their own processes. The failures of processes are recorded in this struct only if so.
-    /// `quorate run` does not need that, because it starts all programs itself and gets their exit
-    /// statuses.
+    /// Whether the cluster is served. Failures of processes are recorded here only if so, because
+    /// `quorate run` starts all programs itself and gets their exit statuses.
     pub(crate) is_served: bool,
     /// The process that has started the cluster, if the cluster ends with that process.
     pub(crate) owner: Option<u32>,
     /// The ids of the test's process and of its ancestors, or empty until the test is identified.
-    /// The test is recognized when the process that has started the cluster also asks for the
-    /// verdict. A shell never qualifies, because it would ask through a child process.
+    /// The test is recognized when the owner also asks for the verdict. A shell never qualifies,
+    /// because it would ask through a child process.
     pub(super) test_lineage: Vec<u32>,
     /// The virtual time at which the nodes had formed a cluster.
     began_at: Duration,
@@ -49,8 +44,8 @@ pub(crate) struct Observations {
     /// The ids of the connected processes of the programs with `client = true`.
     pub(super) test_tools: BTreeSet<u32>,
     pub(super) ends: Vec<ReportedEnd>,
-    /// The crashes of the daemons that the programs of tests have forked, each with a message for
-    /// the user.
+    /// The crashes of the daemons that attached programs have forked, each with a message for the
+    /// user.
     pub(super) daemon_crashes: Vec<(Death, String)>,
     /// The node and the id of each process whose failure has already been reported to a test.
     pub(super) reported: BTreeSet<(NodeId, u32)>,
@@ -64,9 +59,8 @@ pub(crate) struct Observations {
 #[derive(Debug)]
 pub(super) struct ObservedClient {
     pub(super) name: String,
-    /// The group of processes that counts as one client of corosync with this one, such as a daemon
-    /// and the parent that has forked it. It is `None` for the test's own process, which is not
-    /// started on a node but selects one while it runs.
+    /// The family is `None` for the test's own process, which is not started on a node but selects
+    /// one while it runs.
     pub(super) family: Option<Family>,
     pub(super) node: NodeId,
     /// Whether the process's sleeps and timeouts run in real time, because it lacks the preload
@@ -86,8 +80,8 @@ pub(super) struct Family {
     executable: PathBuf,
 }
 
-/// A failure that a process has reported through the preload library (an [`Ending`]), with the
-/// state of the cluster at that time.
+/// A failure that a process has reported (an [`Ending`]), with the state of the cluster at that
+/// time.
 #[derive(Debug)]
 pub(super) struct ReportedEnd {
     pub(super) node: NodeId,
@@ -105,7 +99,6 @@ pub(super) struct ReportedEnd {
     pub(super) is_excused: bool,
 }
 
-/// The way in which a process has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum EndCause {
     /// The process has ended with this status, as a shell shows it.
@@ -131,17 +124,15 @@ impl Observations {
         }
     }
 
-    /// Returns whether a process that has connected to corosync is the test itself, as opposed to a
-    /// program under test.
+    /// Returns whether a process that has connected to corosync is the test itself.
     pub(crate) fn is_test(&self, process: u32) -> bool {
         self.clients
             .get(&process)
             .is_some_and(|it| it.family.is_none())
     }
 
-    /// Recognizes the test's process, and stores its id and those of its ancestors in
-    /// `test_lineage`. `process` has just asked the cluster to report failures or to stop. It is
-    /// taken for the test only if it is also the process that has started the cluster.
+    /// Takes `process`, which has just asked for failures or for a stop, for the test if it is also
+    /// the owner.
     pub(crate) fn note_requester(&mut self, process: u32) {
         if self.owner == Some(process) {
             self.test_lineage = ancestors(process);
@@ -150,12 +141,9 @@ impl Observations {
 }
 
 impl Family {
-    /// Reads from `/proc` the node, the program and the executable of a process, which identify the
-    /// group of processes that count as one client of corosync. Returns `None` if the process has
-    /// ended or was not started on a node.
+    /// Returns `None` if the process has ended or was not started on a node.
     pub(super) fn of(process: u32) -> Option<Self> {
         let run_dir = run_dir_of(process)?;
-        // Read the two variables that can name the process's program, and view them as bytes.
         let [attached, first] = [ATTACHED, FIRST_PROCESS]
             .map(|name| variable(process, name.to_str().unwrap_or_default()));
         let [attached, first] = [&attached, &first].map(|it| it.as_deref().map(|it| it.as_bytes()));
@@ -178,9 +166,8 @@ pub(crate) fn is_client(testbed: &Testbed<'_>, process: u32) -> bool {
     testbed.observed.clients.contains_key(&process) || has_client_library(process)
 }
 
-/// Records the new crashes of the daemons that the programs of tests have forked. Call this while
-/// the programs are blocked, so that each parent has had the time to wait for its child, or to
-/// exit.
+/// Records the new crashes of the daemons that attached programs have forked. Call this while the
+/// programs are blocked, so that each parent has had the time to wait for its child, or to exit.
 pub(crate) fn observe(testbed: &mut Testbed<'_>) -> Result<()> {
     if !testbed.observed.is_served {
         return Ok(());
@@ -198,7 +185,6 @@ pub(crate) fn observe(testbed: &mut Testbed<'_>) -> Result<()> {
 }
 
 impl Testbed<'_> {
-    /// Records that a process belongs to a program with `client = true`.
     pub fn add_test_tool(&mut self, process: u32) {
         self.observed.test_tools.insert(process);
     }
@@ -224,9 +210,8 @@ impl Testbed<'_> {
         }
     }
 
-    /// Stores a process's crash, sanitizer report or error status, which the preload library has
-    /// reported from inside the process, so that the verdict can judge it. An error status is
-    /// ignored unless the process uses corosync or is a program's first process.
+    /// Stores a failure that the preload library has reported. An error status is ignored unless
+    /// the process uses corosync or is a program's first process.
     pub(crate) fn observe_ending(&mut self, node: NodeId, ending: Ending<'_>) {
         let has_connected = self.observed.clients.contains_key(&ending.process);
         let is_client = (ending.is_linked || has_connected) && !is_tool(ending.name);

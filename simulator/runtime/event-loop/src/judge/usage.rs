@@ -17,12 +17,11 @@ use super::observations::Family;
 use crate::testbed::Testbed;
 use crate::{advance, findings};
 
-/// The advice that is appended to the warning that a program has not reconnected or does not read
-/// its events, if the program's timers run in real time while the cluster's time is simulated.
+/// The advice that follows a misuse if the program's timers run in real time while the cluster's
+/// time is virtual.
 const REAL_TIME: &str = ". This program waits in real time, so it may only have been too late; to give \
     it virtual time, start the test with libquorate_preload.so in LD_PRELOAD";
 
-/// Returns whether the programs have had their time to react to the last change of the cluster.
 fn have_settled(testbed: &Testbed<'_>) -> bool {
     // At the real pace, the cluster does not know when a sleeping program will wake up.
     let may_sleep = matches!(testbed.scheduler().pace(), Pace::Real(_))
@@ -30,10 +29,8 @@ fn have_settled(testbed: &Testbed<'_>) -> bool {
     !may_sleep && advance::agenda(testbed, Agenda::default()).is_settled
 }
 
-/// Returns a failed check for each running program that has not reconnected to corosync or does not
-/// read its events, unless the scenario allows that. This is for the programs that tests or shells
-/// have started. Returns nothing until they have had their time to react to the last change of the
-/// cluster.
+/// Returns a failed check for each misuse by a running, unsupervised program, unless the scenario
+/// allows it. Returns nothing until the programs have settled.
 pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
     if !have_settled(testbed) {
         return Vec::new();
@@ -88,16 +85,13 @@ pub fn misuse_of(
     (!is_excused && !testbed.state.scenario.allow.contains(&allowed)).then_some((misuse, at))
 }
 
-/// Returns each group of processes that counts as one client of corosync (a [`Family`]) and still
-/// has a process that has neither exited nor been stopped by a signal.
+/// Returns each [`Family`] that has a process which has neither exited nor been stopped by a
+/// signal.
 fn active_families() -> BTreeSet<Family> {
     let active = process::all().filter(|id| !process::is_stopped(*id));
     active.filter_map(Family::of).collect()
 }
 
-/// Warns of each libncssdk client that was told that its node has left the cluster, and has not
-/// registered again (see [`findings::warn_of_evicted`]). Does nothing until the programs have had
-/// their time to react to the last change of the cluster.
 pub(crate) fn warn_of_evicted_if_settled(testbed: &mut Testbed<'_>) {
     if have_settled(testbed) {
         findings::warn_of_evicted(testbed);
@@ -113,10 +107,8 @@ struct EventCounts {
     pending: usize,
 }
 
-/// Checks that a program has connected to corosync, has reconnected and subscribed again after
-/// losing its connection, and reads its events. Returns the first rule that the program breaks,
-/// with the virtual time if that is known. `processes` are all the program's processes, and `runs`
-/// says whether a process is still alive.
+/// Returns the first rule that a program breaks, with the virtual time if that is known.
+/// `processes` are all the program's processes, and `runs` says whether a process is still alive.
 fn first_misuse(
     processes: &[&ClientProcess],
     runs: impl Fn(u32) -> bool,

@@ -14,14 +14,11 @@ use quorate_scenario::Scenario;
 
 use super::report_file::create_shared;
 
-/// The writer of the file that lists the hosts of corosync.conf. The preload library refuses
-/// connections to these hosts, because they may be the nodes of a live cluster.
 #[derive(Debug)]
 pub(super) struct Addresses {
     file: File,
     hosts: BTreeSet<String>,
-    /// The lines, such as `host 10.0.0.1`, that are still to be appended to `file`, the list of
-    /// hosts to which the preload library refuses connections.
+    /// The lines, such as `host 10.0.0.1`, that are still to be appended to `file`.
     unwritten: String,
 }
 
@@ -41,8 +38,7 @@ impl Addresses {
         Ok(addresses)
     }
 
-    /// Adds the names and addresses of a corosync.conf's nodes and of its corosync-qnetd to the
-    /// file of hosts to which programs may not connect, because they may belong to a live cluster.
+    /// Adds the names and addresses of a corosync.conf's nodes and of its corosync-qnetd.
     pub(super) fn add(&mut self, config: &ClusterConfig) {
         let keys = config.keys();
         let mut hosts = Vec::from_iter(keys.str("quorum.device.net.host").map(str::to_owned));

@@ -61,8 +61,7 @@ enum Limit {
 }
 
 impl Limit {
-    /// Returns the two parts of the warning about a limit: what was not examined, and the reason
-    /// with a remedy.
+    /// Returns the two parts of the warning: what was not examined, and the reason with a remedy.
     fn words(self) -> [&'static str; 2] {
         match self {
             Self::UncutTraffic => [
@@ -94,8 +93,7 @@ impl Limit {
     }
 }
 
-/// Records what the programs of a cluster have needed that the simulation cannot do, such as a
-/// network address for each node. Each such *limit* becomes a warning in the verdict.
+/// Records the limits that the programs of a cluster have met.
 #[derive(Debug)]
 pub(crate) struct Limits {
     reports: ReportFile,
@@ -107,14 +105,12 @@ pub(crate) struct Limits {
     /// For each node, the last port that a program found in use by something outside the cluster.
     /// The program may only be looking for a free port, so the run warns only if the program fails.
     ports_in_use: BTreeMap<NodeId, (Duration, String)>,
-    /// For each limit of the simulation, when a program first met it, and what the program did.
+    /// For each limit, when a program first met it, and what the program did.
     met: BTreeMap<Limit, (Duration, String)>,
 }
 
 impl Limits {
-    /// Creates a tracker of what programs need and the simulation cannot do. It also creates, in
-    /// the directory `cluster`, the files that the preload library uses from inside the programs,
-    /// such as the file for its reports and the list of hosts that programs may not reach.
+    /// Also creates the files that the preload library uses, in the directory `cluster`.
     pub(crate) fn new(cluster: &Path, scenario: &Scenario, pace: Pace) -> io::Result<Self> {
         // Only the programs use these two files, so they are created and closed again.
         create_shared(&cluster.join(DEBTS))?;
@@ -130,17 +126,13 @@ impl Limits {
         })
     }
 
-    /// Returns the new lines of the file in which the preload library reports what programs do,
-    /// such as listening at a port or crashing. It first writes any new hosts of corosync.conf to
-    /// the file of hosts that programs may not reach, and fails if that write fails.
+    /// Returns the new lines of reports. It first flushes the hosts that programs may not reach,
+    /// and fails if that write fails.
     pub(crate) fn read_reports(&mut self) -> io::Result<String> {
         self.addresses.flush()?;
         self.reports.read()
     }
 
-    /// Records `fact`, something that the preload library has seen a program on `node` do, such as
-    /// listening at a port or crashing. If the simulation cannot model it, as when the program
-    /// binds to its node's address from corosync.conf, this stores a warning for the verdict.
     pub(crate) fn note(&mut self, node: NodeId, fact: Fact<'_>, nodes: &dyn Nodes) {
         let now = nodes.now();
         match fact {
@@ -194,8 +186,6 @@ impl Limits {
         }
     }
 
-    /// Records that a program on `node` connects or sends to the address in `socket`. Stores a
-    /// warning if a simulated fault should have cut that traffic, or if it leaves the run.
     fn note_traffic(&mut self, node: NodeId, socket: Socket, nodes: &dyn Nodes) {
         let now = nodes.now();
         if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
@@ -208,10 +198,10 @@ impl Limits {
         }
     }
 
-    /// Looks in `records`, the cluster's new log events, for a partition or a power cut, and stores
-    /// a warning if programs have a network connection of their own across it. If a node has loaded
-    /// a corosync.conf, its hosts are added to those that programs may not reach. Call this before
-    /// the programs of a node without power are killed, while their sockets still exist.
+    /// Looks in the new log events for a partition or a power cut that a connection of the programs
+    /// escapes. If a node has loaded a corosync.conf, its hosts are added to those that programs
+    /// may not reach. Call this before the programs of a node without power are killed, while their
+    /// sockets still exist.
     pub(crate) fn note_events(&mut self, records: &[Record], nodes: &dyn Nodes) {
         let mut files = Vec::new();
         for record in records {
@@ -238,10 +228,9 @@ impl Limits {
         files.into_iter().for_each(|file| self.addresses.add(file));
     }
 
-    /// Uses the exit `status` of a program on `node` to decide two warnings. If the status stands
-    /// for a signal, the node's recorded crashes with that signal are dropped, because the exit
-    /// already reports them. If the program has failed after finding a port in use, this records
-    /// the warning that all nodes share the machine's ports.
+    /// If a program's exit `status` stands for a signal, drops the node's crashes with that signal,
+    /// because the exit already reports them. If the program has failed after finding a port in
+    /// use, it has met `Limit::SharedPorts`.
     pub(crate) fn program_ended(&mut self, node: NodeId, status: i32) {
         // As in a shell, signal N gives the status 128 + N. A lower status matches no crash.
         self.crashes.forget(node, status - 128);
@@ -254,16 +243,14 @@ impl Limits {
         }
     }
 
-    /// Records that a program has needed something that the simulation cannot do. `occasion` tells
-    /// the user what the program did, as in `node 1 found port 7001 in use`. Only the first
-    /// occasion of each limit is kept.
+    /// `occasion` tells the user what the program did, as in `node 1 found port 7001 in use`. Only
+    /// the first occasion of each limit is kept.
     fn meet(&mut self, limit: Limit, at: Duration, occasion: String) {
         self.met.entry(limit).or_insert((at, occasion));
     }
 
-    /// Returns a warning (a skipped check) for each thing that a program has needed and the
-    /// simulation cannot do. Adds one for a child process that has crashed while its program
-    /// continued, unless the scenario allows that.
+    /// Returns a skipped check for each limit that was met, and one for a worker's crash unless the
+    /// scenario allows that.
     pub(crate) fn checks(&self, scenario: &Scenario) -> Vec<Check> {
         let mut checks = Vec::from_iter(self.met.iter().map(|(limit, (at, occasion))| {
             let [name, reason] = limit.words();

@@ -21,9 +21,6 @@ use super::kernel_sockets;
 /// number is limited, because each check reads the kernel's tables of sockets.
 const MAX_LOOKUPS: usize = 32;
 
-/// Tracks which node's programs listen at which ports, and which nodes own the sending sockets.
-/// That shows when the programs' own TCP or UDP traffic crosses a simulated partition, of which the
-/// run warns.
 #[derive(Debug, Default)]
 pub(super) struct ProgramNetwork {
     cluster: PathBuf,
@@ -33,13 +30,12 @@ pub(super) struct ProgramNetwork {
     /// The node of each socket that has connected or sent a datagram, by the socket's inode.
     senders: BTreeMap<u32, NodeId>,
     powered_off: BTreeSet<NodeId>,
-    /// The destinations of programs' traffic for which it is already known whether the server there
-    /// runs outside the test cluster. Each address is looked up only once, because that is slow.
+    /// The destinations that have been checked for an outside server. Each address is looked up
+    /// only once, because that is slow.
     looked_up: BTreeSet<SocketAddr>,
 }
 
-/// An open TCP or UDP connection from a program on one node to a program on another node, which
-/// receives at `port`.
+/// An open connection between programs on two nodes. The node `to` receives at `port`.
 struct Connection {
     from: NodeId,
     to: NodeId,
@@ -133,8 +129,8 @@ impl ProgramNetwork {
         ))
     }
 
-    /// Looks for an open connection between the programs of two nodes that a simulated fault has
-    /// just separated, and describes it for a warning.
+    /// Describes an open connection between two nodes that a fault has just separated, if there is
+    /// one.
     pub(super) fn connection_across_fault(&mut self, nodes: &dyn Nodes) -> Option<String> {
         let mut open = self.connections().into_iter();
         let Connection {
@@ -169,7 +165,6 @@ impl ProgramNetwork {
         self.powered_off.remove(&node);
     }
 
-    /// Returns whether another node has listened at the port of this socket.
     pub(super) fn has_other_listener(&self, node: NodeId, socket: Socket) -> bool {
         let listeners = self
             .listeners
@@ -247,14 +242,11 @@ impl ProgramNetwork {
         Vec::from_iter(exact.or_else(wildcard).map(|(_, node)| *node))
     }
 
-    /// Returns whether a node has its own network namespace, and so shares no ports with the other
-    /// nodes.
     pub(super) fn is_private(&self, node: NodeId) -> bool {
         run_dir(&self.cluster, node).join(NAMESPACES).exists()
     }
 }
 
-/// Returns whether an address belongs to this machine.
 fn is_local(host: IpAddr) -> bool {
     // The kernel lets a socket bind only to an address of this machine.
     host.is_loopback() || UdpSocket::bind((host, 0)).is_ok()

@@ -1,4 +1,4 @@
-//! Reads the file to which the preload library appends its reports.
+//! Reads the file to which the preload library appends its reports, one on each line.
 
 use std::fs::{File, Permissions};
 use std::io::{self, Read as _};
@@ -8,7 +8,6 @@ use std::path::Path;
 use quorate_preload_protocol::reports::REPORTS;
 use rustix::fs::{FallocateFlags, fallocate};
 
-/// The reading end of the file to which the preload library appends its reports, one on each line.
 #[derive(Debug)]
 pub(super) struct ReportFile {
     file: File,

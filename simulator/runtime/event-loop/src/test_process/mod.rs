@@ -26,16 +26,14 @@ use quorate_schedule::{Agenda, ChosenThreads, StepDue, TimeRequest, read_of_thre
 pub(crate) use watchdog::Watchdog;
 
 /// The most virtual time that passes automatically while a test waits in `NCS_Lock` for a lock that
-/// a program holds. The test cannot advance time itself during the call, so the cluster does.
+/// a program holds.
 const LONGEST_LOCK_WAIT: Duration = Duration::from_secs(600);
 
 /// The longest real time for which virtual time is held back because a background thread of
-/// libncssdk, in a test's process, has reported unfinished work but is asleep. Without a limit that
-/// could deadlock, because the thread may be in a callback that waits for the test.
+/// libncssdk, in a test's process, has reported unfinished work but is blocked. Without a limit
+/// that could deadlock, because the thread may be in a callback that waits for the test.
 const BUSY_LIMIT: Duration = Duration::from_secs(2);
 
-/// Tracks the tests that call libncssdk in their own process. Virtual time has to wait for the
-/// library's threads there, and has to advance while a test is inside one of the library's calls.
 #[derive(Debug, Default)]
 pub(crate) struct TestProcesses {
     /// Every process that has connected to a node, by process id. The value is `Some` for a test,
@@ -45,7 +43,6 @@ pub(crate) struct TestProcesses {
     pub(crate) test_thread: Option<u32>,
 }
 
-/// The process of one test that is connected to a node.
 #[derive(Debug, Default)]
 struct TestProcess {
     /// The ids of the test's process and of its ancestors.
@@ -55,9 +52,7 @@ struct TestProcess {
     work: Work,
 }
 
-/// What libncssdk has reported to be under way in one process: the calls that have not returned,
-/// and the work of its background threads. This decides whether virtual time has to wait or to
-/// advance.
+/// What libncssdk has reported to be under way in one process.
 #[derive(Debug, Default)]
 struct Work {
     /// The threads that are inside a call of libncssdk, each with the virtual time at which the
@@ -107,7 +102,7 @@ impl TestProcess {
     }
 
     /// Returns whether libncssdk's threads in the test's process, and the threads inside its calls,
-    /// have all started and are asleep.
+    /// have all started and are blocked.
     fn is_blocked(&mut self, process: u32) -> bool {
         let threads = self.threads(process);
         let exists = |expected: &&str| threads.values().any(|name| name.trim_end() == *expected);
@@ -124,15 +119,11 @@ fn is_alive(process: u32) -> bool {
     std::fs::read_link(format!("/proc/{process}/exe")).is_ok()
 }
 
-/// Returns whether a living process is a test that controls the cluster, as opposed to a program
-/// under test. A program is started with a node's directory below `cluster` in its environment,
-/// whereas a test selects its node while it runs.
 fn is_test(process: u32, cluster: &Path) -> bool {
     is_alive(process) && run_dir_of(process).is_none_or(|run_dir| !run_dir.starts_with(cluster))
 }
 
 impl TestProcesses {
-    /// Updates the calls and unfinished work of each test from the reports of libncssdk.
     pub(crate) fn update(&mut self, daemons: &mut SimDaemons) {
         if daemons.ncs_processes().is_empty() {
             return;
@@ -172,7 +163,7 @@ impl TestProcesses {
     }
 
     /// Returns the process ids of the tests that are inside a call of libncssdk, and of their
-    /// ancestors. Virtual time may advance although these processes are not asleep.
+    /// ancestors. Virtual time may advance although these processes are not blocked.
     pub(crate) fn waiting_processes(&self) -> impl Iterator<Item = u32> {
         let waiting = self.all().filter(|(_, test)| !test.work.callers.is_empty());
         waiting.flat_map(|(_, test)| test.lineage.iter().copied())
@@ -184,10 +175,10 @@ impl TestProcesses {
         self.all().any(|(_, test)| test.work.is_busy)
     }
 
-    /// Returns how far virtual time should advance while tests are blocked in calls of libncssdk,
-    /// and so cannot advance it themselves. For a test's own thread, that is up to the scenario's
-    /// next step or to `wake_up`, the time at which a program next wakes, whichever is first.
-    /// Otherwise time advances only until the programs have finished reacting.
+    /// Returns how far virtual time should advance while tests are inside calls of libncssdk. For a
+    /// test's own thread, that is up to the next step or to `wake_up`, the time at which a program
+    /// next wakes, whichever is first. Otherwise time advances only until the programs have
+    /// settled.
     pub(crate) fn time_request(&self, agenda: &Agenda, wake_up: Option<Duration>) -> TimeRequest {
         let step = match agenda.step {
             StepDue::At(at) => Some(at),

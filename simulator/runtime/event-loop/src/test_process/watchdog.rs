@@ -19,8 +19,7 @@ use rustix::fs::OFlags;
 
 use super::is_test;
 
-/// The real time between two checks for tests that hang in a client library. If two checks in a row
-/// find a test in the same wait, an explanation is written to the test's standard error.
+/// The real time between two checks.
 const INTERVAL: Duration = Duration::from_secs(2);
 
 /// The environment variable with the number of the descriptor that leads to the test's real
@@ -30,28 +29,23 @@ const TEST_STDERR: &str = "QUORATE_TEST_STDERR";
 /// A thread that waits in a client library has one of these words in its `/proc/PID/wchan`.
 const LIBRARY_WAITS: [&str; 3] = ["futex", "poll", "unix_stream"];
 
-/// A process that the watchdog has found waiting in a client library, with the likely reason. It is
+/// A process that a check has found waiting in a client library, with the likely reason. It is
 /// reported as a hang if the next check finds the same wait again.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Clone)]
 struct PossibleHang {
     process: u32,
-    /// The virtual time at which the process entered the library call in which it waits, or the
-    /// present virtual time if that is unknown. If the watchdog finds the same value twice in a
-    /// row, it takes the process to be stuck in one call.
+    /// The virtual time at which the call began, or the present virtual time if that is unknown.
     since: Duration,
     message: String,
 }
 
-/// Checks periodically whether a test is stuck in a call of a client library, as when it waits for
-/// an event while virtual time stands still. Writes the likely reason to the test's standard error.
 #[derive(Debug)]
 pub(crate) struct Watchdog {
     checked_at: Instant,
-    /// The processes that the last check has found waiting in a client library. The next check
-    /// reports those that are still in the same wait.
+    /// The waits that the last check has found.
     hangs: BTreeSet<PossibleHang>,
-    /// The stuck processes whose hang has already been explained on their standard error. An entry
-    /// stays while the process remains in the same wait, so that the message is not repeated.
+    /// The hangs that have been explained. An entry stays while the process remains in the same
+    /// wait, so that the message is not repeated.
     reported: BTreeSet<PossibleHang>,
 }
 
@@ -64,10 +58,9 @@ impl Watchdog {
         }
     }
 
-    /// Detects tests that are stuck in a call of a client library, and writes the likely reason to
-    /// their standard error, once for each hang. It looks at most once per `INTERVAL`, and a test
-    /// is stuck if two looks in a row find it in the same wait. `is_time_stopped` says that virtual
-    /// time advances only when a test asks. Returns the real time until the next look.
+    /// Looks for hangs, at most once per `INTERVAL`, and explains the new ones. `is_time_stopped`
+    /// says that virtual time advances only when a test asks. Returns the real time until the next
+    /// check.
     pub(crate) fn check(
         &mut self,
         daemons: &mut SimDaemons,
@@ -81,7 +74,6 @@ impl Watchdog {
         if hangs.is_empty() && is_time_stopped {
             hangs = hangs_in_client_library(daemons);
         }
-        // Report each wait that two checks in a row have found, but only once.
         let lasting = &hangs & &self.hangs;
         for hang in lasting.difference(&self.reported) {
             report(hang);
@@ -95,9 +87,8 @@ impl Watchdog {
     }
 }
 
-/// Returns the processes that may hang in a call of libncssdk, each with the likely reason. Only
-/// the thread `test_thread` is considered, or else the first thread of each process.
-/// `is_time_stopped` says that virtual time cannot advance until a test asks for that.
+/// Returns the processes that may hang in a call of libncssdk. Only the thread `test_thread` is
+/// considered, or else the first thread of each process.
 fn hangs_in_ncssdk(
     daemons: &mut SimDaemons,
     test_thread: Option<u32>,
@@ -142,8 +133,7 @@ fn hangs_in_ncssdk(
 }
 
 /// Returns the test processes that seem stuck in one of corosync's client libraries: they are
-/// connected to a node, and `/proc` shows all their threads waiting as those libraries do. Each
-/// comes with a message that tells the user how to avoid the hang.
+/// connected to a node, and `/proc` shows all their threads waiting as those libraries do.
 fn hangs_in_client_library(daemons: &SimDaemons) -> BTreeSet<PossibleHang> {
     let cluster = daemons.cluster();
     let mut hangs = BTreeSet::new();
@@ -163,7 +153,6 @@ fn hangs_in_client_library(daemons: &SimDaemons) -> BTreeSet<PossibleHang> {
         {
             continue;
         }
-        // Choose the advice by what keeps the reply or the event from coming.
         let node = client.node;
         let advice = if is_paused(cluster, node) {
             "the node is paused; resume it before you call its corosync"
@@ -188,7 +177,6 @@ fn is_paused(cluster: &dyn Nodes, node: NodeId) -> bool {
     cluster.daemon_state(node) == Some(DaemonState::Paused)
 }
 
-/// Writes the explanation of a hang to the standard error of the process that hangs.
 fn report(hang: &PossibleHang) {
     let line = format!("quorate: {}\n", hang.message);
     // Errors are ignored below, because there is no other way to reach the user.

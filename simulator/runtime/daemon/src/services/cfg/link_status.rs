@@ -35,7 +35,6 @@ const MTU_LOCAL: u32 = 65535;
 
 /// The status of one knet link from the local node to a node, for cmap's map `stats`.
 pub(crate) struct KnetLink {
-    /// The id of the node at the other end of the link.
     pub(crate) node: u32,
     /// The link's number: N in `ringN_addr` of corosync.conf.
     pub(crate) number: usize,
@@ -66,8 +65,6 @@ impl CfgContext<'_> {
         NodeAddrsReply::message(found.ok_or(CS_ERR_NOT_EXIST))
     }
 
-    /// Returns the reply to `corosync_cfg_ring_status_get`, which has a status text for each link
-    /// of the local node.
     pub(super) fn ring_status(&self) -> Result<Vec<u8>, CsError> {
         let Some(own) = self.config().node(self.local) else {
             return Ok(RingStatusReply::message(&[]));
@@ -91,8 +88,8 @@ impl CfgContext<'_> {
         Ok(RingStatusReply::message(&links.collect::<Vec<_>>()))
     }
 
-    /// Returns the reply to `corosync_cfg_node_status_get`, which describes the links from the
-    /// local node to `node`. `version` is the version of the structure that the client asks for.
+    /// Returns the reply that describes the links from the local node to `node`. `version` is the
+    /// version of the structure that the client asks for.
     pub(super) fn node_status(&self, node: u32, version: u32) -> Vec<u8> {
         let mut status = NodeStatus::of(node);
         match self.config().node(NodeId(node)) {
@@ -137,9 +134,7 @@ impl CfgContext<'_> {
         Some(links)
     }
 
-    /// Fills in the links of a reply to `corosync_cfg_node_status_get`, for the transport knet.
-    /// Each link that both the local node and the queried node `entry` have gets its addresses, its
-    /// MTU and whether it is connected.
+    /// Fills in each link that both the local node and the queried node `entry` have.
     fn fill_knet(&self, status: &mut NodeStatus, entry: &NodeConfig) {
         let Some(own) = self.config().node(self.local) else {
             return;
@@ -166,8 +161,8 @@ impl CfgContext<'_> {
         }
     }
 
-    /// Fills in the status of the node `entry` for a transport other than knet. Such a transport
-    /// has one link, which counts as connected while the node is in the ring.
+    /// Fills in the status of the node `entry` for any transport other than knet. Such a transport
+    /// has one link.
     fn fill_udpu(&self, status: &mut NodeStatus, entry: &NodeConfig) {
         let reachable = self.members.contains(&entry.id);
         status.reachable = reachable.into();
@@ -210,7 +205,6 @@ impl CfgContext<'_> {
     }
 }
 
-/// Returns the family of an IP address, and its bytes as a reply of cfg holds them.
 fn to_bytes(address: IpAddr) -> (u32, Address) {
     match address {
         IpAddr::V4(four) => {

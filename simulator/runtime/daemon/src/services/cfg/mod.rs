@@ -27,14 +27,10 @@ use crate::services::cmap::map::Map;
 /// `cfg.shutdown_timeout` is set.
 const SHUTDOWN_TIMEOUT: u32 = 5000;
 
-/// The parts of the node and the cluster that the cfg service borrows while it handles a request or
-/// a timer.
 pub(crate) struct CfgContext<'a> {
     pub(crate) server: &'a mut Server,
     pub(crate) cluster: &'a mut dyn Totem,
-    /// The node on which the service runs.
     pub(crate) local: NodeId,
-    /// The keys of the node's cmap.
     pub(crate) map: &'a Map,
     /// The members of the node's latest ring.
     pub(crate) members: &'a [NodeId],
@@ -43,12 +39,11 @@ pub(crate) struct CfgContext<'a> {
     pub(crate) file: Option<&'a Path>,
 }
 
-/// The state of one node's cfg service: the shutdown and the reloads that clients wait for.
 #[derive(Debug, Default)]
 pub(crate) struct Cfg {
     shutdown: Shutdown<ConnId>,
-    /// The number of the cluster model's timer that ends the clients' vote on a requested shutdown;
-    /// `None` while no vote is open.
+    /// The number of the model's timer that ends the vote on a shutdown; `None` while no vote is
+    /// open.
     shutdown_timer: Option<u64>,
     /// The connections that wait for a reload to finish, by the number of the reload.
     reloads: BTreeMap<u64, ConnId>,
@@ -124,8 +119,8 @@ impl Cfg {
         self.carry_out(context, effects);
     }
 
-    /// Answers the client whose `corosync_cfg_reload_config` has started the reload with this
-    /// number, if that client is on this node.
+    /// Answers the client that has started the reload with this number, if that client is on this
+    /// node.
     pub(crate) fn reloaded(&mut self, server: &mut Server, number: u64, valid: bool) {
         if let Some(conn) = self.reloads.remove(&number) {
             let error = if valid { CS_OK } else { CS_ERR_INVALID_PARAM };
@@ -133,7 +128,6 @@ impl Cfg {
         }
     }
 
-    /// Ends the vote on a shutdown, if the expired timer with this number is the vote's timeout.
     pub(crate) fn on_timer(&mut self, context: &mut CfgContext<'_>, number: u64) {
         if self.shutdown_timer == Some(number) {
             let effects = self.shutdown.on_timeout();
@@ -141,8 +135,8 @@ impl Cfg {
         }
     }
 
-    /// Does what the clients' vote on a shutdown requires: sends its notifications and replies,
-    /// starts its timer, or stops the node. Cancels the timer once the vote is over.
+    /// Carries out the effects of the vote on a shutdown, and cancels its timer once the vote is
+    /// over.
     fn carry_out(
         &mut self,
         context: &mut CfgContext<'_>,
@@ -175,13 +169,12 @@ impl Cfg {
 }
 
 impl CfgContext<'_> {
-    /// Sends a reply. Always returns `Ok`, so that a request's handler can return the result.
+    /// Always returns `Ok`, so that a request's handler can return the result.
     fn reply(&mut self, conn: ConnId, message: impl Into<Vec<u8>>) -> Result<(), BadRequest> {
         self.server.reply(conn, message);
         Ok(())
     }
 
-    /// Handles `corosync_cfg_kill_node`: tells a member of the ring to stop its corosync.
     fn kill(&mut self, node: u32, reason: &[u8]) -> CsError {
         let key = format!("runtime.members.{node}.status");
         if self.map.get(key.as_bytes()) != Some(&Value::from("joined")) {
@@ -192,7 +185,6 @@ impl CfgContext<'_> {
         if is_sent { CS_OK } else { CS_ERR_TRY_AGAIN }
     }
 
-    /// Returns the configuration that the local node runs with.
     fn config(&self) -> &ClusterConfig {
         self.cluster.running_config(self.local)
     }
@@ -204,7 +196,6 @@ impl CfgContext<'_> {
         self.cluster.send_reload(self.local, file)
     }
 
-    /// Starts the timeout of the vote on a shutdown, and returns the number of the timer.
     fn start_shutdown_timer(&mut self) -> Option<u64> {
         let timeout = match self.map.get(b"cfg.shutdown_timeout") {
             Some(Value::U32(timeout)) => *timeout,
@@ -216,7 +207,7 @@ impl CfgContext<'_> {
 }
 
 /// Reads corosync.conf, and checks it as a node with the `running` configuration does at a reload.
-/// An error has the message, and the file's keys if they could be parsed.
+/// An error contains the message, and the file's keys if they could be parsed.
 fn read_config(running: &ClusterConfig, file: &Path) -> FileRead {
     let name = file.display().to_string();
     let text = std::fs::read(file).map_err(|error| (format!("{name}: {error}"), None))?;

@@ -17,40 +17,37 @@ const REGARDLESS: u32 = 1;
 /// `COROSYNC_CFG_SHUTDOWN_FLAG_IMMEDIATE`: the node stops without asking its clients.
 const IMMEDIATE: u32 = 2;
 
-/// Something that the cfg service must do as a result of the vote on a shutdown. `K` identifies a
-/// client's connection.
+/// Something that the cfg service must do. `K` identifies a client's connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Effect<K> {
-    /// Sends a client that has called `corosync_cfg_trackstart` the event that runs its shutdown
-    /// callback, in which it is asked to vote. `error` is `CS_ERR_TIMEOUT` if the event says
-    /// instead that the vote has timed out.
+    /// Asks a tracking client to vote. `error` is `CS_ERR_TIMEOUT` if the event says instead that
+    /// the vote has timed out.
     Notify {
         client: K,
         error: CsError,
         flags: u32,
     },
-    /// Replies to the client that requested the shutdown.
-    Reply { client: K, error: CsError },
+    Reply {
+        client: K,
+        error: CsError,
+    },
     /// Starts the timeout after which missing votes count as no.
     StartTimer,
-    /// Stops the node's corosync.
     ShutDown,
 }
 
-/// A client of cfg, and its part in the vote on a shutdown.
 #[derive(Clone, Copy, Debug, Default)]
 struct Voter {
     /// Whether the client has called `corosync_cfg_trackstart`, and so is asked to vote.
     tracking: bool,
-    /// The client's latest answer to the question whether the node's corosync may shut down: true
-    /// for yes, and `None` if it has not answered since it was asked.
+    /// The client's latest answer: true for yes, and `None` if it has not answered since it was
+    /// asked.
     vote: Option<bool>,
     /// Whether the client has ever requested a shutdown. Only such clients are notified when a vote
     /// times out.
     has_requested: bool,
 }
 
-/// A pending request to shut the node down, with the count of the votes so far.
 #[derive(Clone, Copy, Debug)]
 struct ShutdownRequest<K> {
     requester: K,
@@ -59,13 +56,10 @@ struct ShutdownRequest<K> {
     expected: u32,
     yes: u32,
     no: u32,
-    /// Whether no other client was there to vote on the shutdown, so that the request is already
-    /// granted and the node is stopping.
+    /// Whether no other client was there to vote, so that the request is already granted.
     stopping: bool,
 }
 
-/// The vote by which the clients of a node's cfg service allow or veto a shutdown of corosync,
-/// which `corosync_cfg_try_shutdown` has requested. `K` identifies a client's connection.
 #[derive(Debug)]
 pub(super) struct Shutdown<K> {
     clients: BTreeMap<K, Voter>,
@@ -82,8 +76,8 @@ impl<K> Default for Shutdown<K> {
 }
 
 impl<K: Copy + Ord> Shutdown<K> {
-    /// Returns whether a client has called `corosync_cfg_try_shutdown`, and the other clients are
-    /// still voting on that request or the node is already stopping.
+    /// Returns whether the clients are voting on a request, or the node is stopping because there
+    /// was no voter.
     pub(super) fn is_pending(&self) -> bool {
         self.request.is_some()
     }
@@ -92,7 +86,6 @@ impl<K: Copy + Ord> Shutdown<K> {
     /// including a vote that is in progress.
     pub(super) fn track(&mut self, key: K) -> Option<Effect<K>> {
         let client = self.clients.entry(key).or_default();
-        // Mark the client as tracking. If it was already, nothing changes.
         if std::mem::replace(&mut client.tracking, true) {
             return None;
         }
@@ -107,9 +100,8 @@ impl<K: Copy + Ord> Shutdown<K> {
         })
     }
 
-    /// Handles `corosync_cfg_trackstop` or a disconnect: the client is no longer asked to vote on
-    /// shutdowns. If it was a voter, its vote becomes a yes. If the client has requested the
-    /// pending shutdown, that request is cancelled.
+    /// Handles `corosync_cfg_trackstop` or a disconnect. If the client was a voter, its vote
+    /// becomes a yes. If it has requested the pending shutdown, that request is cancelled.
     pub(super) fn untrack(&mut self, key: K) -> Vec<Effect<K>> {
         if self.request.is_some_and(|request| request.requester == key) {
             self.request = None;
@@ -117,7 +109,6 @@ impl<K: Copy + Ord> Shutdown<K> {
         let Some(client) = self.clients.get_mut(&key) else {
             return Vec::new();
         };
-        // End the tracking. A client that was not tracking has no vote to change.
         if !std::mem::take(&mut client.tracking) {
             return Vec::new();
         }
@@ -134,9 +125,6 @@ impl<K: Copy + Ord> Shutdown<K> {
         self.conclude()
     }
 
-    /// Forgets a client that has disconnected from cfg, and returns the replies or other actions
-    /// that this causes. As in `untrack`, a voter counts as agreeing to a pending shutdown, and the
-    /// client's own request for a shutdown is cancelled.
     pub(super) fn remove(&mut self, key: K) -> Vec<Effect<K>> {
         let effects = self.untrack(key);
         self.clients.remove(&key);
@@ -150,13 +138,10 @@ impl<K: Copy + Ord> Shutdown<K> {
         if flags == IMMEDIATE {
             return vec![Effect::ShutDown, reply(CS_OK)];
         }
-        // Only one request can be pending at a time.
         if self.request.is_some() {
             return vec![reply(CS_ERR_EXIST)];
         }
         self.clients.entry(key).or_default().has_requested = true;
-        // Ask each other client that has called `corosync_cfg_trackstart`, and forget its vote on
-        // an earlier request.
         let mut effects = Vec::new();
         for (other, client) in &mut self.clients {
             if client.tracking && *other != key {
@@ -168,7 +153,6 @@ impl<K: Copy + Ord> Shutdown<K> {
                 });
             }
         }
-        // Open the vote, which expects one answer for each notification.
         let expected = effects.len() as u32;
         self.request = Some(ShutdownRequest {
             requester: key,
@@ -178,7 +162,6 @@ impl<K: Copy + Ord> Shutdown<K> {
             no: 0,
             stopping: expected == 0,
         });
-        // Nobody can object, so the node stops at once.
         if expected == 0 {
             return vec![reply(CS_OK), Effect::ShutDown];
         }
@@ -186,10 +169,8 @@ impl<K: Copy + Ord> Shutdown<K> {
         effects
     }
 
-    /// Handles `corosync_cfg_replyto_shutdown`: counts a client's vote on the pending shutdown.
-    /// Returns the result of the call, and what the service must do if this vote was the last.
-    /// Repeated votes count as well, as do those of clients that have not called
-    /// `corosync_cfg_trackstart`.
+    /// Handles `corosync_cfg_replyto_shutdown`. Repeated votes count as well, as do those of
+    /// clients that do not track cfg.
     pub(super) fn replyto_shutdown(&mut self, key: K, yes: bool) -> (CsError, Vec<Effect<K>>) {
         let Some(request) = &mut self.request else {
             return (CS_ERR_ACCESS, Vec::new());
@@ -204,9 +185,6 @@ impl<K: Copy + Ord> Shutdown<K> {
         (CS_OK, self.conclude())
     }
 
-    /// Ends the clients' vote on a shutdown of corosync because its time is up, and counts the
-    /// missing votes as no. Returns what the cfg service must do now, such as replying to the
-    /// requester.
     pub(super) fn on_timeout(&mut self) -> Vec<Effect<K>> {
         let Some(request) = &mut self.request else {
             return Vec::new();
@@ -225,9 +203,7 @@ impl<K: Copy + Ord> Shutdown<K> {
         effects
     }
 
-    /// Ends the clients' vote on a shutdown of corosync, if all expected votes are in. Returns what
-    /// the cfg service must do: reply to the client that requested the shutdown, and stop the node
-    /// unless the shutdown was vetoed.
+    /// Ends the vote, if all expected answers are in.
     fn conclude(&mut self) -> Vec<Effect<K>> {
         let is_complete = |request: &ShutdownRequest<K>| {
             !request.stopping && request.yes.saturating_add(request.no) >= request.expected

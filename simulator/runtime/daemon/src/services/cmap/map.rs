@@ -7,8 +7,6 @@ use quorate_conf::Value;
 use quorate_ipc::server::{ConnId, Server};
 use quorate_proto::cmap::{Event, Value as Encoded, track, value_type};
 
-/// A client's subscription, made with `cmap_track_add`, to the changes of a key or of all keys with
-/// a prefix.
 #[derive(Clone, Debug)]
 pub(crate) struct Tracker {
     pub(crate) conn: ConnId,
@@ -16,7 +14,6 @@ pub(crate) struct Tracker {
     pub(crate) name: Vec<u8>,
     /// The flags from [`track`] that select the kinds of change to report.
     pub(crate) events: u32,
-    /// The client's own number for the tracker, which each event repeats.
     pub(crate) cookie: u64,
 }
 
@@ -30,17 +27,14 @@ impl Tracker {
     }
 }
 
-/// The keys and values of one of a node's two cmap maps, with the trackers that watch them.
 #[derive(Debug, Default)]
 pub(crate) struct Map {
     values: BTreeMap<Vec<u8>, Value>,
-    /// The total size of all names and values.
     bytes: usize,
-    /// The clients' trackers, by handle.
+    /// The trackers, by handle.
     pub(crate) trackers: BTreeMap<u64, Tracker>,
-    /// Whether a change notification to a client carries one value as both the old and the new
-    /// value, as in corosync's map `stats`. That is the key's current value, or the last value of a
-    /// deleted key.
+    /// Whether an event carries one value as both the old and the new value, as in corosync's map
+    /// `stats`. That is the key's current value, or the last value of a deleted key.
     repeats_value: bool,
 }
 
@@ -74,9 +68,9 @@ impl Map {
         name.starts_with(prefix).then_some((name, value))
     }
 
-    /// Replaces the whole content of the map by `keys`, and notifies the clients that track a
-    /// changed key. As in corosync's map `stats`, events from now on carry the same value as old
-    /// and new. Returns whether any key has changed.
+    /// Replaces the whole content of the map by `keys`, and notifies the trackers of each changed
+    /// key. As in corosync's map `stats`, events from now on carry the same value as old and new.
+    /// Returns whether any key has changed.
     pub(crate) fn replace(&mut self, server: &mut Server, keys: BTreeMap<Vec<u8>, Value>) -> bool {
         self.repeats_value = true;
         let removed = self.values.keys().filter(|key| !keys.contains_key(*key));
@@ -98,14 +92,12 @@ impl Map {
         if self.values.get(name) == value.as_ref() {
             return;
         }
-        // Store the change, and encode both values as events carry them. `None` is a missing key.
         let new = value.as_ref().map(Value::encode);
         let old = match value {
             Some(value) => self.values.insert(name.to_vec(), value),
             None => self.values.remove(name),
         };
         let old = old.as_ref().map(Value::encode);
-        // Keep the total size of the map up to date. A key counts with its name and value.
         let size = |value: &Option<(u8, Vec<u8>)>| {
             let bytes = value.as_ref().map(|(_, bytes)| name.len() + bytes.len());
             bytes.unwrap_or(0)
@@ -116,8 +108,6 @@ impl Map {
             (_, None) => track::DELETE,
             _ => track::MODIFY,
         };
-        // In the map `stats`, an event has the same value as old and new: the current one, or the
-        // last one of a deleted key.
         let current = if new.is_some() { &new } else { &old };
         let (new, old) = if self.repeats_value {
             (current, current)
@@ -132,7 +122,6 @@ impl Map {
                 bytes,
             })
         });
-        // Notify each client that tracks this key and this kind of change.
         for tracker in self.trackers.values() {
             if tracker.matches(name, change) {
                 let event = Event {

@@ -7,8 +7,7 @@
 //! store a client's change of such a key, but returns a [`KeyChange`]. The model applies that
 //! change, and reports the key's new value back to the map.
 //!
-//! A *tracker* is a client's subscription to the changes of a key, or of all keys with a prefix.
-//! Its *cookie* is the client's own number for it, and its *handle* is the daemon's.
+//! A tracker's *cookie* is the client's own number for it, and its *handle* is the daemon's.
 
 pub(crate) mod map;
 pub(crate) mod runtime_keys;
@@ -39,10 +38,8 @@ const MAX_HANDLES: usize = 1024;
 /// limit.
 const MAX_MAP_BYTES: usize = 64 << 20;
 
-/// The cmap service of one node: its two maps, and the iterators of its clients.
 #[derive(Debug, Default)]
 pub(crate) struct Cmap {
-    /// The main map, with the node's configuration and runtime state.
     pub(crate) map: Map,
     /// The map `stats`, which is updated only while a client uses it.
     pub(crate) statistics: Map,
@@ -51,20 +48,17 @@ pub(crate) struct Cmap {
     next_handle: u32,
 }
 
-/// The state of one connection to cmap.
 #[derive(Debug, Default)]
 struct CmapClient {
-    /// Whether the client has selected the map `stats` in place of the main map.
     uses_statistics: bool,
     /// The client's open iterators, by handle.
     iterators: BTreeMap<u64, KeyIterator>,
-    /// How many subscriptions to changes of keys (`cmap_track_add`) the client has, for enforcing
-    /// `MAX_HANDLES`. The subscriptions themselves are stored in the map that they watch.
+    /// The number of the client's trackers, for enforcing `MAX_HANDLES`. The trackers themselves
+    /// are stored in the map that they watch.
     trackers: usize,
 }
 
-/// A client's iteration over the keys with a prefix. As in corosync, it reads the current map, not
-/// a snapshot.
+/// As in corosync, an iterator reads the current map, not a snapshot.
 #[derive(Debug)]
 struct KeyIterator {
     prefix: Vec<u8>,
@@ -72,15 +66,14 @@ struct KeyIterator {
     last: Option<Vec<u8>>,
 }
 
-/// A client's request to set or delete a cmap key that affects how the simulated node behaves, such
-/// as `quorum.*`. The cluster model must apply the change before the client gets its reply.
+/// A client's request to set or delete a key that the model uses. The model must apply the change
+/// before the client gets its reply.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct KeyChange {
     pub(crate) key: String,
     /// The key's new value, or `None` to delete the key.
     pub(crate) value: Option<Value>,
-    /// The message id to put in the header of the reply to this request to set or delete a key. The
-    /// reply is sent after the clients that track the key have been notified.
+    /// The message id of the reply, which is sent after the key's trackers have been notified.
     pub(crate) reply_id: i32,
 }
 
@@ -92,7 +85,6 @@ impl Cmap {
         }
     }
 
-    /// Returns whether any client has selected the map `stats`.
     pub(crate) fn has_statistics_clients(&self) -> bool {
         self.clients.values().any(|client| client.uses_statistics)
     }
@@ -177,7 +169,6 @@ impl Cmap {
                 return Ok(self.change(server, conn, name, result.map(Some), reply_id::SET));
             }
             Request::Delete { name } => {
-                // `Ok(None)` tells `change` to delete the key.
                 let exists = self.map.get(name).map(|_| None).ok_or(CS_ERR_NOT_EXIST);
                 let result = check_writable(name).and(exists);
                 return Ok(self.change(server, conn, name, result, reply_id::DELETE));
@@ -231,8 +222,6 @@ impl Cmap {
                 server.reply(conn, handle_reply(reply_id::TRACK_ADD, handle));
             }
             Request::TrackDelete { handle } => {
-                // A client can delete only its own trackers. The reply carries the tracker's
-                // cookie, the client's own number for it.
                 let tracker = self.map_of(conn).trackers.get(&handle);
                 let own = tracker.filter(|tracker| tracker.conn == conn);
                 let cookie = own.map(|tracker| tracker.cookie).ok_or(CS_ERR_BAD_HANDLE);
@@ -268,7 +257,6 @@ impl Cmap {
         self.client(conn).uses_statistics
     }
 
-    /// Returns the map that a connection has selected.
     fn map_of(&mut self, conn: ConnId) -> &mut Map {
         if self.uses_statistics(conn) {
             &mut self.statistics
@@ -277,8 +265,6 @@ impl Cmap {
         }
     }
 
-    /// Handles `cmap_track_add`: checks the tracker's flags, adds it to its client's map, and
-    /// returns its handle.
     fn add_tracker(&mut self, mut tracker: Tracker) -> Result<u64, CsError> {
         let conn = tracker.conn;
         // `PREFIX` is the highest valid flag.
@@ -300,8 +286,6 @@ impl Cmap {
         Ok(handle)
     }
 
-    /// Returns a handle for a new iterator or tracker, or `CS_ERR_NO_MEMORY` if the connection
-    /// already has [`MAX_HANDLES`].
     fn new_handle(&mut self, conn: ConnId) -> Result<u64, CsError> {
         let client = self.client(conn);
         if client.iterators.len() + client.trackers >= MAX_HANDLES {
@@ -313,8 +297,6 @@ impl Cmap {
         Ok(u64::from(self.next_handle) << 32 | u64::from(self.next_handle % 64))
     }
 
-    /// Handles `cmap_iter_next`: advances an iterator, and returns the reply that describes the
-    /// next key.
     fn next_key(&mut self, conn: ConnId, handle: u64) -> NextReply {
         let is_statistics = self.uses_statistics(conn);
         let client = self.clients.get_mut(&conn);
@@ -339,10 +321,9 @@ impl Cmap {
         }))
     }
 
-    /// Completes a request that writes a key of the main map: stores the value, and sends the reply
-    /// with the id `reply_id`. `value` is the new value, `Ok(None)` to delete the key, or the error
-    /// to reply with. If the cluster model uses the key, returns the change instead, and leaves the
-    /// reply to the caller.
+    /// Stores a value in the main map, and sends the reply. `value` is `Ok(None)` to delete the
+    /// key, or an error to reply with. If the model uses the key, returns the change instead, and
+    /// leaves the reply to the caller.
     fn change(
         &mut self,
         server: &mut Server,
@@ -358,7 +339,7 @@ impl Cmap {
                 return None;
             }
         };
-        // The size is that of the encoded bytes. A deletion has the size 0, and is never refused.
+        // A deletion has the size 0, and is never refused.
         let size = value.as_ref().map_or(0, |value| value.encode().1.len());
         if self.map.bytes() + name.len() + size > MAX_MAP_BYTES && size > 0 {
             server.reply(conn, status(reply_id, CS_ERR_NO_MEMORY));
@@ -381,9 +362,7 @@ impl Cmap {
     }
 }
 
-/// Returns a key's name as a string if the key affects how the simulated node behaves, as
-/// `quorum.*` and `totem.*` do, and otherwise `None`. The cluster model must apply changes of such
-/// keys.
+/// Returns a key's name as a string, if the model uses the key.
 fn cluster_key(name: &[u8]) -> Option<String> {
     let name = std::str::from_utf8(name).ok()?;
     let prefixes = ["quorum.", "nodelist.", "totem.", "uidgid.", FORCE_GATHER];
@@ -411,7 +390,6 @@ fn reply_to_statistics_write(request: &Request<'_>, cleared: &mut Cleared) -> Op
     Some(status(reply, error).to_vec())
 }
 
-/// Encodes a reply that carries either an error, or a 64-bit handle or cookie.
 fn handle_reply(reply: i32, handle: Result<u64, CsError>) -> Vec<u8> {
     let error = handle.err().unwrap_or(CS_OK);
     let reply = HandleReply::new(reply, error, handle.unwrap_or(0));
@@ -422,8 +400,8 @@ fn error_code(result: Result<(), CsError>) -> CsError {
     result.err().unwrap_or(CS_OK)
 }
 
-/// Checks the length and the characters of a key's name. Only `cmap_set` needs this check, because
-/// other requests simply do not find a key with an invalid name.
+/// Only `cmap_set` needs this check, because other requests simply do not find a key with an
+/// invalid name.
 fn check_name(name: &[u8]) -> Result<(), CsError> {
     let allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b"._-/:".contains(byte);
     if !(3..=KEY_MAX).contains(&name.len()) || !name.iter().all(allowed) {
@@ -432,7 +410,6 @@ fn check_name(name: &[u8]) -> Result<(), CsError> {
     Ok(())
 }
 
-/// Returns `CS_ERR_ACCESS` for a key that clients may not change.
 fn check_writable(name: &[u8]) -> Result<(), CsError> {
     let own = name.starts_with(b"runtime.votequorum.") || name.starts_with(b"runtime.members.");
     if own || std::str::from_utf8(name).is_ok_and(is_read_only) {
@@ -441,7 +418,6 @@ fn check_writable(name: &[u8]) -> Result<(), CsError> {
     Ok(())
 }
 
-/// Decodes the value of a `cmap_set`, after checking that its length suits its type `kind`.
 fn checked_value(kind: u8, bytes: &[u8]) -> Result<Value, CsError> {
     // This limit was observed on corosync 3.1.7. An event with two longer values could exceed the
     // size of a message.
@@ -463,8 +439,7 @@ fn checked_value(kind: u8, bytes: &[u8]) -> Result<Value, CsError> {
     Ok(Value::decode(kind, &bytes))
 }
 
-/// Adds `step` to an integer value of any width, wrapping around at that width. Fails for a value
-/// that is not an integer.
+/// Adds `step` to an integer value of any width, wrapping around at that width.
 fn incremented(found: &Value, step: i32) -> Result<Value, CsError> {
     let (kind, bytes) = found.encode();
     let is_float = matches!(kind, value_type::F32 | value_type::F64);

@@ -23,7 +23,6 @@ const SERVICES: [(&str, usize); 8] = [
     ("wd", 0),
 ];
 
-/// Returns the keys that the corosync of node `local` sets in cmap when it starts.
 pub(crate) fn at_start(config: &ClusterConfig, compat: Compat, local: NodeId) -> Vec<KeyValue> {
     let mut keys = services(config.has_votequorum(), compat);
     keys.extend(config.runtime_keys());
@@ -63,7 +62,6 @@ fn resources() -> Vec<KeyValue> {
     keys
 }
 
-/// Returns the number by which corosync's keys name a service.
 pub(crate) fn service_id(service: Service) -> usize {
     let mut names = SERVICES.iter().map(|(name, _)| *name);
     names.position(|name| name == service.name()).unwrap_or(0)
@@ -103,8 +101,6 @@ pub(crate) fn reloaded(keys: &Keys, config: &ClusterConfig) -> BTreeMap<String, 
     configured.chain(config.runtime_keys()).collect()
 }
 
-/// Returns the key `nodelist.local_node_pos`, which holds the index of the local node in the
-/// nodelist.
 pub(crate) fn local_node_pos(position: usize) -> KeyValue {
     let position = Value::U32(position as u32);
     ("nodelist.local_node_pos".to_owned(), position)
@@ -134,7 +130,6 @@ pub(crate) fn default_config_version(node: NodeId) -> KeyValue {
     (key, Value::U64(0))
 }
 
-/// Returns the key `runtime.members.N.status` for a node that has left the ring.
 pub(crate) fn left(node: NodeId) -> KeyValue {
     (
         format!("runtime.members.{node}.status"),

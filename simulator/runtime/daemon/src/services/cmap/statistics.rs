@@ -16,14 +16,13 @@ use crate::Connection;
 use crate::services::cfg::link_status::KnetLink;
 use crate::services::cmap::map::fixed_size;
 
-/// The keys and values of a node's map `stats`.
 pub(crate) type Statistics = BTreeMap<Vec<u8>, Value>;
 
-/// A group of keys in cmap's map `stats` that have the same value type: the type's number, such as
-/// `kind::U32`, and the keys' names without their common prefix.
+/// A value type, such as `kind::U32`, and the names of the keys of that type without their common
+/// prefix.
 type KeyGroup = (u8, &'static [&'static str]);
 
-/// The keys of totem, corosync's ring protocol, below `stats`.
+/// The keys of totem, below `stats`.
 const TOTEM: [KeyGroup; 4] = [
     (
         kind::U32,
@@ -150,8 +149,7 @@ const LINK: [KeyGroup; 3] = [
     ),
 ];
 
-/// The names and types of the keys that the map `stats` has for each client's connection, below
-/// [`connection_prefix`].
+/// The keys of each connection, below [`connection_prefix`].
 const CONNECTION: [KeyGroup; 3] = [
     (kind::I32, &["queueing"]),
     (kind::U32, &["queued", "sent", "flow_control"]),
@@ -183,8 +181,6 @@ fn set(keys: &mut Statistics, name: String, value: Value) {
     keys.insert(name.into_bytes(), value);
 }
 
-/// Adds the key `PREFIX.NAME` to `keys` for each name in `names`. Its value is 0, in the numeric
-/// type of the name's group.
 fn add_zeros(keys: &mut Statistics, prefix: &str, names: &[KeyGroup]) {
     for (kind, names) in names {
         let size = fixed_size(*kind).unwrap_or(8);
@@ -195,22 +191,20 @@ fn add_zeros(keys: &mut Statistics, prefix: &str, names: &[KeyGroup]) {
     }
 }
 
-/// What the map `stats` reports about totem, the ring protocol, on one node.
 pub(crate) struct TotemStatistics {
     pub(crate) counters: Counters,
     /// How often the ring's token has passed this node while the ring had nothing to send. The
     /// cluster model does not count these rotations, so they are added to its count for
     /// `orf_token_rx`.
     pub(crate) idle_tokens: u64,
-    /// The number of messages by which the ring's representative, the node in its ring id, has
-    /// looked for other rings to merge with.
+    /// The number of messages by which the ring's representative has looked for other rings to
+    /// merge with.
     pub(crate) merges: u64,
-    /// Whether this node is its ring's representative, the node named in the ring id. Only that
-    /// node sends the messages counted in `merges`; all members count them as received.
+    /// Only the representative sends the messages counted in `merges`; all members count them as
+    /// received.
     pub(crate) is_representative: bool,
 }
 
-/// Adds the keys `stats.srp.*` and `stats.pg.*`, which describe the ring protocol.
 pub(crate) fn add_totem(keys: &mut Statistics, totem: &TotemStatistics) {
     add_zeros(keys, "stats", &TOTEM);
     let counters = totem.counters;
@@ -240,12 +234,10 @@ pub(crate) fn add_totem(keys: &mut Statistics, totem: &TotemStatistics) {
     }
 }
 
-/// Adds the keys `stats.knet.handle.*`, which count compression and encryption. All are 0.
 pub(crate) fn add_knet(keys: &mut Statistics) {
     add_zeros(keys, "stats.knet.handle", &KNET);
 }
 
-/// Adds the keys that describe one knet link to a node.
 pub(crate) fn add_link(keys: &mut Statistics, link: &KnetLink) {
     let prefix = format!("stats.knet.node{}.link{}", link.node, link.number);
     add_zeros(keys, &prefix, &LINK);
@@ -261,8 +253,7 @@ pub(crate) fn add_link(keys: &mut Statistics, link: &KnetLink) {
     }
 }
 
-/// Adds the keys that describe one connection of a client. `name` is the name of the client's
-/// program.
+/// `name` is the name of the client's program.
 pub(crate) fn add_connection(keys: &mut Statistics, connection: &Connection, name: Value) {
     let prefix = connection_prefix(connection);
     add_zeros(keys, &prefix, &CONNECTION);
@@ -276,7 +267,6 @@ pub(crate) fn add_connection(keys: &mut Statistics, connection: &Connection, nam
     set(keys, format!("{prefix}.procname"), name);
 }
 
-/// Adds the keys `stats.ipcs.global.*`: the numbers of open and of closed connections.
 pub(crate) fn add_totals(keys: &mut Statistics, active: u64, closed: u64) {
     for (name, number) in [("active", active), ("closed", closed)] {
         let key = format!("stats.ipcs.global.{name}");
@@ -308,13 +298,11 @@ pub(crate) fn add_scheduling_misses(
 /// remembers its value, which is subtracted from then on.
 #[derive(Debug, Default)]
 pub(crate) struct Cleared {
-    /// The key prefixes of the counters that clients have asked to reset by setting
-    /// `stats.clear.*`. The next update of cmap's map `stats` resets them.
+    /// The key prefixes of the counters that the next update clears.
     requested: Vec<&'static str>,
     /// The value that each cleared counter had when it was last cleared, by key.
     counts: BTreeMap<Vec<u8>, u64>,
-    /// How many of the oldest pauses of the node's corosync a client has cleared from
-    /// `stats.schedmiss`, the list of times that corosync was not scheduled.
+    /// How many of the oldest pauses a client has cleared from `stats.schedmiss`.
     misses: usize,
 }
 
@@ -336,8 +324,7 @@ impl Cleared {
         found.is_some()
     }
 
-    /// Returns how many of the oldest entries to leave out of `stats.schedmiss.*`, the list of
-    /// times that the node's corosync was paused, because a client has cleared them. `all` is the
+    /// Returns how many of the oldest pauses to leave out of `stats.schedmiss.*`. `all` is the
     /// number of pauses so far. If a request to clear the list is pending, all of them are left out
     /// from now on.
     pub(crate) fn clear_misses(&mut self, all: usize) -> usize {
