@@ -64,9 +64,8 @@ pub(super) enum Until {
         count: usize,
         limit: Duration,
     },
-    Settled {
-        limit: Duration,
-    },
+    /// Wait until the programs have settled.
+    Settled { limit: Duration },
     /// Wait until virtual time reaches `time`, or until the attached program `process` exits. Then
     /// also wait until all programs are blocked.
     Exit {
@@ -74,9 +73,7 @@ pub(super) enum Until {
         process: Option<u32>,
     },
     /// Wait until all programs are blocked. The reply says whether the given process has exited.
-    Blocked {
-        process: Option<u32>,
-    },
+    Blocked { process: Option<u32> },
     /// Wait until all attached programs have exited, but at most until this virtual time.
     Stopped(Duration),
     /// Never reply, and keep virtual time in step with the wall clock until the control client

@@ -27,12 +27,11 @@ pub(super) enum Effect<K> {
         error: CsError,
         flags: u32,
     },
-    Reply {
-        client: K,
-        error: CsError,
-    },
+    /// Replies to the client that requested the shutdown.
+    Reply { client: K, error: CsError },
     /// Starts the timeout after which missing votes count as no.
     StartTimer,
+    /// Stops the node's corosync.
     ShutDown,
 }
 
