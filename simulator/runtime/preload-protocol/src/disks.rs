@@ -15,11 +15,10 @@ pub type FileId = (u64, u64);
 /// The start and the exclusive end of a range of addresses in a program's memory.
 pub type AddressRange = (u64, u64);
 
-/// The size of an encoded [`DiskRequest`] in bytes.
 pub const LEN: usize = size_of::<WireRequest>();
 
-/// The simulator's reply to [`DiskAction::WillUse`] or [`DiskAction::WillSyncMapping`] if a
-/// program's write or sync may proceed, for example because the file is not on the failing disk.
+/// The reply to [`DiskAction::WillUse`] or [`DiskAction::WillSyncMapping`] if the call may proceed,
+/// for example because the file is not on the failing disk.
 pub const UNAFFECTED: u64 = u64::MAX;
 
 /// The length up to which the simulator copies a whole file at each sync, in order to restore it
@@ -51,13 +50,12 @@ pub enum FileUse {
     Sync,
 }
 
-/// Says which changes of a file may get synced without a report from the preload library. A
-/// simulated power cut must not undo such changes.
+/// Says which changes of a file may get synced without a report from the preload library. A power
+/// cut must not undo such changes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum HiddenSyncs {
     /// The file is open with `O_SYNC` or `O_DSYNC`, so each write is synced at once. That includes
-    /// writes that the preload library cannot see or report, such as those inside stdio. A
-    /// simulated power cut must keep these too.
+    /// writes that the preload library cannot see or report, such as those inside stdio.
     OfUnreportedWrites,
     /// Any change of the file may be synced in the background, for example by `aio_fsync`.
     OfAll,
@@ -68,21 +66,32 @@ pub enum HiddenSyncs {
 /// Only the actions whose names begin with `Will` get a reply, which is one little-endian `u64`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DiskAction {
-    /// The program has changed a file.
     Changed(FileId, Change),
     /// The program has seen that a file is empty, so all later content of the file is new.
     FindsEmpty(FileId),
     /// The program is about to overwrite the offsets `start..end` of a file, or to truncate the
     /// file at `start` if `end` is `u64::MAX`. The reply comes when the simulator has saved the old
     /// bytes.
-    WillReplace { file: FileId, start: u64, end: u64 },
+    WillReplace {
+        file: FileId,
+        start: u64,
+        end: u64,
+    },
     /// The program syncs a file or a directory, which takes until the virtual time `until`.
-    Syncs { file: FileId, until: u64 },
+    Syncs {
+        file: FileId,
+        until: u64,
+    },
     /// The program syncs the files that are mapped at these addresses, which takes until the
     /// virtual time `until`.
-    SyncsMapping { range: AddressRange, until: u64 },
+    SyncsMapping {
+        range: AddressRange,
+        until: u64,
+    },
     /// The program syncs all files, which takes until the virtual time `until`.
-    SyncsAll { until: u64 },
+    SyncsAll {
+        until: u64,
+    },
     /// The program will sync a file in a way that the preload library cannot see.
     HidesSyncs(FileId, HiddenSyncs),
     /// The program is about to use a file while the disk is failing. The reply is 0 if the call
@@ -93,15 +102,12 @@ pub enum DiskAction {
     WillSyncMapping(AddressRange),
 }
 
-/// A message in which the preload library tells the simulator about a program's use of files.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DiskRequest {
-    /// The id of the node on which the program runs.
     pub node: u32,
     pub action: DiskAction,
 }
 
-/// The number that stands for each kind of [`DiskAction`] in a message.
 #[derive(IntoBytes, TryFromBytes)]
 #[repr(u32)]
 enum Opcode {
@@ -132,11 +138,10 @@ struct WireRequest {
     opcode: Opcode,
     #[cfg(target_endian = "little")]
     node: u32,
-    /// What the program's file operation applies to: a file's device and inode ([`FileId`]), or the
-    /// start and end of a memory mapping ([`AddressRange`]).
+    /// A [`FileId`] or an [`AddressRange`].
     subject: [u64; 2],
-    /// The numeric arguments of the file operation, depending on the opcode: the start and end
-    /// offset, the old and new length, or the virtual time at which a sync ends.
+    /// Depending on the opcode: the start and end offset, the old and new length, or the virtual
+    /// time at which a sync ends.
     operands: [u64; 2],
 }
 
@@ -169,7 +174,7 @@ impl DiskRequest {
         })
     }
 
-    /// Decodes a message. Returns `None` if it has the wrong size or an unknown opcode.
+    /// Returns `None` if the message has the wrong size or an unknown opcode.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         use {Change::*, DiskAction::*, FileUse::*, HiddenSyncs::*};

@@ -5,8 +5,8 @@
 //! another.
 //!
 //! The clocks and timeouts of a program have to follow the simulator's virtual time, and with a
-//! seeded schedule its threads have to run one at a time, in *turns*. That must keep working
-//! through fork, exec, threads, signals and PID namespaces.
+//! seeded schedule its threads have to take turns. That must keep working through fork, exec,
+//! threads, signals and PID namespaces.
 //!
 //! So the two sides meet at two files in the cluster's directory. Programs map [`PAGE`] read-only,
 //! and read the [time](ClockPage) from it. [`SOCKET`] accepts one connection for each thread that
@@ -29,15 +29,14 @@ use core::sync::atomic::{
     AtomicBool, AtomicI32, AtomicI64, AtomicU32, AtomicU64, Ordering::Acquire,
 };
 
-/// The name of the file in the cluster's directory that contains the [`ClockPage`].
+/// The file that contains the [`ClockPage`].
 pub const PAGE: &str = "clock";
 
-/// The name of the `SOCK_SEQPACKET` socket in the cluster's directory at which programs connect to
-/// the simulator.
+/// The `SOCK_SEQPACKET` socket at which programs connect to the simulator.
 pub const SOCKET: &str = "timers";
 
-/// The first message on a connection to the simulator's [`SOCKET`] that makes it a broker
-/// connection: one through which a program can later connect without access to the socket file.
+/// As the first message on a connection to [`SOCKET`], this makes it a *broker connection*, through
+/// which a program can later connect without access to the socket file.
 ///
 /// A program opens such a connection before it loses access to the cluster's directory, for example
 /// by `chroot`. Each further message carries one end of a socket pair as `SCM_RIGHTS`, which the
@@ -47,17 +46,14 @@ pub const BROKER: &[u8] = b"broker";
 /// The deadline of a wait without a timeout, and of a timer that is not running.
 pub const NEVER: u64 = u64::MAX;
 
-/// The value of [`ClockPage::turn`] that says that threads run concurrently, and need no permission
-/// from the simulator. Any other value means that the simulator schedules the threads.
+/// The value of [`ClockPage::turn`] without a seeded schedule.
 pub const NO_TURNS: u64 = 0;
 
-/// The value of [`ClockPage::turn`] that suspends the rule that only one thread runs at a time:
-/// every running thread may continue without asking the simulator. The simulator sets it while it
-/// cannot wait for a thread to block.
+/// The value of [`ClockPage::turn`] with which every running thread may continue without asking for
+/// a turn. The simulator sets it while it cannot wait for a thread to block.
 pub const ANY_TURN: u64 = u64::MAX;
 
-/// The shared memory in which the simulator publishes the virtual time and other state. The
-/// simulator writes it, and every program maps it read-only.
+/// The shared memory in which the simulator publishes the virtual time and other state.
 #[derive(Debug)]
 #[repr(C)]
 pub struct ClockPage {
@@ -67,15 +63,13 @@ pub struct ClockPage {
     pub monotonic: AtomicU64,
     /// `CLOCK_REALTIME` at virtual time 0, in nanoseconds.
     pub realtime: AtomicU64,
-    /// The serial number of the current period in which one thread may run alone (a turn), if the
-    /// simulator runs threads one at a time. A thread whose permission to run has an earlier number
-    /// has to ask again.
+    /// The serial number of the current turn. A thread whose turn has an earlier number has to ask
+    /// again.
     pub turn: AtomicU64,
-    /// The simulated load average, in hundredths. Programs see it in place of the real one while
-    /// the simulator runs threads one at a time to make a run repeatable.
+    /// The load average in hundredths, which programs see with a seeded schedule.
     pub load: AtomicU64,
-    /// The virtual nanoseconds that a call such as `fsync` takes. The value is 0 unless simulated
-    /// power cuts discard unsynced writes, and with 0 programs need not report their writes.
+    /// The virtual nanoseconds that a call such as `fsync` takes. The value is 0 unless power cuts
+    /// discard unsynced writes, and with 0 programs need not report their writes.
     pub sync_time: AtomicU64,
     /// An entry for each node whose date or disk the scenario has changed, followed by unused
     /// entries.
@@ -85,8 +79,8 @@ pub struct ClockPage {
 }
 
 impl ClockPage {
-    /// Returns the entry of `machines` with a node's clock skew and disk error. If the node has no
-    /// entry, returns the first unused entry, or `None` if all are used.
+    /// Returns a node's entry of `machines`. If the node has no entry, returns the first unused
+    /// entry, or `None` if all are used.
     #[must_use]
     pub fn machine(&self, node: u32) -> Option<&NodePage> {
         let mut all = self.machines.iter();
@@ -94,11 +88,10 @@ impl ClockPage {
     }
 }
 
-/// The part of the [`ClockPage`] with the clock skew and the disk error of one node.
 #[derive(Debug)]
 #[repr(C)]
 pub struct NodePage {
-    /// The node's id. In an unused entry, this field and all others are 0.
+    /// In an unused entry, this field and all others are 0.
     pub node: AtomicU32,
     /// The `errno` with which calls on the node's disk fail until `error_end`.
     pub error: AtomicI32,

@@ -1,8 +1,7 @@
 //! The file names and environment variables that the `quorate` command and the preload library
 //! share, and the test of whether the library can be loaded into a program.
 
-/// The file name of the preload library. The directory of a cluster from `quorate serve` has a link
-/// of this name to the library.
+/// The directory of a cluster from `quorate serve` has a link of this name to the preload library.
 pub const LIBRARY: &str = "libquorate_preload.so";
 
 /// A way to write the end of the preload library's path in `LD_PRELOAD`. The extra `/./` tells the
@@ -14,8 +13,8 @@ pub const ONLY_CONNECTING: &str = "/./libquorate_preload.so";
 /// it cannot intercept. An entry is the byte of an [`Obstacle`], the program's path, and a NUL.
 pub const NOT_PRELOADED: &str = "not-preloaded";
 
-/// The name of the subdirectory of a cluster's directory in which programs keep their files. It
-/// contains `QUORATE_SHARED_DIR` and each node's `QUORATE_NODE_DIR`, and may be a symbolic link.
+/// The subdirectory of a cluster's directory in which programs keep their files. It contains
+/// `QUORATE_SHARED_DIR` and each node's `QUORATE_NODE_DIR`, and may be a symbolic link.
 pub const FILES: &str = "files";
 
 /// The text before a node's id in the names of the node's two directories: the directory of its
@@ -38,8 +37,8 @@ pub const SANITIZER_LOG: &core::ffi::CStr = c"QUORATE_SANITIZER_LOG";
 /// hexadecimal, a space, and the path of that program or library.
 pub const BACKTRACE: &core::ffi::CStr = c"QUORATE_BACKTRACE";
 
-/// The datagram socket in a node's directory that takes the place of `/dev/log`. A private node,
-/// which has its own namespaces, has a real `/dev/log` instead.
+/// The datagram socket in a node's directory that takes the place of `/dev/log`. A private node has
+/// a real `/dev/log` instead.
 pub const SYSLOG: &str = ".syslog";
 
 /// The environment variable that lets a debugger attach to a program. It names a socket in the
@@ -101,8 +100,8 @@ pub const FIRST_PROCESS: &core::ffi::CStr = c"QUORATE_FIRST_PROCESS";
 pub const UNKNOWN_PROCESS: &str = "--------------------------------";
 
 /// The environment variable with the decimal process id under which a test knows a program that it
-/// has started. It is set on a node with Linux namespaces of its own. There the program's real id
-/// is different, because the test's child is only a wrapper outside the node's PID namespace.
+/// has started. It is set on a private node. There the program's real id is different, because the
+/// test's child is only a wrapper outside the node's PID namespace.
 pub const ATTACHED: &core::ffi::CStr = c"QUORATE_ATTACHED";
 
 /// Returns the process id by which the cluster knows a program, given the values of the variables
@@ -110,7 +109,7 @@ pub const ATTACHED: &core::ffi::CStr = c"QUORATE_ATTACHED";
 #[must_use]
 pub fn program_id(attached: Option<&[u8]>, first: Option<&[u8]>) -> u32 {
     let of_attached = || core::str::from_utf8(attached?).ok()?.parse().ok();
-    // The value begins with the id in hexadecimal, with the lowest digit first.
+    // The value of `FIRST_PROCESS` begins with the id in hexadecimal, with the lowest digit first.
     let of_first = || {
         let mut digits = first?.get(..8)?.iter().rev();
         digits.try_fold(0, |id, digit| {
@@ -124,9 +123,8 @@ pub fn program_id(attached: Option<&[u8]>, first: Option<&[u8]>) -> u32 {
 /// backtrace if the variable [`BACKTRACE`] is not set.
 #[derive(Clone, Copy, Debug)]
 pub struct BacktraceFile {
-    /// The node of the crashing process.
     pub node: u32,
-    /// The id of the crashing process, as seen on its node.
+    /// The process id as seen on the node.
     pub process: u32,
 }
 
@@ -148,8 +146,8 @@ pub const PYTHON_UNBUFFERED: [&str; 2] = ["000", "001"];
 /// process.
 pub const DEBTS: &str = "debts";
 
-/// The file beside the sockets of a private node, one with Linux namespaces of its own, that says
-/// where to find these namespaces. The file is empty while the node has no namespaces.
+/// The file beside the sockets of a private node that says where to find the node's namespaces. The
+/// file is empty while the node has no namespaces.
 pub const NAMESPACES: &str = "namespaces";
 
 /// The names of corosync's sockets.
@@ -174,8 +172,8 @@ pub enum Obstacle {
     Go = b'g',
 }
 
-/// The number of bytes at the start of an executable that [`Obstacle::of`] needs in order to tell
-/// whether the preload library can be loaded into it. They contain the ELF program headers.
+/// The number of bytes at the start of an executable that [`Obstacle::of`] needs. They contain the
+/// ELF program headers.
 pub const HEAD_LEN: usize = 1024;
 
 impl Obstacle {
@@ -193,8 +191,7 @@ impl Obstacle {
         entries.filter_map(|(byte, path)| Some((Self::from_byte(*byte)?, path)))
     }
 
-    /// Returns why the preload library cannot intercept a program's calls, as a clause for a
-    /// message, such as `it is a static program`.
+    /// Returns a clause for a message.
     #[must_use]
     pub const fn reason(self) -> &'static str {
         match self {
@@ -253,7 +250,6 @@ impl Obstacle {
     }
 }
 
-/// Returns the `N` bytes at an offset, or `None` if `bytes` is too short.
 fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
     bytes.get(at..)?.first_chunk().copied()
 }

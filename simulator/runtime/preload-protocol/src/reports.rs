@@ -41,25 +41,21 @@ pub fn is_group(host: IpAddr) -> bool {
     host.is_multicast() || matches!(host, IpAddr::V4(host) if host.octets()[3] == u8::MAX)
 }
 
-/// An event that a process reports to its cluster, as one line of the file [`REPORTS`].
+/// One line of the file [`REPORTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Report<'a> {
     /// The node of the reporting process.
     pub node: u32,
-    /// What has happened in the reporting process.
     pub fact: Fact<'a>,
 }
 
-/// An event that the preload library has seen in a process and reports to the cluster, such as a
-/// crash or a refused connection. Its strings must not contain spaces, which separate the fields of
-/// a report, except for a sanitizer's line.
+/// The strings of a fact must not contain spaces, which separate the fields of a report, except for
+/// a sanitizer's line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fact<'a> {
-    /// The reporting process listens for TCP connections or UDP datagrams. The value has the local
-    /// address.
+    /// The process listens for TCP connections or UDP datagrams at this local address.
     Listens(Socket),
-    /// The reporting process has connected or sent on a TCP or UDP socket. The value has the
-    /// destination's address.
+    /// The process has connected or sent to this address.
     Sends(Socket),
     /// The process could not bind to or listen at the socket's address, because the port was in
     /// use.
@@ -78,9 +74,7 @@ pub enum Fact<'a> {
     MulticastRefused,
     /// The process or its child is dying of a signal that indicates a crash, such as SIGSEGV.
     Crash {
-        /// The id of the dying process.
         process: i32,
-        /// The number of the signal that is killing the crashed process.
         signal: i32,
         /// The name of the dying process; empty if its parent makes the report.
         name: &'a str,
@@ -91,12 +85,10 @@ pub enum Fact<'a> {
     Sent {
         /// The id of the process that receives the signal, or 0 for a group of processes.
         process: i32,
-        /// The number of the signal that one process has deliberately sent to another.
         signal: i32,
     },
-    /// The reporting process exits with an error, crashes, or has a sanitizer's report. Only
-    /// processes that `quorate run` has not started send this, because Quorate does not get their
-    /// exit statuses.
+    /// The process exits with an error, crashes, or has a sanitizer's report. Only processes that
+    /// `quorate run` has not started send this, because Quorate does not get their exit statuses.
     Ends(Ending<'a>),
 }
 
@@ -104,15 +96,12 @@ pub enum Fact<'a> {
 /// are valid in the node's PID namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ending<'a> {
-    /// The id of the failing process.
     pub process: u32,
-    /// The id of the process's parent at the time of the failure.
+    /// The parent at the time of the failure.
     pub parent: u32,
     /// The [process id](crate::programs::program_id) under which the cluster knows the started
     /// program that the failing process is, or descends from. It is 0 if that is unknown.
     pub program: u32,
-    /// Whether the failing process is the one that Quorate has started, a daemon that has detached
-    /// itself, or another descendant.
     pub kinship: ProcessRole,
     /// Whether the process was linked with a client library of corosync, which tells a program
     /// under test from a helper such as `grep`.
@@ -122,29 +111,25 @@ pub struct Ending<'a> {
     pub cause: Cause<'a>,
 }
 
-/// Says whether a process is the one that Quorate has started for a program, a daemon that has
-/// detached itself, or another descendant. The variants' names appear in the lines of [`REPORTS`].
+/// The variants' names appear in the lines of [`REPORTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessRole {
-    /// Quorate has started this process directly, so it is a program's first process and not one of
-    /// its descendants.
+    /// Quorate has started this process directly.
     First,
     /// The process was forked and has left its session, as a daemon does.
     Detached,
-    /// Any other process, such as an ordinary child: Quorate has not started it directly, and it
-    /// has not detached itself as a daemon.
+    /// Any other descendant.
     Child,
 }
 
-/// The way in which a process fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause<'a> {
     /// The process exits with this status, which is not 0.
     Exit(i32),
     /// The process dies of this signal.
     Crash(i32),
-    /// A sanitizer, such as AddressSanitizer, has found an error in the process. The string is a
-    /// line of its report. The process may continue afterwards.
+    /// A sanitizer has found an error, and this is a line of its report. The process may continue
+    /// afterwards.
     Sanitizer(&'a str),
 }
 
@@ -193,19 +178,16 @@ impl fmt::Display for Ending<'_> {
     }
 }
 
-/// A program's TCP or UDP socket, as described to the cluster when the program listens, connects,
-/// sends, or fails to bind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Socket {
     pub protocol: Protocol,
     /// The local or remote address, depending on the report. An IPv4 address is never in its
     /// IPv6-mapped form.
     pub address: SocketAddr,
-    /// The socket's inode number, which identifies the socket in `/proc/net`.
+    /// The inode number identifies the socket in `/proc/net`.
     pub inode: u32,
 }
 
-/// The transport protocol of a reported socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Protocol {
     Tcp,
@@ -215,7 +197,7 @@ pub enum Protocol {
 impl Protocol {
     pub const ALL: [Self; 2] = [Self::Tcp, Self::Udp];
 
-    /// Returns `tcp` or `udp`, which is also the name of the protocol's table in `/proc/net`.
+    /// The name is also that of the protocol's table in `/proc/net`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -226,14 +208,12 @@ impl Protocol {
 }
 
 impl<'a> Report<'a> {
-    /// Parses a line of [`REPORTS`] without its newline. Returns `None` if the line is malformed.
+    /// Parses a line of [`REPORTS`] without its newline.
     #[must_use]
     pub fn parse(line: &'a str) -> Option<Self> {
-        // Split off the node, the kind of event and up to four details. Missing words are empty.
         let mut words = line.split(' ');
         let [node, kind, first, second, third, fourth] =
             core::array::from_fn(|_| words.next().unwrap_or(""));
-        // The details of an event about a socket are `PROTOCOL ADDRESS:PORT INODE`.
         let socket = || {
             Some(Socket {
                 protocol: Protocol::ALL.into_iter().find(|it| it.name() == first)?,
@@ -241,7 +221,6 @@ impl<'a> Report<'a> {
                 inode: third.parse().ok()?,
             })
         };
-        // The kind decides what the details mean. A crash without a valid parent id gets 0.
         let fact = match kind {
             "listens" => Fact::Listens(socket()?),
             "port-in-use" => Fact::PortInUse(socket()?),

@@ -23,19 +23,17 @@ pub enum TimerId {
     Descriptor(u32),
 }
 
-/// The signal that a POSIX timer sends to its process when it expires.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Notification {
-    /// The number of the signal, or 0 if the timer sends none.
+    /// This is 0 if the timer sends no signal.
     pub signal: u32,
     /// The id of the receiving thread in its own PID namespace, or 0 for any thread.
     pub thread: u32,
-    /// The signal's `si_value`.
     pub value: u64,
 }
 
-/// The first deadline and the period with which a program sets a timer, as sent to the simulator.
-/// Times are virtual nanoseconds.
+/// The first deadline and the period with which a program sets a timer. Times are virtual
+/// nanoseconds.
 ///
 /// The preload library does not remember the clock of a timer, so it sends a deadline for each kind
 /// of clock. This struct is also the layout in a message, where `cancel_on_set` is the upper half
@@ -43,12 +41,9 @@ pub struct Notification {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, FromBytes)]
 #[repr(C)]
 pub struct Expiry {
-    /// The virtual time at which the timer first expires, or [`NEVER`](crate::NEVER) to stop it. A
-    /// timer on `CLOCK_REALTIME` uses `date_deadline` instead.
+    /// The virtual time at which the timer first expires, or [`NEVER`](crate::NEVER) to stop it.
     pub deadline: u64,
-    /// The virtual time at which the timer first expires, calculated for a timer on
-    /// `CLOCK_REALTIME`. The simulator uses it instead of `deadline` for such a timer. Both are
-    /// sent because the preload library does not remember a timer's clock.
+    /// The virtual time at which the timer first expires if it is on `CLOCK_REALTIME`.
     pub date_deadline: u64,
     /// The period of the timer, or 0 if the timer expires only once.
     pub interval: u64,
@@ -63,26 +58,23 @@ pub struct Expiry {
     pub cancel_on_set: u32,
 }
 
-/// What a program does to a timer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TimerAction {
-    /// Creates a timer in the simulator. For a timerfd, the program gets the socket that has
-    /// carried this request as its descriptor. When the timer expires, the simulator sends on that
-    /// socket the `u64` that a read of a timerfd returns.
+    /// For a timerfd, the program gets the socket that has carried this request as its descriptor.
+    /// When the timer expires, the simulator sends on that socket the `u64` that a read of a
+    /// timerfd returns.
     Create {
-        /// Whether the timer's absolute times are dates, that is, times of `CLOCK_REALTIME`.
+        /// Whether the timer's absolute times are times of `CLOCK_REALTIME`.
         is_date: bool,
-        /// The signal that the timer sends. A timerfd does not use this field.
+        /// A timerfd does not use this field.
         notification: Notification,
     },
     /// Starts or stops the timer. The reply has the timer's previous state.
     Set(Expiry),
-    /// Asks for the timer's state, and changes nothing.
     Get,
     /// Reports that the program has received the timer's signal, or has read the timerfd. A
     /// periodic timer then continues, and the reply has the number of missed expirations.
     Received,
-    /// Deletes the timer.
     Delete,
     /// Asks the simulator to delete all POSIX timers of the process if its imminent `exec`
     /// succeeds. Success shows in the `exec` closing the socket that has carried this request. Any
@@ -90,7 +82,6 @@ pub enum TimerAction {
     Exec,
 }
 
-/// A message in which the preload library asks the simulator to act on a timer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TimerRequest(pub TimerId, pub TimerAction);
 
@@ -113,7 +104,6 @@ pub struct TimerReply {
     pub cancelled: u64,
 }
 
-/// The number that stands for each variant of [`TimerId`] in a message.
 #[derive(IntoBytes, TryFromBytes)]
 #[repr(u32)]
 enum TimerKind {
@@ -122,7 +112,6 @@ enum TimerKind {
     Descriptor = 2,
 }
 
-/// The number that stands for each variant of [`TimerAction`] in a message.
 #[derive(IntoBytes, TryFromBytes)]
 #[repr(u64)]
 enum Opcode {
@@ -145,12 +134,10 @@ struct WireRequest {
     #[cfg(target_endian = "little")]
     kind: TimerKind,
     opcode: Opcode,
-    /// The arguments of the request: a [`WireCreate`] for creating a timer, or an [`Expiry`] for
-    /// setting one.
+    /// A [`WireCreate`] for creating a timer, or an [`Expiry`] for setting one.
     operands: [u64; 4],
 }
 
-/// The layout of the fields of [`TimerAction::Create`] in a message.
 #[derive(IntoBytes, FromBytes)]
 #[repr(C)]
 struct WireCreate {
@@ -195,8 +182,8 @@ impl TimerRequest {
         })
     }
 
-    /// Decodes a message. Returns `None` if it has the wrong size, an unknown kind of timer or an
-    /// unknown opcode.
+    /// Returns `None` if the message has the wrong size, an unknown kind of timer or an unknown
+    /// opcode.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let wire = WireRequest::try_read_from_bytes(bytes).ok()?;
@@ -231,7 +218,6 @@ impl TimerReply {
         transmute!(self)
     }
 
-    /// Decodes a message. Returns `None` if it has the wrong size.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         Self::read_from_bytes(bytes).ok()

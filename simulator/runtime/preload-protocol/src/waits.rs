@@ -6,8 +6,8 @@
 //! the kernel wakes it.
 //!
 //! If the kernel wakes the thread first, the thread says that it has [left](WaitKind::Left) the
-//! wait. With a seeded schedule, threads run one at a time, in *turns*. The thread then says that
-//! it was [woken](WaitKind::Woken), and still waits for the reply, which begins its turn:
+//! wait. With a seeded schedule, it says instead that it was [woken](WaitKind::Woken), and still
+//! waits for the reply, which begins its turn:
 //!
 //! ```text
 //! thread in poll(fd, 100 ms)                   simulator
@@ -19,9 +19,8 @@
 
 use zerocopy::{FromBytes, IntoBytes, TryFromBytes};
 
-/// The type of a thread's message to the simulator, a [`WaitRequest`]. With the kinds up to
-/// [`Self::Stall`], the thread says that it is about to block, and what can wake it. The later
-/// kinds only report an event.
+/// With the kinds up to [`Self::Stall`], the thread says that it is about to block, and what can
+/// wake it. The later kinds only report an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
 #[repr(u8)]
 pub enum WaitKind {
@@ -38,30 +37,25 @@ pub enum WaitKind {
     Sliced = 2,
     /// The thread asks to be woken whenever anything else has happened, so that it can retry its
     /// call. It waits for something that the simulator cannot watch, such as a futex shared with
-    /// another process. Used only while threads run one at a time. A retry takes no virtual time
-    /// and does not count as running, so a failed one has no effect on the run.
+    /// another process. This kind is used only with a seeded schedule. A retry takes no virtual
+    /// time and does not count as running, so a failed one has no effect on the run.
     Retrying = 3,
-    /// The preload library has put the thread to sleep because it reads the clock or polls in a
-    /// busy loop, which would keep virtual time from advancing. The sleep ends at its deadline or
-    /// by a signal, like a wait of the kind [`Self::Parked`].
+    /// The preload library has put the thread to sleep to break up a busy loop. The sleep ends at
+    /// its deadline or by a signal, like a wait of the kind [`Self::Parked`].
     Busy = 4,
-    /// The thread asks for permission to run, which it needs while the simulator runs threads one
-    /// at a time. A thread asks when it starts, and after it has blocked in the kernel without
-    /// telling the simulator.
+    /// The thread asks for a turn. It does so when it starts, and after it has blocked in the
+    /// kernel without an announcement.
     Turn = 5,
-    /// The thread gives up its permission to run, as in `sched_yield`, and asks to continue after
-    /// other threads. Used only while the simulator runs threads one at a time.
+    /// The thread gives up its turn, as in `sched_yield`, and asks to continue after other threads.
     Yield = 6,
-    /// The thread has reached the [call](WaitReply::stall_point) at which the simulator wants to
-    /// pause it, so that other threads run between two of its statements.
+    /// The thread has reached the [call](WaitReply::stall_point) at which the simulator wants it to
+    /// stall.
     Stall = 7,
-    /// The thread's blocking call has returned early, for example because data has arrived, and the
-    /// thread asks for the simulator's reply so that it may continue. The request's `number` says
-    /// which wait has ended. If the simulator has already replied to that wait, it repeats the
-    /// reply at once.
+    /// The kernel has woken the thread from the wait `number`, and the thread asks for the reply.
+    /// If the simulator has already replied to that wait, it repeats the reply at once.
     Woken = 8,
-    /// The thread has stopped waiting before the simulator's reply, for example because data has
-    /// arrived, and continues without one. Used only while threads need no permission to run.
+    /// The thread has stopped waiting, and continues without a reply. This kind is used only
+    /// without a seeded schedule.
     Left = 9,
     /// Asks the simulator to wake a blocked thread, for example because a mutex was unlocked.
     /// Another thread of the process sends this on the blocked thread's own socket to the
@@ -77,9 +71,8 @@ pub enum WaitKind {
     Watches = 12,
     /// The thread is about to send a signal, which can wake any thread.
     Signals = 13,
-    /// Reports that the thread has run without the simulator's permission, although threads are to
-    /// run one at a time. The kernel has woken it from a call that the preload library does not
-    /// intercept. The same random seed may then not repeat the run.
+    /// Reports that the thread has run out of turn, because the kernel has woken it from a call
+    /// that the preload library does not intercept. The seed may then not repeat the run.
     RanOutOfTurn = 14,
 }
 
@@ -89,7 +82,7 @@ pub enum WaitKind {
 pub struct FunctionName([u8; 30]);
 
 impl FunctionName {
-    /// Copies a function's name, and truncates it if it is too long.
+    /// Truncates a name that is too long.
     #[must_use]
     pub fn new(name: &str) -> Self {
         let mut call = Self([0; 30]);
@@ -98,7 +91,7 @@ impl FunctionName {
         call
     }
 
-    /// Returns the function's name, or an empty string if the received bytes are not UTF-8.
+    /// Returns an empty string if the received bytes are not UTF-8.
     #[must_use]
     pub fn name(&self) -> &str {
         let name = core::str::from_utf8(&self.0).unwrap_or_default();
@@ -106,8 +99,7 @@ impl FunctionName {
     }
 }
 
-/// A message in which a thread tells the simulator that it is about to block, and until when, or
-/// reports an event. This struct is also the layout of the message.
+/// This struct is also the layout of the message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
 #[repr(C)]
 pub struct WaitRequest {
@@ -115,7 +107,6 @@ pub struct WaitRequest {
     /// Whether the thread is blocking again in the same call, after a wake-up at which it found no
     /// result and changed nothing. The simulator does not take that for progress of the program.
     pub is_repeated: bool,
-    /// The function in which the thread waits.
     pub call: FunctionName,
     /// The id of the thread's node if the program gave the deadline as a time of `CLOCK_REALTIME`,
     /// and otherwise 0. If that node's clock is set, the simulator ends the wait, and the thread
@@ -123,15 +114,13 @@ pub struct WaitRequest {
     pub date_of: u32,
     /// The id of the thread, in its own PID namespace; 0 for the first thread of a process.
     pub thread: u32,
-    /// The serial number of the wait, which increases with each wait of the thread. The simulator's
-    /// reply repeats it.
+    /// The serial number of the wait, which increases with each wait of the thread.
     pub number: u64,
     /// The virtual time in nanoseconds at which the wait times out, or [`NEVER`](crate::NEVER).
     pub deadline: u64,
 }
 
 impl WaitRequest {
-    /// The size of an encoded request in bytes.
     pub const LEN: usize = size_of::<Self>();
 
     #[must_use]
@@ -139,8 +128,7 @@ impl WaitRequest {
         zerocopy::transmute!(*self)
     }
 
-    /// Decodes a message. Returns `None` if it has the wrong size, an unknown kind or an invalid
-    /// flag.
+    /// Returns `None` if the message has the wrong size, an unknown kind or an invalid flag.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         Self::try_read_from_bytes(bytes).ok()
@@ -155,15 +143,12 @@ const _: () =
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, IntoBytes, FromBytes)]
 #[repr(C)]
 pub struct WaitReply {
-    /// The serial number of the wait that ends, from the thread's request.
     pub number: u64,
-    /// The serial number of the period in which this thread may now run alone. The permission
-    /// expires when [`turn`](crate::ClockPage::turn) in the shared memory moves on to another
-    /// period.
+    /// The serial number of the turn that begins. The turn is over when
+    /// [`turn`](crate::ClockPage::turn) in the clock page moves on to another number.
     pub turn: u64,
-    /// Tells the thread after how many calls to pause, so that other threads can run in between.
-    /// Only calls such as lock operations count. With 3, the thread sends [`WaitKind::Stall`] and
-    /// pauses at the third such call from now. 0 means no pause.
+    /// The call at which the thread stalls, or 0 for none. Only calls such as lock operations
+    /// count. With 3, the thread sends [`WaitKind::Stall`] at the third such call from now.
     pub stall_point: u32,
     /// The microseconds that the thread adds to its simulated CPU time on getting this reply. Real
     /// CPU time would differ from run to run.
@@ -171,7 +156,6 @@ pub struct WaitReply {
 }
 
 impl WaitReply {
-    /// The size of an encoded reply in bytes.
     pub const LEN: usize = size_of::<Self>();
 
     #[must_use]
@@ -179,7 +163,7 @@ impl WaitReply {
         zerocopy::transmute!(*self)
     }
 
-    /// Decodes a message, and ignores any bytes after it. Returns `None` if it is too short.
+    /// Ignores any bytes after the message. Returns `None` if the message is too short.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (reply, _) = Self::read_from_prefix(bytes).ok()?;
@@ -187,20 +171,14 @@ impl WaitReply {
     }
 }
 
-/// The shortest interval, in real nanoseconds, at which a thread interrupts a blocking call to
-/// check for the simulator's reply. It applies to [calls that cannot watch the
-/// socket](WaitKind::Sliced). For a shorter timeout the kernel would reprogram the processor's
-/// timer, which takes longer than a reply of corosync.
+/// The shortest period of [slices](WaitKind::Sliced). For a shorter timeout the kernel would
+/// reprogram the processor's timer, which takes longer than a reply of corosync.
 const SLICE_NS: u64 = 4_000_000;
 
-/// The longest interval, in real nanoseconds, at which a thread interrupts a blocking call to check
-/// for the simulator's reply. It applies to [calls that cannot watch the socket](WaitKind::Sliced).
 pub const LONGEST_SLICE_NS: u64 = 16 * SLICE_NS;
 
-/// Returns the next timeout, in real nanoseconds, for a thread that must interrupt a blocking call
-/// regularly to check for the simulator's reply. Each such stretch of blocking is a
-/// [slice](WaitKind::Sliced). The wait began at `start`. Both arguments are real times of
-/// `CLOCK_MONOTONIC`.
+/// Returns the timeout, in real nanoseconds, for the next [slice](WaitKind::Sliced) of a wait that
+/// began at `start`. Both arguments are real times of `CLOCK_MONOTONIC`.
 ///
 /// Virtual time advances only if no thread runs while the simulator checks all of them, which many
 /// threads that wake at different times would prevent. So all slices end at multiples of their
@@ -223,8 +201,8 @@ pub fn slice_ns(start: u64, now: u64) -> u64 {
 /// They copy `Hint` in `quorate-ipc`, which the preload library does not link. `tests/layers.rs`
 /// compares the two.
 pub mod hint {
-    /// This call of `poll` is a sleep inside a client library. It takes real time if virtual time
-    /// advances only on a test's request.
+    /// This call of `poll` is a sleep inside a client library. It takes real time under the manual
+    /// pace.
     pub const SLEEP: usize = 0x51ee0;
     /// Flow control has made the client library refuse a multicast. The preload library reports
     /// that, and makes a loop of retries take virtual time.

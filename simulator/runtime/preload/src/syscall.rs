@@ -34,10 +34,9 @@ macro_rules! call {
     };
 }
 
-/// Replaces the C library's variadic `syscall`.
-///
-/// The declaration has all six arguments that a system call can have. Callers may pass fewer,
-/// because the ABI puts the first seven integers in the same places whatever their number is.
+/// The C library's `syscall` is variadic. This declaration has all six arguments that a system call
+/// can have. Callers may pass fewer, because the ABI puts the first seven integers in the same
+/// places whatever their number is.
 ///
 /// # Safety
 ///
@@ -70,8 +69,7 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
     result.unwrap_or_else(|| kernel(arguments))
 }
 
-/// Handles the system calls that start, change, signal or describe a process. Returns `None` if the
-/// kernel is to get the call unchanged.
+/// Handles the system calls that start, change, signal or describe a process.
 ///
 /// # Safety
 ///
@@ -126,7 +124,7 @@ unsafe fn process_call(
 }
 
 /// Handles the system calls for POSIX timers, which take the kernel's timer id and not the C
-/// library's `timer_t`. Returns `None` if the kernel is to get the call unchanged.
+/// library's `timer_t`.
 ///
 /// # Safety
 ///
@@ -166,8 +164,6 @@ unsafe fn posix_timer_call(
     }
 }
 
-/// Handles the system calls that close or replace descriptors. Returns `None` if the kernel is to
-/// get the call unchanged.
 fn descriptor_call(
     number: c_long,
     [a, b, c, ..]: [usize; 6],
@@ -187,7 +183,6 @@ fn descriptor_call(
 }
 
 /// Handles the system calls that write or sync files, while the simulator tracks the node's disk.
-/// Returns `None` if the kernel is to get the call unchanged.
 ///
 /// # Safety
 ///
@@ -241,8 +236,7 @@ unsafe fn disk_call(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     })
 }
 
-/// Handles the system calls that read a clock, wait, or use an alarm or a timerfd. Returns `None`
-/// if the kernel is to get the call unchanged.
+/// Handles the system calls that read a clock, wait, or use an alarm or a timerfd.
 ///
 /// # Safety
 ///

@@ -43,9 +43,9 @@ impl NodeEntry {
     }
 
     /// Replaces this process by the program `words`, with `name` as its `argv[0]`. The cluster
-    /// keeps track of the daemons that the program forks. Only a child process can enter a node's
-    /// own namespaces. So on a node that has them, `name` is not used, and this function returns
-    /// with the exit status of the program's first process.
+    /// keeps track of the daemons that the program forks. Only a child process can enter a private
+    /// node's namespaces. So on such a node, `name` is not used, and this function returns with the
+    /// exit status of the program's first process.
     pub fn run_in_place(&self, name: &OsStr, words: &[OsString]) -> io::Result<u8> {
         if let Some(namespaces) = &self.namespaces {
             let mut variables = self.variables.clone();
@@ -73,12 +73,11 @@ impl NodeEntry {
     }
 }
 
-/// Returns whether the node whose sockets are in `run_dir` has namespaces of its own.
 pub fn is_private(run_dir: &Path) -> bool {
     run_dir.join(NAMESPACES).exists()
 }
 
-/// Opens the namespaces that a program must enter to run on this node, if the node has any.
+/// Returns `None` unless the node is private.
 pub fn open_namespaces(run_dir: &Path) -> anyhow::Result<Option<OpenNamespaces>> {
     match fs::read_to_string(run_dir.join(NAMESPACES)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -88,9 +87,8 @@ pub fn open_namespaces(run_dir: &Path) -> anyhow::Result<Option<OpenNamespaces>>
     }
 }
 
-/// Runs the program `words` under a `quorate launch` inside a node's namespaces, forwards signals
-/// to it, and returns its exit status. `leftovers` says what becomes of the processes that outlive
-/// the program's first process.
+/// Runs the program `words` under a launcher inside a node's namespaces, forwards signals to the
+/// launcher, and returns its exit status.
 fn run_inside(
     namespaces: &OpenNamespaces,
     leftovers: Leftovers,

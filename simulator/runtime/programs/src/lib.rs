@@ -8,12 +8,7 @@
 //! [`launch`] and [`sweep`].
 //!
 //! Each program runs under a *launcher*, a `quorate launch` process from which all processes of the
-//! program descend. A *private node* is a node whose programs run in namespaces of their own.
-//!
-//! A scenario consists of *steps*, such as killing a node, and of *properties*, which are shell
-//! commands that must succeed always (`invariant`) or in the end (`progress` and `eventually`). The
-//! *main program* is the program after `--`, or the scenario's `[main]`. Programs have *settled*
-//! once they have finished reacting to the last change of the cluster.
+//! program descend.
 #![forbid(unsafe_code)]
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 

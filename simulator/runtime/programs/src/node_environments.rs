@@ -38,14 +38,12 @@ pub(crate) const DEBUGGER_SOCKET: &str = "debug";
 pub(crate) struct NodeEnvironments {
     /// The directory that contains the shared directory and the directory of each node.
     files: PathBuf,
-    /// Writes each node's `QUORATE_PHASE_FILE`. From that file, programs learn whether the run is
-    /// still at the scenario's steps, or is trying its `progress` or `eventually` commands.
     pub(crate) phases: PhaseFiles,
-    /// Whether each node's programs see the node's name as their host name. That is so in a
-    /// deterministic run (a seeded schedule).
+    /// Whether each node's programs see the node's name as their host name. That is so with a
+    /// seeded schedule.
     has_host_names: bool,
-    /// The seed from which each process gets a seed for repeatable random numbers, in
-    /// `QUORATE_RANDOM_SEED`. It is `None` unless the scenario asks for such numbers.
+    /// The seed from which each process's `QUORATE_RANDOM_SEED` is derived. It is `None` unless the
+    /// scenario asks for repeatable random numbers.
     seed: Option<u64>,
     /// Whether programs are started with `quorate launch --confine`, which keeps each from
     /// connecting to a real corosync on this machine. `quorate serve` needs this. It must reach the
@@ -53,15 +51,13 @@ pub(crate) struct NodeEnvironments {
     pub(crate) confines: bool,
     pub(crate) has_real_daemons: bool,
     variables: BTreeMap<NodeId, Vec<Variable>>,
-    /// The disk and the Linux namespaces of each node that has its own (a *private* node). With
-    /// `--real`, the daemons share them.
+    /// The disk and the namespaces of each private node. With `--real`, the daemons share them.
     private: BTreeMap<NodeId, Rc<RefCell<Machine>>>,
     pub(crate) syslogs: BTreeMap<NodeId, Syslog>,
     /// The node whose program `--debug` names.
     pub(crate) debugged: Option<NodeId>,
 }
 
-/// Describes a process that is to be started on a node.
 #[derive(Debug)]
 pub(crate) struct Start<'a> {
     pub(crate) node: NodeId,
@@ -71,20 +67,18 @@ pub(crate) struct Start<'a> {
     /// The descriptors for the process's standard output and standard error, unless it inherits
     /// them.
     pub(crate) output: Option<[OwnedFd; 2]>,
-    /// The socket through which the process's launcher (`quorate launch`) receives further
-    /// commands, if the launcher is to be reused.
+    /// The socket through which the process's launcher receives further commands, if the launcher
+    /// is to be reused.
     pub(crate) repeat: Option<OwnedFd>,
     pub(crate) role: Role,
-    /// The options for `quorate launch`, the process's parent, such as what becomes of the daemons
-    /// that the process forks. `NodeEnvironments::spawn` fills in those that depend on the node and
-    /// the run.
+    /// `NodeEnvironments::spawn` fills in the launcher's options that depend on the node and the
+    /// run.
     pub(crate) options: Options,
     /// A number that differs between the programs of a node, such as the program's index. It is
-    /// mixed into the process's random seed, so that each program gets its own random numbers.
+    /// mixed into the process's random seed.
     pub(crate) program_key: u64,
     /// A number that differs between the starts of one program, such as the count of its earlier
-    /// starts. It is mixed into the process's random seed, so that each start gets its own random
-    /// numbers.
+    /// starts. It is mixed into the seed too.
     pub(crate) start_key: u64,
 }
 
@@ -99,25 +93,21 @@ impl Start<'_> {
     }
 }
 
-/// The purpose of a process in a run, which decides how it is launched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     /// A program that the user has named on the command line. It inherits the standard input of
     /// `quorate`.
     Foreground,
-    /// A program from a `[[program]]` table of the scenario, which runs in the background like a
-    /// service. It need not use corosync.
+    /// A `[[program]]` of the scenario, which runs in the background. It need not use corosync.
     Service,
-    /// A shell command that tests the state of the programs: the `check` of a scenario's step, or
-    /// an `invariant`, `progress` or `eventually` command.
+    /// The command of a step's `check` or of a property.
     Check,
 }
 
 impl NodeEnvironments {
-    /// Creates the directory for the nodes' files, and a disk for each node that has its own Linux
-    /// namespaces. The files go to `keep`, the directory of `--keep`, if that is given. Otherwise
-    /// they go to the directory `cluster`, and are removed with it. `corosync` is the real daemon
-    /// for `--real`; if it is given, every node gets its own namespaces.
+    /// Creates the directory for the nodes' files, and a disk for each private node. The files go
+    /// to `keep` if that is given. Otherwise they go to the directory `cluster`, and are removed
+    /// with it. `corosync` is the daemon for `--real`.
     pub(crate) fn new(
         scenario: &Scenario,
         cluster: &Path,
@@ -152,7 +142,7 @@ impl NodeEnvironments {
         let server = corosync.map(|_| NodeId::QDEVICE);
         for node in scenario.nodes().into_iter().chain(server) {
             let mut private = Private::of_node(&scenario.programs, node);
-            // With real daemons, every node has private paths.
+            // With real daemons, every node is private.
             if let Some(corosync) = corosync {
                 let private = private.get_or_insert_default();
                 private.paths.extend(corosync.private_paths());
@@ -166,7 +156,7 @@ impl NodeEnvironments {
         Ok(environments)
     }
 
-    /// Gives a node that has private paths its own syslog socket, disk and corosync.conf.
+    /// Gives a private node its own syslog socket, disk and corosync.conf.
     fn add_private_node(
         &mut self,
         cluster: &Path,
@@ -202,7 +192,6 @@ impl NodeEnvironments {
         RealCluster::new(scenario, corosync.clone(), agent, &self.private)
     }
 
-    /// Returns the directory that all nodes share, which programs know as `QUORATE_SHARED_DIR`.
     pub(crate) fn shared_dir(&self) -> PathBuf {
         self.files.join(SHARED)
     }
@@ -212,9 +201,8 @@ impl NodeEnvironments {
         self.files.join(node_dir(node))
     }
 
-    /// Checks whether the nodes' files, the working directory or the temporary directory are on a
-    /// full file system, and if so, describes that. A program may then have failed through no fault
-    /// of its own.
+    /// Describes a full file system under the nodes' files, the working directory or the temporary
+    /// directory. A program may then have failed through no fault of its own.
     pub(crate) fn shortage(&self) -> Option<Shortage> {
         let directories = [
             self.files.clone(),
@@ -226,9 +214,8 @@ impl NodeEnvironments {
             .find_map(|directory| Shortage::of_space(directory))
     }
 
-    /// Returns the environment variables for the process that `start` describes: those of its node,
-    /// its own, and the seed of its random numbers. Also tells the scheduler that the process is
-    /// about to start.
+    /// Tells the scheduler that a process is about to start, and returns the environment variables
+    /// of the process.
     fn announce(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -251,8 +238,8 @@ impl NodeEnvironments {
         Ok(variables)
     }
 
-    /// Returns the command and the environment to send to a `quorate launch` that is already
-    /// running and is reused, and tells the scheduler that a process is about to start.
+    /// Returns the job for a launcher that is reused, and tells the scheduler that a process is
+    /// about to start.
     pub(crate) fn prepare_job(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -267,7 +254,6 @@ impl NodeEnvironments {
         })
     }
 
-    /// Starts a process on a node, with a `quorate launch` as its parent.
     pub(crate) fn spawn(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -301,19 +287,18 @@ impl NodeEnvironments {
         }
     }
 
-    /// Returns whether a node's programs run in namespaces of their own.
     pub(crate) fn is_private(&self, node: NodeId) -> bool {
         self.private.contains_key(&node)
     }
 
-    /// Cuts the power of a node that has its own namespaces by ending them, which also kills the
-    /// checks and the programs of `quorate exec` inside. Does nothing for other nodes.
+    /// Ends the namespaces of a private node, which also kills the checks and the programs of
+    /// `quorate exec` inside. Does nothing for other nodes.
     pub(crate) fn power_off(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<()> {
         self.with_machine(node, |machine| testbed.backend.follow_power_off(machine))
     }
 
-    /// Replaces the corosync.conf and the hosts file that a node with its own namespaces sees. Does
-    /// nothing for other nodes.
+    /// Replaces the corosync.conf and the hosts file that a private node sees. Does nothing for
+    /// other nodes.
     pub(crate) fn install(&mut self, node: NodeId, config: &ClusterConfig) -> io::Result<()> {
         self.with_machine(node, |machine| machine.install(config))
     }
@@ -324,8 +309,7 @@ impl NodeEnvironments {
         self.with_machine(node, Machine::take_reset)
     }
 
-    /// Applies `action` to the disk and namespaces of a node, and names the node in an error.
-    /// Returns the default value if the node has no namespaces of its own.
+    /// Returns the default value if the node is not private.
     fn with_machine<T: Default>(
         &self,
         node: NodeId,
@@ -354,9 +338,7 @@ impl NodeEnvironments {
         Ok(())
     }
 
-    /// Returns the environment variables that connect a program to `node`, such as
-    /// `QUORATE_RUN_DIR`. The first call for a node also creates its directory and its syslog
-    /// socket.
+    /// The first call for a node also creates its directory and its syslog socket.
     fn variables(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<&Vec<Variable>> {
         self.capture_syslog(testbed, node)?;
         let directory = self.node_dir(node);
@@ -384,10 +366,9 @@ impl NodeEnvironments {
     }
 }
 
-/// Fails if `directory`, in which `--keep` is to save the nodes' files, has files that the run
-/// would change. That is so if it already has the directory that all nodes share, or a non-empty
-/// directory of a node with its own Linux namespaces. The directories of other nodes may exist,
-/// because only programs write to them.
+/// Fails if the directory of `--keep` has files that the run would change. That is so if it already
+/// has the shared directory, or a non-empty directory of a private node. The directories of other
+/// nodes may exist, because only programs write to them.
 pub fn validate_keep(directory: &Path, scenario: &Scenario, is_real: bool) -> anyhow::Result<()> {
     let is_private =
         |node: &NodeId| is_real || Private::of_node(&scenario.programs, *node).is_some();
@@ -419,7 +400,6 @@ fn host_name(config: &ClusterConfig, node: NodeId) -> String {
     config.map_or_else(|| format!("node{node}"), |config| config.name.clone())
 }
 
-/// Returns a function that puts the node's id before an error message.
 fn name_node(node: NodeId) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("node {node}: {error}"))
 }

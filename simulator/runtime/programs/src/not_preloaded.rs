@@ -1,9 +1,9 @@
 //! Warns of the programs into which the preload library cannot be loaded, such as static ones.
 //!
-//! The preload library checks every program that a process of the cluster starts, and `quorate
-//! launch` checks the first program. Neither prints a warning, because the standard error of a
-//! program may be redirected or compared. Both append what they find to a file in the cluster's
-//! directory, from which the command prints the warnings.
+//! The preload library checks every program that a process of the cluster starts, and the launcher
+//! checks the first program. Neither prints a warning, because the standard error of a program may
+//! be redirected or compared. Both append what they find to a file in the cluster's directory, from
+//! which the command prints the warnings.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -19,29 +19,23 @@ use quorate_spawn::confinement;
 
 use crate::output::Console;
 
-/// The cluster's list of programs into which the preload library could not be loaded, such as
-/// statically linked ones. They may not find their node, so the user is warned of them.
 #[derive(Debug)]
 pub struct NotPreloaded {
     file: PathBuf,
-    /// The byte offset in `file`, the list of programs that lack the preload library, from which
-    /// entries are shown to the user. Earlier entries were written before this value was created,
-    /// and belong to earlier commands.
+    /// The byte offset in `file` from which entries are reported. Earlier entries belong to earlier
+    /// commands.
     start: usize,
 }
 
 impl NotPreloaded {
-    /// Prepares to warn of the programs into which the preload library cannot be loaded. They are
-    /// listed in a file in the directory `cluster`. Only entries added after this call are
-    /// reported.
+    /// Only entries that are added after this call are reported.
     pub fn from_now(cluster: &Path) -> Self {
         let file = cluster.join(NOT_PRELOADED);
         let start = file.metadata().map_or(0, |meta| meta.len() as usize);
         Self { file, start }
     }
 
-    /// Examines the executable `program`, and records it for a later warning if the preload library
-    /// cannot be loaded into it, as when it is linked statically.
+    /// Records `program` for a later warning if the preload library cannot be loaded into it.
     pub(crate) fn add_if_affected(&self, program: &Path) -> io::Result<()> {
         let meta = program.metadata()?;
         let mut head = Vec::with_capacity(HEAD_LEN);
@@ -57,7 +51,6 @@ impl NotPreloaded {
         else {
             return Ok(());
         };
-        // An entry is one byte for the reason, the program's path, and a NUL.
         let entry = [&[obstacle as u8], program.as_os_str().as_bytes(), b"\0"].concat();
         File::options()
             .append(true)

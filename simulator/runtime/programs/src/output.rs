@@ -22,8 +22,8 @@ pub(crate) const MAX_REPORTED: usize = 10_000;
 /// is printed in parts.
 const MAX_UNLABELLED: usize = 1 << 20;
 
-/// The interface through which a run prints its messages and the programs' output for the user. The
-/// command `quorate` implements it, and escapes and formats the text.
+/// Prints a run's messages and the programs' output. The command `quorate` implements this trait,
+/// and escapes and formats the text.
 pub trait Console: std::fmt::Debug {
     /// Tells the user something about the run.
     fn report(&self, message: &str);
@@ -35,7 +35,6 @@ pub trait Console: std::fmt::Debug {
     fn print(&self, lines: &[Record]);
 }
 
-/// Says whether a program has written to its standard output or to its standard error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stream {
     Output,
@@ -51,15 +50,13 @@ pub enum Mode {
     /// output unchanged.
     Forwarded,
     /// The output is forwarded unchanged, and each line also goes to the event log. A search shows
-    /// those lines in the timeline of a failure that it has found.
+    /// those lines in the timeline of a find.
     Logged,
     /// Each line goes to standard output with its node and virtual time, and to the log. A
     /// program's two streams share one pipe, which keeps their order.
     Labelled,
 }
 
-/// Reads the standard output and standard error of all programs from pipes. It passes the output on
-/// unchanged, or prints each line with its node and virtual time, and keeps the end for reports.
 #[derive(Debug)]
 pub(crate) struct ProgramOutput {
     mode: Mode,
@@ -77,8 +74,7 @@ struct Pipe {
     stream: Stream,
 }
 
-/// The stored output of one program, through all its restarts: the last bytes, which the report of
-/// a failure quotes, and the bytes that have yet to be logged as lines.
+/// The stored output of one program, through all its restarts.
 #[derive(Debug)]
 struct Printed {
     node: NodeId,
@@ -98,17 +94,17 @@ impl ProgramOutput {
         }
     }
 
-    /// Creates the pipes for the standard output and the standard error of one start of a program,
-    /// and returns their writing ends. `program` is its index in the supervisor. Returns `None` if
-    /// programs write directly to quorate's own streams. New output wakes the event loop.
+    /// Creates the pipes for one start of a program, and returns the writing ends for its standard
+    /// output and standard error. Returns `None` in the mode `Inherited`. New output wakes the
+    /// event loop.
     pub(crate) fn add(
         &mut self,
         program: usize,
         (node, name): (NodeId, &str),
         testbed: &Testbed<'_>,
     ) -> io::Result<Option<[OwnedFd; 2]>> {
-        // Creates a pipe and returns its writing end. Only the reading end is non-blocking, so that
-        // a full pipe blocks the program but an empty one never blocks the event loop.
+        // Only the reading end is non-blocking, so that a full pipe blocks the program but an empty
+        // one never blocks the event loop.
         let mut pipe = |stream| {
             let (reader, writer) = pipe2(OFlag::O_CLOEXEC)?;
             fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
@@ -132,7 +128,6 @@ impl ProgramOutput {
         } else {
             pipe(Stream::Error)?
         };
-        // A restarted program keeps the output of its earlier starts.
         self.programs.entry(program).or_insert_with(|| Printed {
             node,
             name: name.to_owned(),
@@ -142,9 +137,8 @@ impl ProgramOutput {
         Ok(Some([output, error]))
     }
 
-    /// Copies what programs have written to their pipes to quorate's own standard output and
-    /// standard error. It does so only in the modes `Forwarded` and `Logged`. Call this before
-    /// printing anything else, so that the order is the same as without pipes.
+    /// Passes on what programs have written to their pipes. Call this before printing anything
+    /// else, so that the order is the same as without pipes.
     pub(crate) fn forward(&mut self) {
         if matches!(self.mode, Mode::Forwarded | Mode::Logged) {
             self.read();
@@ -172,9 +166,8 @@ impl ProgramOutput {
         }
     }
 
-    /// Prints the programs' new output, and returns its complete lines for the event log, each
-    /// labelled with its node, its program and the virtual time `at`. Only the modes `Logged` and
-    /// `Labelled` yield lines.
+    /// Prints the programs' new output, and returns its complete lines for the event log. Only the
+    /// modes `Logged` and `Labelled` yield lines.
     pub(crate) fn take_lines(&mut self, at: Duration) -> Vec<Record> {
         self.read();
         let mut lines = Vec::new();
@@ -200,7 +193,6 @@ impl ProgramOutput {
         lines
     }
 
-    /// Prints the lines that programs have sent to syslog.
     pub(crate) fn print_syslog(&self, lines: &[Record]) {
         if self.mode == Mode::Labelled {
             self.console.print(lines);
@@ -213,8 +205,7 @@ impl ProgramOutput {
         }
     }
 
-    /// Returns the end of a program's output. It is empty if the program writes directly to
-    /// quorate's own streams.
+    /// Returns the end of a program's output, which is empty in the mode `Inherited`.
     pub(crate) fn last_of(&self, program: usize) -> String {
         self.programs
             .get(&program)
@@ -243,9 +234,7 @@ impl ProgramOutput {
 }
 
 impl Pipe {
-    /// Reads what a program has written to this pipe, and stores it in `printed`. Unless `mode` is
-    /// `Labelled`, it also prints the bytes unchanged on `console`. Fails if the program has closed
-    /// the pipe, or if the reader of quorate's own output has gone.
+    /// Fails if the program has closed the pipe, or if the reader of quorate's own output has gone.
     fn read(&mut self, printed: &mut Printed, mode: Mode, console: &dyn Console) -> io::Result<()> {
         let mut buffer = [0; 8192];
         while printed.unlabelled.len() <= MAX_UNLABELLED {

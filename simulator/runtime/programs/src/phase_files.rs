@@ -13,8 +13,6 @@ use std::time::UNIX_EPOCH;
 use quorate_event_loop::Testbed;
 use quorate_scenario::NodeId;
 
-/// The writer of each node's `QUORATE_PHASE_FILE`, which tells the node's processes whether the run
-/// is at its `steps`, at `progress` or at `eventually`, and since when.
 #[derive(Debug, Default)]
 pub(crate) struct PhaseFiles {
     /// The name of the run's phase, and its beginning in microseconds since 1970. A served cluster
@@ -25,8 +23,7 @@ pub(crate) struct PhaseFiles {
 }
 
 impl PhaseFiles {
-    /// Records that the run has reached the phase `name`, which is `steps`, `progress` or
-    /// `eventually`, and writes that to the file of each node.
+    /// `name` is `steps`, `progress` or `eventually`.
     pub(crate) fn begin(&mut self, testbed: &Testbed<'_>, name: &'static str) -> io::Result<()> {
         let since = testbed
             .date()
@@ -36,9 +33,7 @@ impl PhaseFiles {
         self.update(testbed)
     }
 
-    /// Creates the file that tells a node's programs whether the run is at its `steps`, at
-    /// `progress` or at `eventually`, and returns the path for `QUORATE_PHASE_FILE`. Returns `None`
-    /// under `quorate serve`, which has no such phases.
+    /// Creates a node's file, and returns its path. Returns `None` in a served cluster.
     pub(crate) fn add(
         &mut self,
         testbed: &Testbed<'_>,
@@ -58,7 +53,6 @@ impl PhaseFiles {
         };
         for (&node, written) in &mut self.written {
             let since = since.saturating_add(testbed.state.skew(node)).max(0);
-            // Remember the new content, and write the file only if the old content differs.
             if std::mem::replace(written, (name, since)) != (name, since) {
                 let new = testbed.directory().join("phase.new");
                 std::fs::write(

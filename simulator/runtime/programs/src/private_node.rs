@@ -1,5 +1,5 @@
-//! Lays out the file system of a *private node*: a node with `private` paths or real daemons, whose
-//! programs and checks run in the node's own namespaces.
+//! Lays out the file system of a private node. A node is private if it has `private` paths or
+//! users, or real daemons.
 
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;
@@ -10,17 +10,15 @@ use quorate_real::{Disk, Machine};
 use quorate_scenario::Private;
 use quorate_spawn::{cache, preload};
 
-/// The file name of the socket that receives the syslog messages of a node with its own Linux
-/// namespaces. The socket is in the node's directory, and is mounted as the node's `/dev/log`.
+/// The socket in a private node's directory that is mounted as the node's `/dev/log`.
 pub(crate) const SYSLOG: &str = "syslog";
 
 /// The path of Quorate's fence agent on a node. Pacemaker looks for fence agents only in
 /// `/usr/sbin`.
 const FENCE_AGENT: &str = "/usr/sbin/fence_quorate";
 
-/// Sets up the files and the mounts of a node that runs in its own Linux namespaces, including its
-/// fence agent and its `/dev/log`. `private` lists the paths and users that the node has for
-/// itself. `directory` stores the node's files, and `run_dir` contains its sockets.
+/// Sets up the files and the mounts of a node. `directory` stores the node's files, and `run_dir`
+/// contains its sockets.
 pub(crate) fn machine(
     private: &Private,
     hostname: String,
@@ -29,7 +27,6 @@ pub(crate) fn machine(
 ) -> io::Result<Machine> {
     let command = std::env::current_exe()?;
     let quoted = shlex::bytes::try_quote(command.as_os_str().as_bytes()).unwrap_or_default();
-    // The fence agent is a script that calls `quorate fence`.
     let agent = [b"#!/bin/sh\nexec ", &*quoted, b" fence \"$@\"\n"].concat();
     let mut disk = Disk::new(directory, &private.paths)?;
     disk.add_accounts(&private.users)?;

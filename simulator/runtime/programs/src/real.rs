@@ -8,22 +8,17 @@ use std::path::{Path, PathBuf};
 
 use quorate_spawn::environment::{RUN_DIR, Variable};
 
-/// The environment variable that tells a program its node's directory if the node runs a real
-/// corosync (`--real`). It is set in place of [`RUN_DIR`], which would make the program look for a
-/// simulated corosync.
 const REAL_DIR: &str = "QUORATE_REAL_DIR";
 
 /// The name of an empty file in a cluster's directory, which exists if the cluster's daemons are
 /// real.
 pub(crate) const MARK: &str = "real";
 
-/// Returns whether the node whose directory is `run_dir` runs a real corosync.
 pub fn is_real(run_dir: &Path) -> bool {
     run_dir.with_file_name(MARK).exists()
 }
 
-/// Changes the environment variables of a program on a real node, so that the program connects to
-/// the corosync in its namespaces. Does nothing on a simulated node.
+/// Does nothing on a simulated node.
 pub fn adapt(variables: &mut Vec<Variable>, run_dir: &Path) {
     if is_real(run_dir) {
         variables.retain(|(name, _)| *name != RUN_DIR);
@@ -31,7 +26,7 @@ pub fn adapt(variables: &mut Vec<Variable>, run_dir: &Path) {
     }
 }
 
-/// Returns the directory of the real node on which this command runs, if it runs on a real node.
+/// Returns the directory of the node on which this command runs, if that node is real.
 pub fn own_run_dir() -> Option<PathBuf> {
     std::env::var_os(REAL_DIR).map(PathBuf::from)
 }

@@ -42,7 +42,6 @@ pub(crate) fn result_of_c11(error: c_int) -> c_int {
     }
 }
 
-/// Calls `act`, and then restores the value that `errno` had before.
 pub(crate) fn keeping_errno<R>(act: impl FnOnce() -> R) -> R {
     let reason = errno();
     let result = act();

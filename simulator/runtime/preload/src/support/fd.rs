@@ -6,13 +6,12 @@ use libc::c_int;
 use crate::support::errno::keeping_errno;
 use crate::support::kernel::direct;
 
-/// Closes a descriptor, and leaves `errno` unchanged.
 pub(crate) fn close(fd: c_int) {
     // SAFETY: `close` takes no pointers, and callers own the descriptor.
     keeping_errno(|| unsafe { direct!(SYS_close(fd)) });
 }
 
-/// Returns what `fstat` says about a descriptor, or all zeros if the descriptor is closed.
+/// Returns all zeros if the descriptor is closed.
 pub(crate) fn status(fd: c_int) -> libc::stat {
     // SAFETY: all zeros is a valid `stat`, and the struct has the kernel's layout on all 64-bit
     // CPUs.

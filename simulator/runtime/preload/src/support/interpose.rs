@@ -62,18 +62,15 @@ fn find(name: &CStr) -> *mut c_void {
 }
 
 thread_local! {
-    /// Whether this thread is looking up one of the C library's functions in [`find`], which must
-    /// not be entered again.
+    /// Whether this thread is in [`find`], which must not be entered again.
     static IS_FINDING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Returns the address of the C library's own function `name`, which this library has replaced.
-/// `cache` keeps the address after the first lookup. Returns null for a recursive lookup, which
+/// Returns the address of the original function `name`. Returns null for a recursive lookup, which
 /// happens if `dlsym` calls an allocator that calls an interposed function.
 #[inline]
 pub(crate) fn find_cached(name: &CStr, cache: &AtomicPtr<c_void>) -> *mut c_void {
     let mut address = cache.load(Ordering::Relaxed);
-    // `replace` sets the flag, and returns whether a lookup was already in progress.
     if address.is_null() && !IS_FINDING.replace(true) {
         address = find(name);
         cache.store(address, Ordering::Relaxed);

@@ -33,8 +33,7 @@ macro_rules! direct {
 }
 pub(crate) use direct;
 
-/// Lets the kernel run another thread. Unlike the interposed `sched_yield`, this does not involve
-/// the simulator.
+/// Unlike the interposed `sched_yield`, this does not involve the simulator.
 pub(crate) fn yield_processor() {
     // SAFETY: `sched_yield` takes no pointers.
     unsafe { kernel(libc::SYS_sched_yield, [0; 6]) };

@@ -4,13 +4,12 @@ use std::ffi::c_void;
 
 use crate::support::cleanup::with_cleanup;
 
-/// The size, in 64-bit words, up to which `with_words` puts a temporary buffer on the stack. That
-/// is enough for 256 `pollfd` structures, or for a typical environment. A larger buffer comes from
-/// `mmap`, and leaks in the parent if the child of a `vfork` executes a program.
+/// The size up to which `with_words` puts a temporary buffer on the stack. That is enough for 256
+/// `pollfd` structures, or for a typical environment. A larger buffer comes from `mmap`, and leaks
+/// in the parent if the child of a `vfork` executes a program.
 const WORDS: usize = 256;
 
-/// The address and the length in bytes of a temporary buffer from `mmap`. It is the argument of the
-/// cleanup handler `unmap`, which frees the buffer even if the thread is cancelled.
+/// The argument of the cleanup handler `unmap`. `len` is in bytes.
 #[repr(C)]
 struct Mapping {
     address: *mut c_void,

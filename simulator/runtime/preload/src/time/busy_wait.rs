@@ -28,43 +28,35 @@ use crate::time::cpu_time;
 /// processor.
 const CALLS: u32 = 2000;
 
-/// The number of clock readings and polls that a spinning process may make between two forced
-/// sleeps. This lower limit replaces [`CALLS`] once yielding the processor has failed to end the
-/// spinning.
+/// The lower limit that replaces [`CALLS`] once yielding has failed to end the spinning.
 const CALLS_WHILE_WAITING: u32 = 100;
 
 /// How often an event loop may call `epoll_wait` with timeout 0 and get no event, at one virtual
 /// time, before it counts as busy waiting.
 const EMPTY_ROUNDS: u32 = 200;
 
-/// The number of times that a process which spins on the clock or on `poll` is made to yield its
-/// processor, before it is made to sleep so that virtual time can advance.
+/// How often a spinning process is made to yield, before it is made to sleep.
 const YIELDS: u32 = 20;
 
-/// The virtual time for which a busy-waiting thread is put to sleep.
 const SLEEP_NS: u64 = 1_000_000;
 
-/// The real-time limit, in nanoseconds, of a sleep that this library forces on a busy loop. The
-/// sleep is in virtual time, which a test may have stopped, so it might never end otherwise.
-/// `let_time_pass` sets no limit while the simulator runs threads one at a time, because the loop's
+/// The real-time limit of a forced sleep, which might otherwise never end, because a test may have
+/// stopped virtual time. `let_time_pass` sets no limit with a seeded schedule, because the loop's
 /// number of calls would then depend on real time.
 const LIMIT_NS: u64 = 10_000_000;
 
-/// The virtual time at which the program last read a clock or polled. [`count`] compares it with
-/// the present time to detect a busy loop, and resets its counters if time has advanced.
+/// The virtual time to which the two counts below belong.
 static TIME: AtomicU64 = AtomicU64::new(0);
 /// The number of clock readings and polls since virtual time last changed, or since the last yield
 /// or sleep.
 static CALLED: AtomicU32 = AtomicU32::new(0);
-/// How often this library has forced the process to yield or sleep during its current busy loop of
-/// clock readings or polls. The first `YIELDS` times it yields, and after that it sleeps.
+/// How often the process has been made to yield or sleep during its current busy loop.
 static YIELDED: AtomicU32 = AtomicU32::new(0);
 
 /// Counts a call that may be part of a busy loop, such as a clock reading, and yields or sleeps if
 /// there have been too many such calls. Leaves `errno` unchanged.
 pub(crate) fn count(clock: Clock) {
     let now = clock.now();
-    // Virtual time has advanced since the last call, so begin to count anew.
     if TIME.swap(now, Ordering::Relaxed) != now {
         CALLED.store(0, Ordering::Relaxed);
         YIELDED.store(0, Ordering::Relaxed);
@@ -74,7 +66,6 @@ pub(crate) fn count(clock: Clock) {
         0..YIELDS => CALLS,
         _ => CALLS_WHILE_WAITING,
     };
-    // After each batch of calls, yield, or sleep once yielding has not helped.
     if CALLED.fetch_add(1, Ordering::Relaxed) >= calls {
         CALLED.store(0, Ordering::Relaxed);
         let reason = errno();
@@ -88,13 +79,12 @@ pub(crate) fn count(clock: Clock) {
     }
 }
 
-/// Breaks up an event loop that spins on `epoll_wait` with timeout 0. Call this after each such
-/// call that has found no event. After too many at one virtual time, the thread sleeps so that time
-/// can advance. Leaves `errno` unchanged.
+/// Call this after each `epoll_wait` with timeout 0 that has found no event. After too many such
+/// calls at one virtual time, the thread sleeps. Leaves `errno` unchanged.
 ///
 /// libqb's loop spins in this way through the last fraction of a millisecond before each timer. The
-/// sleep applies only while the simulator runs threads one at a time. No other process can reply
-/// while this thread runs, so yielding first would only cost time.
+/// sleep applies only with a seeded schedule. No other process can reply while this thread runs, so
+/// yielding first would only cost time.
 pub(crate) fn count_empty_round(clock: Clock) {
     static LAST: AtomicU64 = AtomicU64::new(0);
     static ROUNDS: AtomicU32 = AtomicU32::new(0);
@@ -107,8 +97,8 @@ pub(crate) fn count_empty_round(clock: Clock) {
 }
 
 /// Returns whether the program's call of `sched_yield` should return without yielding. That is so
-/// in every other real second while virtual time stands still. Used only while threads run
-/// concurrently.
+/// in every other real second while virtual time stands still. It is used only without a seeded
+/// schedule.
 ///
 /// The simulator recognizes a busy loop by its CPU time, and on a loaded machine a loop of yields
 /// gets hardly any. Skipping the yields gives it CPU time. In the seconds between, the yields work,
@@ -126,15 +116,15 @@ pub(crate) fn skips_yield(clock: Clock) -> bool {
 }
 
 /// Sleeps until a virtual deadline, to slow down a loop that [polls](crate::limits::polling)
-/// corosync without a pause. If the test advances time by hand, a short real timeout also ends the
-/// sleep. Leaves `errno` unchanged.
+/// corosync without a pause. Under the manual pace, a short real timeout also ends the sleep.
+/// Leaves `errno` unchanged.
 pub(crate) fn pay_until(clock: Clock, deadline: u64) {
     let call = "a loop that polls corosync";
     let wait = Wait::new(clock, WaitKind::Parked, call, deadline);
     keeping_errno(|| block(wait, clock.is_manual().then_some(LIMIT_NS)));
 }
 
-/// Puts a busy-waiting thread to sleep until a virtual deadline, and counts the sleep as CPU time.
+/// Sleeps until a virtual deadline, and counts the sleep as CPU time.
 fn let_time_pass(clock: Clock, deadline: u64) {
     if !clock.has_ended() {
         let wait = Wait::new(clock, WaitKind::Busy, "a loop", deadline);
@@ -146,8 +136,8 @@ fn let_time_pass(clock: Clock, deadline: u64) {
     }
 }
 
-/// Puts the calling thread to sleep until the virtual deadline of `wait`, to slow down a busy loop.
-/// The sleep ends early after a signal, or after `limit` real nanoseconds if that is given.
+/// Sleeps until the deadline of `wait`. The sleep ends early after a signal, or after `limit` real
+/// nanoseconds.
 fn block(wait: Wait<'_>, limit: Option<u64>) {
     let poll = |socket, timeout: Option<_>| {
         let timeout = timeout.or(limit.map(timespec_of));

@@ -22,12 +22,10 @@ use crate::time::clock_gettime::clock_gettime;
 
 const SECOND: u64 = 1_000_000_000;
 
-/// The simulator's mapped clock page. It is null before the first lookup, and [`NO_PAGE`] if there
-/// is no page.
+/// This is null before the first lookup.
 static CURRENT: AtomicPtr<ClockPage> = AtomicPtr::new(std::ptr::null_mut());
 
-/// A marker that [`CURRENT`] holds instead of a pointer to the simulator's shared memory. It means
-/// that the lookup is done, and that this process has no virtual clock and runs in real time.
+/// The value of [`CURRENT`] once the lookup has found that this process runs in real time.
 const NO_PAGE: *mut ClockPage = std::ptr::dangling_mut();
 
 /// Once the simulation has ended, the real `CLOCK_MONOTONIC` that corresponds to virtual time 0.
@@ -58,8 +56,6 @@ impl Epoch {
         }
     }
 
-    /// Returns the id of the kernel's clock that counts from this moment: `CLOCK_MONOTONIC` for the
-    /// boot, and `CLOCK_REALTIME` for 1970.
     pub(crate) fn kernel_clock(self) -> clockid_t {
         match self {
             Self::Boot => libc::CLOCK_MONOTONIC,
@@ -68,7 +64,6 @@ impl Epoch {
     }
 }
 
-/// The virtual clock of the simulated cluster. Times are nanoseconds since the cluster's start.
 #[derive(Clone, Copy)]
 pub(crate) struct Clock(&'static ClockPage);
 
@@ -89,13 +84,12 @@ impl Clock {
         (page != NO_PAGE).then(|| Self(unsafe { &*page }))
     }
 
-    /// Returns the virtual clock, or `None` if this process runs in real time. If the simulator
-    /// runs threads one at a time, first waits until it lets this thread run.
+    /// Returns the same as `current`, but with a seeded schedule first waits until this thread has
+    /// a turn.
     pub(crate) fn regained() -> Option<Self> {
         turns::regain().or_else(Self::current)
     }
 
-    /// Returns the virtual time that is `timeout` nanoseconds from now.
     pub(crate) fn after(self, timeout: u64) -> u64 {
         self.now().saturating_add(timeout)
     }
@@ -107,14 +101,12 @@ impl Clock {
         }
     }
 
-    /// Returns the current value of the program's simulated `CLOCK_MONOTONIC` or `CLOCK_REALTIME`,
-    /// in nanoseconds. `epoch` selects the clock.
+    /// Returns the nanoseconds that the program's clocks of this epoch show now.
     pub(crate) fn read(self, epoch: Epoch) -> u64 {
         saturated(self.start(epoch) + i128::from(self.now()))
     }
 
-    /// Converts `shown`, a value of the program's `CLOCK_MONOTONIC` or `CLOCK_REALTIME`, to virtual
-    /// time since the cluster's start. `epoch` selects the clock. Both times are nanoseconds.
+    /// Converts nanoseconds that the program's clock shows to virtual time.
     pub(crate) fn time_of(self, epoch: Epoch, shown: u64) -> u64 {
         saturated(i128::from(shown) - self.start(epoch))
     }
@@ -130,8 +122,7 @@ impl Clock {
         }
     }
 
-    /// Returns the nanoseconds that the program's `CLOCK_MONOTONIC` or `CLOCK_REALTIME` shows at
-    /// virtual time 0. `epoch` selects the clock. `CLOCK_REALTIME` includes the node's clock skew.
+    /// Returns the nanoseconds that the program's clocks of this epoch show at virtual time 0.
     fn start(self, epoch: Epoch) -> i128 {
         match epoch {
             Epoch::Boot => self.0.monotonic.load(Ordering::Relaxed).into(),
@@ -156,7 +147,6 @@ impl Clock {
         (own.node.load(Ordering::Acquire) == node).then_some(own)
     }
 
-    /// Returns whether virtual time advances only when a control client asks for that.
     pub(crate) fn is_manual(self) -> bool {
         self.0.is_manual.load(Ordering::Acquire)
     }
@@ -168,15 +158,15 @@ impl Clock {
     }
 
     /// Converts a timeout of `poll` or `epoll_wait` from milliseconds to nanoseconds. A negative
-    /// timeout gives `NEVER` if the simulator runs threads one at a time, and otherwise `None`,
-    /// which leaves the call to the C library.
+    /// timeout gives `NEVER` with a seeded schedule, and otherwise `None`, which leaves the call to
+    /// the C library.
     pub(crate) fn timeout_ms(self, timeout: c_int) -> Option<u64> {
         milliseconds(timeout).or_else(forever)
     }
 
     /// Converts a timeout of a function like `ppoll` to nanoseconds. A null timeout gives `NEVER`
-    /// if the simulator runs threads one at a time. Otherwise it gives `None`, as an invalid
-    /// timeout does, which leaves the call to the C library.
+    /// with a seeded schedule. Otherwise it gives `None`, as an invalid timeout does, which leaves
+    /// the call to the C library.
     ///
     /// # Safety
     ///
@@ -192,17 +182,13 @@ impl Clock {
         timespec_of(microseconds.saturating_mul(1000))
     }
 
-    /// Records that the simulation has ended, so that the clock continues at the speed of real
-    /// time.
     pub(crate) fn end_simulation(self) {
         let start = kernel_now(libc::CLOCK_MONOTONIC).saturating_sub(self.now());
         // If another thread was faster, that thread's value is just as good.
         let _ = ENDED.compare_exchange(0, start.max(1), Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// Returns the serial number of the simulator's latest permission for one thread to run alone
-    /// (a turn). A thread whose permission has an older number must ask again. See
-    /// [`ClockPage::turn`].
+    /// Returns the number of the current turn. See [`ClockPage::turn`].
     pub(crate) fn turn(self) -> u64 {
         self.0.turn.load(Ordering::Acquire)
     }
@@ -221,16 +207,14 @@ fn saturated(time: i128) -> u64 {
     time.clamp(0, u64::MAX.into()) as u64
 }
 
-/// Decides who handles a blocking call that has no timeout. Returns the timeout `NEVER` if this
-/// library must, because the simulator runs threads one at a time, and otherwise `None` to leave
-/// the call to the C library.
+/// Returns the timeout for a blocking call that has none: `NEVER` with a seeded schedule, and
+/// otherwise `None`, which leaves the call to the C library.
 pub(crate) fn forever() -> Option<u64> {
     turns::are_enabled().then_some(NEVER)
 }
 
-/// Maps the shared memory in which the simulator publishes virtual time, caches its address in
-/// [`CURRENT`], and returns it. Returns `NO_PAGE` if this process runs in real time. If several
-/// threads call this at once, all use the mapping of the first thread.
+/// Maps the clock page, and caches the result in [`CURRENT`]. If several threads call this at once,
+/// all use the mapping of the first thread.
 fn look_up() -> *const ClockPage {
     let found = match environment::run_dir() {
         Some(dir) if !environment::is_only_connecting() => map(dir),
@@ -250,8 +234,8 @@ fn look_up() -> *const ClockPage {
     }
 }
 
-/// Maps, read-only, the file in which the cluster's simulator publishes virtual time. `dir` is the
-/// directory of one of the cluster's nodes. Returns null if the file cannot be opened or mapped.
+/// `dir` is the directory of one of the cluster's nodes. Returns null if the page's file cannot be
+/// opened or mapped.
 fn map(dir: &CStr) -> *mut ClockPage {
     let file = node_socket::open_in_cluster(dir, PAGE, libc::O_RDONLY);
     if file < 0 {
@@ -275,7 +259,7 @@ fn map(dir: &CStr) -> *mut ClockPage {
     page.cast()
 }
 
-/// Returns the real time of one of the kernel's clocks, in nanoseconds since the clock's epoch.
+/// Returns the real time of one of the kernel's clocks, in nanoseconds.
 pub(crate) fn kernel_now(clock: clockid_t) -> u64 {
     let mut now = timespec_of(0);
     if let Some(clock_gettime) = clock_gettime::original() {
@@ -293,8 +277,7 @@ pub(crate) fn nanoseconds(time: &timespec) -> Option<u64> {
     (rest < SECOND).then(|| seconds.saturating_mul(SECOND).saturating_add(rest))
 }
 
-/// Reads a program's `timespec` as nanoseconds. Returns `None` if the pointer is null or the value
-/// is invalid.
+/// Returns `None` if the pointer is null or the value is invalid.
 ///
 /// # Safety
 ///

@@ -1,8 +1,5 @@
 //! Interposes `clock_gettime`, `time` and the other functions that read a clock, so that they
 //! return virtual time.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, c_void, clock_t, clockid_t, time_t, timespec, timeval, timex, tms};
 
@@ -20,16 +17,15 @@ const TICK: u64 = 10_000_000;
 /// The value of `base` for which `timespec_get` reads `CLOCK_REALTIME`.
 const TIME_UTC: c_int = 1;
 
-/// Returns the simulated date or monotonic time, depending on `epoch`, or `None` if the process
-/// runs in real time. May yield or sleep first if the program reads the clock in a tight loop,
-/// because virtual time would otherwise stand still.
+/// Returns `None` if the process runs in real time. May yield or sleep first if the program reads
+/// the clock in a tight loop.
 pub(crate) fn read(epoch: Epoch) -> Option<timespec> {
     let clock = Clock::regained()?;
     busy_wait::count(clock);
     Some(timespec_of(clock.read(epoch)))
 }
 
-/// The C library's `struct timeb`, in which `ftime` returns the date.
+/// The C library's `struct timeb`.
 #[repr(C)]
 struct Timeb {
     seconds: time_t,

@@ -3,9 +3,6 @@
 //!
 //! The simulator's reply says how much CPU time each turn costs. Each reading of a CPU clock adds a
 //! little more, so that a loop that waits for CPU time to pass comes to an end.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -19,19 +16,17 @@ use crate::support::kernel::direct;
 use crate::time::busy_wait;
 use crate::time::clock::{timespec_of, timeval_of};
 
-/// The simulated CPU time that one reading of a CPU clock costs.
 const READING_NS: u64 = 1_000;
-/// The CPU time in nanoseconds that every child process appears to have used once its parent has
-/// waited for it. It is one clock tick, the least that `times` can show.
+/// The CPU time that every child process appears to have used. It is one clock tick, the least that
+/// `times` can show.
 const CHILD_NS: u64 = 10_000_000;
 
-/// The simulated CPU time of this process, in nanoseconds.
+/// This and the other CPU times are in nanoseconds.
 static PROCESS: AtomicU64 = AtomicU64::new(0);
-/// The simulated CPU time of the children that this process has waited for, in nanoseconds.
+/// The CPU time of the children that this process has waited for.
 static CHILDREN: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The simulated CPU time of this thread, in nanoseconds.
     static THREAD: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -58,7 +53,7 @@ impl Owner {
         }
     }
 
-    /// Returns the simulated CPU time in nanoseconds, or `None` without a seeded schedule.
+    /// Returns `None` without a seeded schedule.
     pub(crate) fn read(self) -> Option<u64> {
         busy_wait::count(turns::regain()?);
         add(READING_NS);
@@ -70,18 +65,16 @@ impl Owner {
     }
 }
 
-/// Adds nanoseconds to the simulated CPU time of the calling thread and its process.
 pub(super) fn add(time: u64) {
     THREAD.set(THREAD.get() + time);
     PROCESS.fetch_add(time, Relaxed);
 }
 
-/// Adds the CPU time that the simulator charges each time it lets this thread run.
 pub(crate) fn begin_turn(microseconds: u32) {
     add(u64::from(microseconds) * 1000);
 }
 
-/// Resets all CPU times to 0, in the child of a `fork`.
+/// Call this in the child of a `fork`.
 pub(crate) fn restart() {
     THREAD.set(0);
     PROCESS.store(0, Relaxed);

@@ -1,8 +1,5 @@
 //! Interposes the functions for the timer `ITIMER_REAL`: `alarm`, `ualarm`, `setitimer` and
 //! `getitimer`. The simulator keeps the timer, and sends SIGALRM in virtual time.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::sync::atomic::{AtomicI32, Ordering};
 
@@ -18,9 +15,8 @@ use crate::timers::timer_requests::{Setting, atomically, request};
 
 const SECOND: u64 = 1_000_000_000;
 
-/// Sets the process's alarm in the simulator to expire after `value` virtual nanoseconds, or never
-/// for 0, and then every `interval`. Returns the alarm's previous state, or `None` if the kernel
-/// has to keep the alarm.
+/// Sets the alarm to expire after `value` virtual nanoseconds, or never for 0, and then every
+/// `interval`. Returns the alarm's previous state, or `None` if the kernel has to keep the alarm.
 fn set(value: u64, interval: u64) -> Option<TimerReply> {
     let before = Setting {
         value,
@@ -50,8 +46,7 @@ fn create_marker_timer() -> Option<()> {
         // virtual clock, and may be one if the process cannot enter the node's directory.
         let is_cut_off =
             libc::access(run_dir()?.as_ptr(), libc::X_OK) != 0 || Clock::current().is_some();
-        // `swap` records this process, so that it creates only one timer. A forked child has
-        // another id, and creates its own.
+        // A forked child has another id, and creates a timer of its own.
         if is_cut_off && PROCESS.swap(libc::getpid(), Ordering::Relaxed) != libc::getpid() {
             let mut event: libc::sigevent = std::mem::zeroed();
             event.sigev_notify = libc::SIGEV_NONE;
@@ -69,8 +64,7 @@ fn nanoseconds_of(time: timeval) -> Option<u64> {
     })
 }
 
-/// Writes the timer state from the simulator's reply to the program's `setting`, unless that is
-/// null. Returns 0.
+/// Writes the state in `reply` to the program's `setting`, unless that is null. Returns 0.
 ///
 /// # Safety
 ///

@@ -5,9 +5,6 @@
 //! signal that it has sent. So this library asks the simulator for the count wherever a program
 //! gets a `siginfo_t`: in a handler, from `sigwaitinfo`, and from a signalfd. Other signals are
 //! left alone.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -26,8 +23,7 @@ const ANON_INODE_FS_MAGIC: u64 = 0x0904_1934;
 /// The signals that periodic timers of this process send, with bit `n - 1` for signal `n`.
 static WATCHED: AtomicU64 = AtomicU64::new(0);
 
-/// The first fields of the `siginfo_t` of a timer's signal on 64-bit Linux, through which this
-/// library writes the count of missed expirations.
+/// The first fields of the `siginfo_t` of a timer's signal on 64-bit Linux.
 #[repr(C)]
 struct TimerInfo {
     signal: c_int,
@@ -38,14 +34,12 @@ struct TimerInfo {
     overrun: c_int,
 }
 
-/// Returns whether a periodic timer sends this signal, so that its overrun count must be filled in.
 pub(crate) fn is_watched(signal: c_int) -> bool {
     (1..=64).contains(&signal) && WATCHED.load(Ordering::Relaxed) >> (signal - 1) & 1 == 1
 }
 
-/// Marks a signal as coming from a periodic timer, so that this library fills in `si_overrun`, the
-/// number of missed expirations, whenever the program receives it. If the program already has a
-/// handler that takes a `siginfo_t`, installs the handler again so that this library wraps it.
+/// Marks a signal as coming from a periodic timer. If the program already has a handler that takes
+/// a `siginfo_t`, installs the handler again so that this library wraps it.
 pub(crate) fn watch(signal: c_int) {
     if !(1..=64).contains(&signal) || is_watched(signal) {
         return;
@@ -63,8 +57,7 @@ pub(crate) fn watch(signal: c_int) {
     }
 }
 
-/// Returns from the simulator's reply how many expirations of a timer the program has missed,
-/// limited to `c_int::MAX` as in the kernel.
+/// The overrun count is limited to `c_int::MAX`, as in the kernel.
 pub(crate) fn count(reply: TimerReply) -> c_int {
     c_int::try_from(reply.overrun).unwrap_or(c_int::MAX)
 }
@@ -76,8 +69,7 @@ fn received(signal: c_int, code: c_int, timer: u32) -> Option<c_int> {
     request(TimerId::Posix(timer), TimerAction::Received).map(count)
 }
 
-/// Fills in the overrun count in the `info` of a received signal, if the signal is from a periodic
-/// timer. Returns `signal`, which may be -1 after a failed call.
+/// Returns `signal`, which may be -1 after a failed call.
 ///
 /// # Safety
 ///

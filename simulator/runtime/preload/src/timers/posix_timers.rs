@@ -3,9 +3,6 @@
 //! The library still creates a timer in the kernel, which checks the arguments and provides the id,
 //! but does not start that timer. The simulator keeps the setting, and sends the signal in virtual
 //! time.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::sync::atomic::{AtomicI32, Ordering};
 
@@ -28,8 +25,7 @@ fn own_process() -> libc::pid_t {
     unsafe { libc::getpid() }
 }
 
-/// Returns the simulator's id for a timer. The C library's `timer_t` is the kernel's id, or an
-/// address.
+/// The C library's `timer_t` is the kernel's id, or an address.
 fn timer(id: timer_t) -> TimerId {
     TimerId::Posix(id.addr() as u32)
 }
@@ -60,9 +56,8 @@ fn notification(event: Option<&sigevent>, id: timer_t) -> Option<Notification> {
     })
 }
 
-/// Hands the POSIX timer `id` over to the simulator, so that it expires in virtual time. Call this
-/// after the kernel's `timer_create` has succeeded with `clock` and `event`. Returns `None` if the
-/// timer has to stay in real time.
+/// Hands a timer over to the simulator. Call this after the kernel's `timer_create` has succeeded
+/// with `clock` and `event`. Returns `None` if the timer has to stay in real time.
 ///
 /// # Safety
 ///
@@ -111,8 +106,7 @@ pub(crate) unsafe fn set(
     }
 }
 
-/// Implements `timer_gettime` for a timer that the simulator keeps. Returns `None` for any other
-/// timer.
+/// Implements `timer_gettime`. Returns `None` unless the simulator keeps the timer.
 ///
 /// # Safety
 ///
@@ -123,8 +117,7 @@ pub(crate) unsafe fn get(id: timer_t, now: *mut itimerspec) -> Option<c_int> {
     Some(unsafe { write_setting(reply, now) })
 }
 
-/// Implements `timer_getoverrun` for a timer that the simulator keeps. Returns `None` for any other
-/// timer.
+/// Implements `timer_getoverrun`. Returns `None` unless the simulator keeps the timer.
 pub(crate) fn overrun(id: timer_t) -> Option<c_int> {
     request(timer(id), TimerAction::Get).map(overruns::count)
 }

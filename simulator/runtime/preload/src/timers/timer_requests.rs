@@ -17,7 +17,7 @@ use crate::support::fd::close;
 use crate::time::clock::{Clock, Epoch, kernel_now, nanoseconds, timespec_of};
 
 /// Calls `act` as if it were one system call: no signal handler runs, the thread cannot be
-/// cancelled, and it does not wait for the simulator's permission to run. Leaves `errno` unchanged.
+/// cancelled, and it does not wait for a turn. Leaves `errno` unchanged.
 pub(crate) fn atomically<R>(act: impl FnOnce() -> R) -> R {
     let (mut all, mut before) = (MaybeUninit::uninit(), MaybeUninit::uninit());
     let reason = errno();
@@ -43,8 +43,8 @@ pub(crate) fn atomically<R>(act: impl FnOnce() -> R) -> R {
     result
 }
 
-/// Opens a connection to the simulator, sends a timer request, and returns the open socket with the
-/// reply. `request` builds the request, given the socket. Call this function inside [`atomically`].
+/// Sends a request on a new connection, and returns the open socket with the reply. `request`
+/// builds the request, given the socket. Call this function inside [`atomically`].
 pub(crate) fn open(
     clock: Clock,
     request: impl FnOnce(c_int) -> TimerRequest,
@@ -77,8 +77,7 @@ pub(crate) fn exchange<const N: usize>(socket: c_int, request: &[u8]) -> Option<
     }
 }
 
-/// Asks the simulator to act on a timer, and returns the reply. Returns `None` in real time, and if
-/// the simulator does not know the timer.
+/// Returns `None` in real time, and if the simulator does not know the timer.
 pub(crate) fn request(timer: TimerId, action: TimerAction) -> Option<TimerReply> {
     let clock = Clock::regained()?;
     atomically(|| {
@@ -100,8 +99,7 @@ pub(crate) struct Setting {
 }
 
 impl Setting {
-    /// Converts the `itimerspec` with which a program sets a timer to nanoseconds. Returns `None`
-    /// if the pointer is null, or if the kernel would reject the value.
+    /// Returns `None` if the pointer is null, or if the kernel would reject the value.
     ///
     /// # Safety
     ///
@@ -127,8 +125,8 @@ impl Setting {
         }
     }
 
-    /// Gives this setting to a timer that the simulator keeps, and returns the timer's previous
-    /// state. Returns `None` if the simulator does not keep the timer.
+    /// Gives this setting to a timer, and returns the timer's previous state. Returns `None` if the
+    /// simulator does not keep the timer.
     pub(crate) fn apply(self, timer: TimerId) -> Option<TimerReply> {
         let clock = Clock::current()?;
         let expiry = Expiry {
@@ -145,10 +143,9 @@ impl Setting {
         request(timer, TimerAction::Set(expiry))
     }
 
-    /// Converts a timer's absolute deadline from virtual to real time, for a timer that the kernel
-    /// runs instead of the simulator. A deadline 5 s ahead in virtual time becomes one 5 s ahead in
-    /// real time. Returns `None` if the deadline is relative, or needs no conversion because it has
-    /// passed or belongs to a CPU clock.
+    /// Converts an absolute deadline from virtual to real time, for a timer that the kernel keeps.
+    /// A deadline 5 s ahead in virtual time becomes one 5 s ahead in real time. Returns `None` if
+    /// the deadline needs no conversion.
     pub(crate) fn in_real_time(self, clock: Clock) -> Option<itimerspec> {
         // An earlier time has already passed, or belongs to a CPU clock.
         (self.is_absolute && self.value > clock.read(Epoch::Boot)).then(|| {
@@ -162,8 +159,7 @@ impl Setting {
     }
 }
 
-/// Writes the timer state from the simulator's reply to the program's `setting`, unless that is
-/// null. Returns 0.
+/// Writes the state in `reply` to the program's `setting`, unless that is null. Returns 0.
 ///
 /// # Safety
 ///

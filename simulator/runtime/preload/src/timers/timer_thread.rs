@@ -17,27 +17,22 @@ use crate::time::clock::timespec_of;
 use crate::timers::posix_timers::{timer_gettime, timer_settime};
 use crate::timers::timer_requests::{atomically, request};
 
-/// The signal by which the simulator tells this library's relay thread that a `SIGEV_THREAD` timer
-/// is due. The C library reserves it for its own timer thread, so programs cannot use it.
+/// The signal by which the simulator tells the relay thread that a timer is due. The C library
+/// reserves it for its own timer thread, so programs cannot use it.
 const SIGNAL: c_int = 32;
 
-/// The stack size in bytes of the helper thread that fires `SIGEV_THREAD` timers for the simulator.
-/// The stack also has to hold the program's thread-local variables, and is enough for most
-/// programs.
+/// The relay thread's stack size in bytes. The stack also has to hold the program's thread-local
+/// variables, and is enough for most programs.
 const STACK: usize = 256 * 1024;
 
-/// The id of the process in which this library has started its helper thread for firing
-/// `SIGEV_THREAD` timers, or 0. A forked child has another id, and so knows that it must start its
-/// own helper thread.
+/// The id of the process that has started the relay thread, or 0. A forked child has another id,
+/// and so knows that it must start its own.
 static PROCESS: AtomicI32 = AtomicI32::new(0);
-/// The thread id of this library's helper thread for firing `SIGEV_THREAD` timers. The simulator
-/// signals that thread when such a timer is due. The value is 0 until the thread can take the
-/// signal.
+/// The id of the relay thread, or 0 until that thread can take the signal.
 static THREAD: AtomicI32 = AtomicI32::new(0);
 
-/// A spin lock that keeps one thread from deleting a POSIX timer while another fires it; see
-/// [`exclusively`]. It holds the process id while it is locked, and otherwise 0. A forked child
-/// thus ignores a lock that its parent held.
+/// The spin lock of [`exclusively`]. It holds the process id while it is locked, and otherwise 0. A
+/// forked child thus ignores a lock that its parent held.
 static LOCK: AtomicI32 = AtomicI32::new(0);
 
 /// Calls `act` while no other thread expires or deletes a timer. Signal handlers are blocked
@@ -55,9 +50,8 @@ pub(crate) fn exclusively<R>(act: impl FnOnce() -> R) -> R {
     })
 }
 
-/// Returns the signal, target thread and value that the simulator must send when the `SIGEV_THREAD`
-/// timer `id` is due. The target is a helper thread, which then fires the kernel's timer. Starts
-/// that thread if necessary, and returns `None` if that fails.
+/// Returns the signal that the simulator must send when the timer `id` is due. Starts the relay
+/// thread if necessary, and returns `None` if that fails.
 pub(crate) fn notification(id: timer_t) -> Option<Notification> {
     exclusively(|| {
         // SAFETY: `getpid` takes no pointers.
@@ -75,8 +69,8 @@ pub(crate) fn notification(id: timer_t) -> Option<Notification> {
     })
 }
 
-/// Starts the helper thread that fires `SIGEV_THREAD` timers for the simulator, and waits until it
-/// is ready. The new thread inherits the caller's mask, which blocks all signals.
+/// Starts the relay thread, and waits until it is ready. The new thread inherits the caller's mask,
+/// which blocks all signals.
 fn start() -> Option<()> {
     THREAD.store(0, Ordering::Relaxed);
     let (mut attributes, mut thread) = (MaybeUninit::uninit(), MaybeUninit::uninit());
@@ -101,9 +95,6 @@ fn start() -> Option<()> {
     (error == 0).then_some(())
 }
 
-/// The main loop of the helper thread for `SIGEV_THREAD` timers. It waits for the simulator's
-/// signal that such a timer is due, and makes the kernel's timer expire, so that the C library runs
-/// the program's function.
 extern "C" fn relay(_: *mut c_void) -> *mut c_void {
     let signals = 1_u64 << (SIGNAL - 1);
     let (set, size) = (&raw const signals, size_of::<u64>());
@@ -128,8 +119,7 @@ extern "C" fn relay(_: *mut c_void) -> *mut c_void {
     }
 }
 
-/// Fires the kernel's POSIX timer `id` at once, by setting it to 1 ns, so that the C library runs
-/// the program's `SIGEV_THREAD` function. Spins until the timer has fired, because virtual time may
+/// Fires the kernel's timer at once. Spins until the timer has fired, because virtual time may
 /// advance as soon as this thread blocks.
 ///
 /// # Safety

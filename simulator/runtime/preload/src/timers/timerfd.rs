@@ -4,9 +4,6 @@
 //! the kernel can make a real timerfd readable. So the program gets a connection to the simulator
 //! in place of its timerfd. The simulator sends the first expiration on that connection, and the
 //! interposed `read` adds the expirations that have followed.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, c_void, clockid_t, itimerspec, socklen_t};
 use quorate_preload_protocol::timers::{Notification, TimerAction, TimerId, TimerRequest};
@@ -28,18 +25,17 @@ fn id(socket: c_int) -> TimerId {
     TimerId::Descriptor(inode(socket))
 }
 
-/// Returns the simulator's id for the timer behind `fd`, or `None` if `fd` is no simulated timerfd.
+/// Returns `None` if `fd` is no simulated timerfd.
 fn timer(fd: c_int) -> Option<TimerId> {
     Clock::current()?;
     (option(fd, libc::SO_RCVLOWAT, 0) == MARK).then(|| id(fd))
 }
 
-/// Corrects the count of expirations in `buffer` after a program has read it from a simulated
-/// timerfd. The read gets only the first expiration, so this asks the simulator for the later ones,
-/// and adds them. Does nothing if `fd` is any other descriptor.
+/// Adds the later expirations to the count that a program has read into `buffer`. Does nothing
+/// unless `fd` is a simulated timerfd.
 ///
 /// Returns false if a change of the node's clock has cancelled the timer
-/// (`TFD_TIMER_CANCEL_ON_SET`), and otherwise true.
+/// (`TFD_TIMER_CANCEL_ON_SET`).
 ///
 /// # Safety
 ///
@@ -64,7 +60,6 @@ interpose! {
         let create = TimerAction::Create { is_date: epoch == Epoch::Unix, notification: Notification::default() };
         // The connection that creates the timer stays open, and becomes the program's descriptor.
         let (socket, _) = atomically(|| open(clock, |socket| TimerRequest(id(socket), create)))?;
-        // Mark the socket as a timerfd, and give it the flags that the program has asked for.
         let mark = MARK;
         // SAFETY: the only pointer is to `mark`, which has `MARK_LEN` bytes.
         unsafe {

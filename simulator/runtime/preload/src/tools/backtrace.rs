@@ -4,7 +4,7 @@
 //! The backtrace goes to the file that the variable [`BACKTRACE`] names, or else to the process's
 //! [`BacktraceFile`]. The signal handler only stands in for the default action: a program that asks
 //! sees `SIG_DFL`, and the program's own handlers replace this handler. Sanitizers and debuggers
-//! make better backtraces, so no handler is installed under them.
+//! make better backtraces, so crash signals get no handler under them.
 //!
 //! In a process that reports its own failures, the handler also stands in for the default action of
 //! SIGPIPE. That death is no crash, and is reported like an exit with an error.
@@ -54,7 +54,6 @@ unsafe extern "C" {
 #[unsafe(link_section = ".init_array")]
 static START: extern "C" fn() = start;
 
-/// Runs when the library is loaded, and installs the crash handler if backtraces are wanted.
 extern "C" fn start() {
     let is_wanted = variable(BACKTRACE).is_some() || exits::is_unsupervised();
     if !is_wanted || variable(DEBUG_SOCKET).is_some() {
@@ -71,9 +70,8 @@ extern "C" fn start() {
     }
 }
 
-/// Returns the address of this library's signal handler that writes a backtrace after a crash. The
-/// replacements of `sigaction` and `signal` recognize the handler by it, and show `SIG_DFL` to the
-/// program instead.
+/// The interposed `sigaction` and `signal` recognize the crash handler by this address, and show
+/// `SIG_DFL` to the program instead.
 pub(crate) fn handler() -> sighandler_t {
     on_crash as unsafe extern "C" fn(_, _, _) as sighandler_t
 }
@@ -95,8 +93,7 @@ fn watch(number: c_int) {
     }
 }
 
-/// Gives the kernel a handler for a signal. While the handler runs, all signals but SIGSEGV are
-/// blocked.
+/// While the handler runs, all signals but SIGSEGV are blocked.
 fn install(number: c_int, handler: sighandler_t) {
     // SAFETY: all zeros is a valid `sigaction`, and the handler is `SIG_DFL` or has the three
     // parameters that `SA_SIGINFO` requires.
@@ -110,8 +107,6 @@ fn install(number: c_int, handler: sighandler_t) {
     }
 }
 
-/// The crash handler: reports the crash, writes the backtrace, and raises the signal again with its
-/// default action.
 unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut c_void) {
     let first = CRASH.replace(number);
     // SAFETY: the kernel passes a valid `info` and `context`, and the only other pointer is to the
@@ -149,8 +144,8 @@ unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut
     }
 }
 
-/// Writes the backtrace of a crash. After a call through an invalid pointer the unwinder can only
-/// begin at the caller, so the saved registers are changed for the duration of the walk.
+/// After a call through an invalid pointer the unwinder can only begin at the caller, so the saved
+/// registers are changed for the duration of the walk.
 ///
 /// # Safety
 ///
@@ -178,16 +173,13 @@ unsafe fn write_from_caller(_: &siginfo_t, _: *mut c_void) {
     write();
 }
 
-/// The state of the walk over the stack frames of a crashed thread.
 struct Walk {
     file: c_int,
     /// The number of frames that have been written.
     frames: usize,
-    /// The code address of the current frame.
     address: u64,
 }
 
-/// Writes the calling thread's backtrace to the backtrace file.
 fn write() {
     let Some(file) = open_file() else {
         return;
@@ -201,7 +193,7 @@ fn write() {
     unsafe { _Unwind_Backtrace(visit_frame, (&raw mut walk).cast()) };
 }
 
-/// Opens the file for this process's backtrace. Returns `None` if nobody would read the backtrace.
+/// Returns `None` if nobody would read the backtrace.
 fn open_file() -> Option<c_int> {
     let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND | libc::O_CLOEXEC;
     if let Some(path) = variable(BACKTRACE) {
@@ -219,8 +211,6 @@ fn open_file() -> Option<c_int> {
     Some(open_in_cluster(any_run_dir()?, name.as_str(), flags))
 }
 
-/// Writes one frame of the backtrace, as a callback of the unwinder. Skips the frames of the crash
-/// handler itself.
 extern "C" fn visit_frame(context: *mut c_void, walk: *mut c_void) -> c_int {
     const CONTINUE: c_int = 0;
     const STOP: c_int = 4;
@@ -249,10 +239,9 @@ extern "C" fn visit_frame(context: *mut c_void, walk: *mut c_void) -> c_int {
     }
 }
 
-/// Writes one stack frame to the backtrace file, as an address within `object` and the path of
-/// `object`, if that program or library contains the frame's code. `walk` points to a `Walk`, which
-/// has the frame and the file. This is a callback of `dl_iterate_phdr`, and returns 1 to stop the
-/// search.
+/// Writes the current frame of `walk`, as an address within `object` and the path of `object`, if
+/// that program or library contains the frame's code. Returns 1 then, which stops
+/// `dl_iterate_phdr`.
 unsafe extern "C" fn write_if_inside(
     object: *mut libc::dl_phdr_info,
     _: usize,

@@ -22,8 +22,7 @@ use crate::support::text::Text;
 /// The most characters of a sanitizer's summary that fit into a report to the cluster.
 const LONGEST_LINE: usize = 180;
 
-/// Returns default options for AddressSanitizer, which otherwise refuses to start unless it is the
-/// first library.
+/// Without this option, AddressSanitizer refuses to start unless it is the first library.
 #[unsafe(no_mangle)]
 extern "C" fn __asan_default_options() -> *const c_char {
     c"verify_asan_link_order=0".as_ptr()
@@ -44,8 +43,7 @@ extern "C" fn __asan_on_error() {
     }
 }
 
-/// Records the summary line of a sanitizer's report, and then lets the sanitizer print it. A
-/// sanitizer calls this hook at the end of a report.
+/// A sanitizer calls this hook at the end of a report, to print the summary line.
 ///
 /// # Safety
 ///
@@ -64,21 +62,19 @@ unsafe extern "C" fn __sanitizer_report_error_summary(summary: *const c_char) {
     }
 }
 
-/// Records a report of UndefinedBehaviorSanitizer, which prints no summary line by default.
+/// UndefinedBehaviorSanitizer prints no summary line by default.
 #[unsafe(no_mangle)]
 extern "C" fn __ubsan_on_report() {
     record(c"UndefinedBehaviorSanitizer: runtime error");
 }
 
-/// Returns the address of `__sanitizer_set_death_callback`, or null if the process has no
-/// sanitizer.
+/// Returns null if the process has no sanitizer.
 pub(super) fn find_death_callback_setter() -> *mut c_void {
     let name = c"__sanitizer_set_death_callback";
     // SAFETY: `name` is a NUL-terminated string.
     unsafe { libc::dlsym(libc::RTLD_DEFAULT, name.as_ptr()) }
 }
 
-/// Records that a sanitizer is ending the process.
 extern "C" fn on_death() {
     record(c"a sanitizer has ended the process");
     // The sanitizer exits by a system call of its own, by default with this status.
@@ -89,8 +85,7 @@ extern "C" fn on_death() {
 #[unsafe(link_section = ".init_array")]
 static WATCH_DEATH: extern "C" fn() = watch_death;
 
-/// Asks the program's sanitizer, if there is one, to call [`on_death`] before it ends the process,
-/// so that the failure gets recorded. Runs when the library is loaded.
+/// Asks the program's sanitizer, if there is one, to call [`on_death`] before it ends the process.
 extern "C" fn watch_death() {
     if variable(SANITIZER_LOG).is_none() && !exits::is_unsupervised() {
         return;
@@ -105,9 +100,8 @@ extern "C" fn watch_death() {
     }
 }
 
-/// Appends a line to the sanitizer log, or else reports the line to the cluster. This makes direct
-/// system calls, because a sanitizer intercepts the C library's functions, and holds its locks
-/// during a report.
+/// This makes direct system calls, because a sanitizer intercepts the C library's functions, and
+/// holds its locks during a report.
 fn record(line: &CStr) {
     let Some(path) = variable(SANITIZER_LOG) else {
         let line = line.to_str().unwrap_or_default().trim_end();

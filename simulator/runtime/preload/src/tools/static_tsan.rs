@@ -19,17 +19,15 @@ use crate::locking::condvar::{
 use crate::processes::environment::object_of;
 use crate::time::clock::Clock;
 
-/// For each function for condition variables, the address of the C library's original and the
-/// address of this library's replacement.
+/// For each function, the addresses of the original and of this library's replacement.
 type Replacements = [(Option<usize>, usize); 4];
 
 #[used]
 #[unsafe(link_section = ".init_array")]
 static REDIRECT: extern "C" fn() = redirect;
 
-/// Makes a statically linked ThreadSanitizer call this library's `pthread_cond_*` functions instead
-/// of the C library's, by overwriting the addresses that it has stored. Runs at load time, and acts
-/// only in virtual time, if another definition of `pthread_cond_wait` precedes this library's.
+/// Acts only in virtual time, and only if another definition of `pthread_cond_wait` precedes this
+/// library's.
 extern "C" fn redirect() {
     // SAFETY: the name is a NUL-terminated string.
     let first = unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"pthread_cond_wait".as_ptr()) };
@@ -54,9 +52,8 @@ extern "C" fn redirect() {
     }
 }
 
-/// Scans the program's `.bss` for the addresses of the C library's `pthread_cond_*` functions, and
-/// overwrites them with this library's, as paired in `all`. This is a callback of
-/// `dl_iterate_phdr`, which stops after the first object, the program.
+/// Scans the program's `.bss` for the addresses of the originals, and overwrites them as paired in
+/// `all`. Stops `dl_iterate_phdr` after the first object, which is the program.
 unsafe extern "C" fn replace(object: *mut dl_phdr_info, _: usize, all: *mut c_void) -> c_int {
     // SAFETY: the dynamic linker passes a valid description, and the pointer from `redirect`. The
     // end of a writable segment is mapped, and no code of the program has run yet.

@@ -2,9 +2,6 @@
 //!
 //! An epoll descriptor can itself be polled. So the thread polls the epoll descriptor together with
 //! the simulator's socket, and then takes the events without blocking.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, epoll_event, sigset_t, timespec};
 

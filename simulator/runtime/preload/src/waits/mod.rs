@@ -3,7 +3,7 @@
 //! * `sleep`, `poll`, `select`, `epoll` and `sigtimedwait` make the timeouts of those functions and
 //!   their variants run in virtual time. `rare_waits` does so for less common functions.
 //! * `unannounced` wraps functions without a timeout, such as `waitpid`. They block in the kernel
-//!   as usual, but with a seeded schedule must wait for their turn to run before they return.
+//!   as usual, but with a seeded schedule must wait for a turn before they return.
 
 pub(crate) mod epoll;
 pub(crate) mod poll;

@@ -3,9 +3,6 @@
 //! The thread must wait for the simulator's socket as well as for the program's descriptors. It
 //! does so on a copy of the program's array, so the program sees neither the additional entry nor,
 //! after a signal, a changed array.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, c_short, nfds_t, pollfd, sigset_t, size_t, timespec};
 use quorate_preload_protocol::waits::{WaitKind, hint};
@@ -20,9 +17,8 @@ use crate::time::clock::{Clock, timespec_of};
 
 const _: () = assert!(size_of::<pollfd>() == size_of::<u64>());
 
-/// Acts on a [`hint`], a message that Quorate's client libraries send to this library by calling
-/// `poll` with no descriptors and a magic address as `fds`. Returns the result for that call, or
-/// `None` if it is an ordinary `poll`.
+/// Acts on a [`hint`] from Quorate's client libraries, and returns the result for their call of
+/// `poll`. Returns `None` for an ordinary `poll`.
 fn follow_hint(fds: *mut pollfd, timeout: c_int) -> Option<c_int> {
     match fds.addr() {
         // A dispatch lingers after `finalize`. A test cannot know that it would have to advance
@@ -80,14 +76,13 @@ unsafe fn poll_for(
 ) -> c_int {
     // SAFETY: the caller passes null or a valid signal mask.
     let wait = unsafe { poll_wait(clock, "poll", timeout, mask) };
-    // The wait alternates between `attempt`, which polls without blocking, and `block`. `list`
-    // names the descriptors, so that the simulator can watch them in the thread's place.
+    // With `list`, the simulator can watch the descriptors in the thread's place.
     let attempt = || {
         // SAFETY: the caller passes `count` initialized entries, as poll(2) requires.
         Some(unsafe { kernel_poll_raw(fds, count, Some(timespec_of(0)), wait.mask) })
             .filter(|ready| *ready != 0)
     };
-    // Poll a copy with the simulator's socket appended, and do not count that socket as ready.
+    // The simulator's socket does not count as one of the program's ready descriptors.
     let block = |socket, timeout| {
         // SAFETY: the copy has room for `count + 1` entries. `fds` has `count` entries, which the
         // kernel has just accepted in the attempt.
@@ -141,8 +136,6 @@ interpose! {
         is_valid.then(|| unsafe { poll(fds, count, timeout) })
     }
 
-    /// Replaces `ppoll` in programs that are compiled with `_FORTIFY_SOURCE`.
-    ///
     fn __ppoll_chk(
         fds: *mut pollfd, count: nfds_t, timeout: *const timespec, mask: *const sigset_t, size: size_t
     ) -> c_int {

@@ -4,9 +4,6 @@
 //! All of them wait in the same way. A closure `attempt` calls the C library's function with a
 //! real timeout that is short or has already expired. `timed_waits::wait` repeats the attempt until
 //! it has a result, or until the program's own timeout has passed in virtual time.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{
     c_char, c_int, c_uint, c_void, clockid_t, mqd_t, pthread_t, sembuf, size_t, ssize_t, timespec,
@@ -103,8 +100,7 @@ interpose! {
     }
 }
 
-// These functions fail with -1 and `errno`. `error_of` turns such a result into the error number
-// that an attempt must return, and `result_of` turns it back.
+// These functions fail with -1 and `errno`.
 interpose! {
     missing fail(libc::ENOSYS);
 
@@ -161,7 +157,6 @@ interpose! {
         set: c_int, operations: *mut sembuf, count: size_t, timeout: *const timespec
     ) -> c_int {
         let original = semtimedop::original()?;
-        // In real time, leave the call to the original.
         Clock::current()?;
         let has_nowait_flag = |index: usize| {
             // SAFETY: the program passes `count` operations, and `index` is less than `count`.
@@ -169,7 +164,7 @@ interpose! {
             c_int::from(flags) & libc::IPC_NOWAIT != 0
         };
         // An operation with `IPC_NOWAIT` fails with the same error as a timeout, so leave it to the
-        // original too.
+        // original.
         if (0..count).any(has_nowait_flag) {
             return None;
         }

@@ -3,9 +3,6 @@
 //! As in [`poll`](crate::waits::poll), the thread waits on copies of the program's sets, to which
 //! it adds the simulator's socket. The size of a copy depends on the highest descriptor, and not on
 //! `FD_SETSIZE`.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, c_short, fd_set, sigset_t, timespec, timeval};
 
@@ -25,8 +22,8 @@ const BITS: usize = u64::BITS as usize;
 /// The `poll` event that corresponds to each of the three sets of `select`.
 const POLL_EVENTS: [c_short; 3] = [libc::POLLIN, libc::POLLOUT, libc::POLLPRI];
 
-/// The program's three descriptor sets for `select`: for reading, writing and exceptions. Each set
-/// is null or has `words` 64-bit words.
+/// The program's sets for reading, writing and exceptions. Each set is null or has `words` 64-bit
+/// words.
 #[derive(Clone, Copy)]
 struct Sets {
     sets: [*mut fd_set; 3],
@@ -89,8 +86,6 @@ impl Sets {
         })
     }
 
-    /// Copies the results of `select` back into the program's sets.
-    ///
     /// # Safety
     ///
     /// The sets must be valid, and `copies` must be the result of [`copy_to`](Self::copy_to).
@@ -114,8 +109,8 @@ fn is_open(fd: usize) -> bool {
         && !is_private(fd as c_int)
 }
 
-/// Limits `count`, the `nfds` argument of `select`, to the number of bits that can safely be read
-/// from the program's `fd_set`s. Returns `None` if `count` is negative.
+/// Limits `count` to the number of bits that can safely be read from the program's `fd_set`s.
+/// Returns `None` if `count` is negative.
 ///
 /// Linux stops at the end of the process's descriptor table, so `select(getdtablesize(), ...)`
 /// works with an ordinary set. The descriptors that this library hides from the program may have
@@ -130,7 +125,6 @@ fn descriptor_limit(count: c_int) -> Option<usize> {
     Some(highest.map_or(libc::FD_SETSIZE, |fd| fd + 1))
 }
 
-/// Returns the size of the process's descriptor table, from `/proc`.
 fn table_size() -> Option<usize> {
     let path = c"/proc/self/status";
     let mut text = [0_u8; 512];
@@ -199,8 +193,7 @@ unsafe fn select_for(
     // SAFETY: the caller passes null or a valid signal mask.
     let wait = unsafe { poll_wait(clock, "select", timeout, mask) };
     let mut has_waited = false;
-    // The wait alternates between `attempt`, which selects without blocking, and `block`. The
-    // program's sets change only when the call is over, because later attempts need them.
+    // The program's sets change only when the call is over, because later attempts need them.
     let attempt = || {
         // SAFETY: the caller passes valid sets, and `copy` has `sets.words` words for each of them.
         let ready = scratch::with_words(3 * sets.words, |copy| unsafe {
@@ -220,8 +213,7 @@ unsafe fn select_for(
         ready.unwrap_or_else(|| Some(fail(libc::ENOMEM)))
     };
     let block = |socket: c_int, timeout| {
-        // Add the simulator's socket, if there is one, to the copy of the set for reading.
-        // Without a socket, which is then -1, the bit is 0 and changes nothing.
+        // Without a socket, `socket` is -1, so the bit is 0 and changes nothing.
         let (at, bit) = usize::try_from(socket).map_or((0, 0), |at| (at, 1_u64 << (at % BITS)));
         let highest = count.max(at + 1);
         let words = highest.div_ceil(BITS);

@@ -2,9 +2,6 @@
 //!
 //! The thread polls a signalfd for the same signals together with the simulator's socket, and then
 //! takes the signal without blocking.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::c_void;
 
@@ -26,7 +23,6 @@ interpose! {
     fn sigtimedwait(set: *const sigset_t, info: *mut siginfo_t, timeout: *const timespec) -> c_int {
         let clock = Clock::regained()?;
         let original = sigtimedwait::original()?;
-        // This calls the original, and adds the count of missed expirations to a timer's signal.
         // SAFETY: `set` and `info` are the program's arguments for `sigtimedwait`, and `timeout` is
         // null or a local value.
         let take_signal = |timeout: *const timespec| unsafe {
@@ -40,7 +36,6 @@ interpose! {
         let timeout_ns = unsafe { clock.timeout_at(timeout) }?;
         // SAFETY: the mask is null.
         let wait = unsafe { poll_wait(clock, "sigtimedwait", timeout_ns, std::ptr::null()) };
-        // The wait alternates between `attempt`, which takes a pending signal, and `block`.
         let attempt = || {
             let signal = take_signal(&timespec_of(0));
             (signal >= 0 || errno() != libc::EAGAIN).then_some(signal)
@@ -56,15 +51,13 @@ interpose! {
         };
         match wait.until(attempt, block) {
             Ok(signal) => Some(signal),
-            // `sigtimedwait` reports a timeout as `EAGAIN`.
             Err(libc::ETIMEDOUT) => Some(fail(libc::EAGAIN)),
             Err(error) => Some(fail(error)),
         }
     }
 }
 
-/// Closes the temporary signalfd on which this library's `sigtimedwait` waits for signals. This is
-/// a pthread cleanup handler, whose argument is the descriptor's number.
+/// A cleanup handler, whose argument is the number of the temporary signalfd.
 extern "C-unwind" fn close(descriptor: *mut c_void) {
     fd::close(descriptor as usize as c_int);
 }

@@ -1,7 +1,4 @@
 //! Interposes `sleep`, `nanosleep` and their variants, so that they sleep in virtual time.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, c_uint, clockid_t, timespec, useconds_t};
 use quorate_preload_protocol::waits::WaitKind;
@@ -17,9 +14,8 @@ pub(crate) fn sleep_until(clock: Clock, deadline: u64) -> c_int {
     sleep_in(Wait::new(clock, WaitKind::Parked, "sleep", deadline))
 }
 
-/// Sleeps until the virtual deadline of `wait` and returns 0, or returns `EINTR` after a signal
-/// handler. After many calls whose deadline has already passed, the thread yields or sleeps anyway,
-/// so that such a loop lets virtual time pass.
+/// After many calls whose deadline has already passed, the thread yields or sleeps anyway, so that
+/// such a loop lets virtual time pass.
 fn sleep_in(wait: Wait<'_>) -> c_int {
     if wait.clock.now() >= wait.deadline {
         busy_wait::count(wait.clock);

@@ -5,9 +5,6 @@
 //! announce their wait. With a seeded schedule, the simulator sees in `/proc` that the thread is
 //! blocked. When the kernel wakes the thread, the thread asks for a turn before it returns to the
 //! program.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::c_void;
 
@@ -23,9 +20,8 @@ use crate::support::errno::fail;
 use crate::support::interpose::interpose;
 use crate::time::{busy_wait, cpu_time};
 
-/// Calls `function`, which may block in the kernel, and returns its result. If the simulator runs
-/// threads one at a time, this waits for its permission to run both before and after the call,
-/// because other threads run while the call blocks.
+/// Calls `function`, which may block in the kernel. With a seeded schedule, makes sure that the
+/// thread has a turn both before and after the call.
 pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
     turns::regain();
     let result = function();
@@ -33,9 +29,9 @@ pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
     result
 }
 
-/// Returns whether this library must wrap `waitpid` and its variants. There are two reasons to do
-/// so. If the simulator runs threads one at a time, the caller must afterwards wait for permission
-/// to continue. If Quorate has started the program, a child's crash must be reported.
+/// Returns whether this library must wrap `waitpid` and its variants. With a seeded schedule, the
+/// caller must afterwards wait for a turn. If Quorate has started the program, a child's crash must
+/// be reported.
 fn is_watched() -> bool {
     turns::are_enabled() || FIRST_PROCESS.get().is_some()
 }
@@ -43,9 +39,7 @@ fn is_watched() -> bool {
 /// The result of a function that the C library lacks, which becomes 0 or a null pointer.
 const MISSING: usize = 0;
 
-/// Defines replacements for functions that block without a timeout, such as `pthread_join`. If the
-/// simulator runs threads one at a time, each waits for permission to run before and after the
-/// original, through [`call`].
+/// Interposes functions that need nothing but [`call`] around their originals.
 macro_rules! interpose_unannounced {
     ($($name:ident($($argument:ident: $type:ty),*) -> $result:ty;)*) => {
         interpose! {

@@ -27,21 +27,21 @@ use crate::node_environments::DEBUGGER_SOCKET;
 use crate::output::Console;
 use crate::supervisor::{Program, Spec, Supervisor};
 
-/// The values of `--debug` and `--debugger`: which program to debug, when, and with which debugger.
+/// The values of `--debug` and `--debugger`.
 #[derive(Clone, Debug)]
 pub struct Debugging {
     pub node: NodeId,
     /// Selects the process to debug, by the name of its program or of its executable.
     pub name: Option<String>,
-    /// The moment to debug: the debugger attaches just before virtual time reaches this value.
+    /// The debugger attaches just before virtual time reaches this value.
     pub at: Duration,
     /// The debugger and its arguments.
     pub command: Vec<String>,
 }
 
 impl Debugging {
-    /// Checks the values of `--debug` and `--debugger`. Fails if none of `programs` runs on the
-    /// chosen node, or if the debugger's executable is not found.
+    /// Fails if none of `programs` runs on the chosen node, or if the debugger's executable is not
+    /// found.
     pub fn validate(&self, programs: &[Spec]) -> anyhow::Result<()> {
         if !programs.iter().any(|spec| spec.node == self.node) {
             bail!("--debug: node {} has no program", self.node);
@@ -57,9 +57,8 @@ impl Debugging {
         Ok(())
     }
 
-    /// Returns the oldest process that matches `--debug` and passes the filter `is_eligible`, which
-    /// gets a program and the id of one of its processes. A name in `--debug` is tried as the name
-    /// of a program, and then as the name of an executable.
+    /// Returns the oldest process that matches `--debug` and passes `is_eligible`. A name in
+    /// `--debug` is tried as the name of a program, and then as the name of an executable.
     fn choose(
         &self,
         programs: &Supervisor<'_>,
@@ -81,7 +80,7 @@ impl Debugging {
                 None => fs::read_link(format!("/proc/{id}/exe"))
                     .is_ok_and(|file| self.name.iter().any(|name| file.ends_with(name))),
             };
-            // List the program's processes without the launcher, which comes first.
+            // The launcher comes first in the list.
             let launcher = program.process()?;
             let mut processes = with_descendants([launcher]).into_iter().skip(1);
             processes.find(|&id| is_eligible(program, id) && is_alive(id) && is_wanted(id))
@@ -89,10 +88,8 @@ impl Debugging {
     }
 }
 
-/// Returns whether `--debug` should consider this process, rather than skip it as a shell or a tool
-/// that only prepares the real program. A process qualifies if it has loaded a client library of
-/// corosync, or if its executable is neither `quorate` nor in `/bin`, `/sbin`, `/usr/bin` or
-/// `/usr/sbin`.
+/// Returns false for a shell or a tool that only prepares the real program. A system tool or
+/// `quorate` itself qualifies only if it has loaded a client library of corosync.
 fn is_worth_debugging(process: u32) -> bool {
     let Ok(file) = fs::read_link(format!("/proc/{process}/exe")) else {
         return false;
@@ -108,25 +105,21 @@ fn is_alive(process: u32) -> bool {
     !process::name(process).is_empty() && !is_zombie(process)
 }
 
-/// Says how far the debugger has come in attaching to a program.
 #[derive(Debug)]
 enum AttachState {
     /// The virtual time at which the debugger attaches has not come.
     Early,
-    /// The run has just reached the virtual time given in `--debug`, and looks for a running
-    /// process to attach the debugger to. Unlike in `Seeking`, which follows, a running process
+    /// The time of `--debug` has just come. Unlike in `Seeking`, which follows, a running process
     /// qualifies even if it has not connected to corosync.
     Due,
     /// The debugger will take the next suitable process that starts or connects to corosync.
     Seeking,
-    /// `process` has been chosen for debugging, but the debugger has not attached to it yet. If the
-    /// process has just started, the preload library holds it until the socket `_connection` is
-    /// closed.
+    /// `process` has been chosen, but the debugger has not attached yet. If the process has just
+    /// started, the preload library holds it until `_connection` is closed.
     Offered {
         process: u32,
         _connection: Option<UnixStream>,
     },
-    /// The debugger is tracing the process with this id.
     Attached(u32),
     /// The run is over, and its result is held back until the user ends the debugger.
     Over,
@@ -143,14 +136,12 @@ pub(crate) struct Debugger<'a> {
     listener: UnixListener,
     session: Option<Session>,
     state: AttachState,
-    /// The processes to which the debugger has already attached.
     traced: BTreeSet<u32>,
 }
 
 impl<'a> Debugger<'a> {
-    /// Prepares for `--debug` without starting the debugger yet: listens on a socket to which each
-    /// new process of the node connects, and at which it waits until it may run. Must be called
-    /// before the programs start.
+    /// Listens on the socket at which each new process of the node waits, but does not start the
+    /// debugger yet. Must be called before the programs start.
     pub(crate) fn new(
         wanted: &'a Debugging,
         testbed: &Testbed<'_>,
@@ -324,15 +315,13 @@ impl<'a> Debugger<'a> {
         Ok(())
     }
 
-    /// Ends the debugger, and lets the programs run without one.
     pub(crate) fn end(&mut self) {
         self.session = None;
         self.state = AttachState::Exited;
     }
 
-    /// Prints the last message of `--debug` at the end of a run. If a debugger is running, it says
-    /// that the result follows when the debugger ends. If none was ever started, it warns why: the
-    /// run has ended too early, or no process has matched.
+    /// Prints the last message of `--debug` at the end of a run. If a debugger is running, the
+    /// result is held back until it ends.
     pub(crate) fn conclude(&mut self, now: Duration) -> io::Result<()> {
         let Debugging { node, name, at, .. } = self.wanted;
         let message = match (&self.session, &self.state, name) {

@@ -19,7 +19,7 @@ const PLACEHOLDER: &str = "{}";
 /// The time that the debugger gets from SIGTERM to SIGKILL.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A running debugger. Dropping this value ends the debugger.
+/// Dropping this value ends the debugger.
 #[derive(Debug)]
 pub(super) struct Session {
     child: Child,
@@ -29,8 +29,7 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// Starts a debugger that attaches to a process. The scripts for gdb are written to
-    /// `directory`.
+    /// The scripts for gdb are written to `directory`.
     pub(super) fn start(command: &[String], process: u32, directory: &Path) -> io::Result<Self> {
         let id = process.to_string();
         let mut words = Vec::from_iter(
@@ -64,9 +63,9 @@ impl Session {
         Ok(self.child.try_wait()?.is_some())
     }
 
-    /// Writes a gdb command to a file that gdb executes before the user's next `continue`. For
-    /// example, `attach 4711` makes gdb follow a program that has been restarted. Returns false,
-    /// and does nothing, if the debugger is not gdb.
+    /// Leaves a command that gdb executes before the user's next `continue`. For example,
+    /// `attach 4711` makes gdb follow a program that has been restarted. Returns false, and does
+    /// nothing, if the debugger is not gdb.
     pub(super) fn prepare(&self, command: &str) -> io::Result<bool> {
         let Some(next) = &self.next else {
             return Ok(false);
@@ -77,8 +76,7 @@ impl Session {
         fs::rename(new, next).map(|()| true)
     }
 
-    /// Removes the file with the command, such as `attach 4711`, that gdb would run before the
-    /// user's next `continue`. Call this once gdb has attached.
+    /// Removes the command that `prepare` has left. Call this once gdb has attached.
     pub(super) fn withdraw(&self) {
         self.next
             .iter()

@@ -5,9 +5,8 @@ use std::ffi::{OsStr, OsString};
 use std::io::{self, Read, Write};
 use std::os::unix::ffi::OsStrExt as _;
 
-/// A command for a launcher (`quorate launch`) to run: a program with its arguments and its
-/// additional environment variables. Sending jobs to a running launcher saves starting a new one
-/// for each check of a property.
+/// A command for a launcher to run. Sending jobs to a running launcher saves starting a new one for
+/// each check of a property.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Job {
     /// The additional environment variables, each as NAME=VALUE.

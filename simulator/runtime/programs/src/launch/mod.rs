@@ -53,18 +53,18 @@ use reports::{Pipe, Report};
 /// The default time that a program gets to stop, between SIGTERM and SIGKILL.
 pub(crate) const TERMINATION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The signal that makes `quorate launch` kill all processes of its program at once.
+/// The signal that makes a launcher kill all processes of its program at once.
 pub const KILL: Signal = Signal::SIGALRM;
 
-/// The signal that makes `quorate launch` terminate all processes of its program. The launcher
-/// accepts this signal only from its parent.
+/// The signal that makes a launcher terminate all processes of its program. The launcher accepts
+/// this signal only from its parent.
 pub(crate) const END: Signal = Signal::SIGURG;
 
 /// The path of the running `quorate` executable, which works even if its file has been replaced.
 pub const SELF: &str = "/proc/self/exe";
 
-/// The parent process id that `quorate launch` expects when it runs in a node's own PID namespace.
-/// Its parent is outside that namespace, so getppid(2) returns 0.
+/// The parent of a launcher on a private node is outside the node's PID namespace, so getppid(2)
+/// returns 0.
 const PARENT_OF_PRIVATE_NODE: u32 = 0;
 
 /// The name of the hidden subcommand that starts every program.
@@ -132,7 +132,8 @@ pub enum Leftovers {
     Leave,
 }
 
-/// Returns the command line that runs a program under `quorate launch`, as a child of this process.
+/// Returns the command line that runs a program under a launcher, which must be a child of this
+/// process.
 pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]) -> Vec<OsString> {
     let mut line: Vec<OsString> = vec![SELF.into(), LAUNCH.into()];
     // The launcher compares `--parent` with getppid(2) to notice that this process has died.
@@ -171,7 +172,6 @@ pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]
     line
 }
 
-/// Returns a `Command` that runs a program under `quorate launch`, as a child of this process.
 pub fn command(options: Options, variables: &[Variable], words: &[OsString]) -> Command {
     let line = command_line(options, variables, words);
     let mut command = Command::new(&line[0]);
@@ -179,13 +179,12 @@ pub fn command(options: Options, variables: &[Variable], words: &[OsString]) -> 
     command
 }
 
-/// The exit status of `quorate launch` if it has no status of its program to pass on, because the
-/// program was not started or could not be killed. env(1) uses the same number.
+/// The exit status of a launcher that has no status of its program to pass on, because the program
+/// was not started or could not be killed. env(1) uses the same number.
 const NOT_RUNNABLE: u8 = 126;
 
-/// Implements `quorate launch`: runs the program in `arguments`, ends the processes that it leaves
-/// behind, and returns its exit status as a shell shows it. With `--confine`, the caller must
-/// already have cut this process off from the machine's own corosync.
+/// Implements `quorate launch`, and returns the program's exit status as a shell shows it. With
+/// `--confine`, the caller must already have cut this process off from the machine's own corosync.
 pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
     // If the kernel refuses the death signal, the program still ends with its run unless that is
     // killed.
@@ -244,9 +243,9 @@ pub fn code(status: ExitStatus) -> i32 {
     status.code().or(signal).unwrap_or(1)
 }
 
-/// Returns the signals that a launcher (`quorate launch`) reads from a descriptor: SIGCHLD,
-/// [`KILL`], and the signals that it forwards to its program. Those include an ignored SIGHUP, for
-/// which the program may have installed a handler.
+/// Returns the signals that a launcher reads from a descriptor: SIGCHLD, [`KILL`], and the signals
+/// that it forwards to its program. Those include an ignored SIGHUP, for which the program may have
+/// installed a handler.
 pub(crate) fn supervised() -> SigSet {
     use Signal::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
     SIGCHLD | KILL | SIGHUP | SIGINT | SIGQUIT | SIGTERM | SIGUSR1 | SIGUSR2
@@ -298,8 +297,6 @@ fn run(
     };
     let first_process = program.as_raw() as u32;
     let signal_fd = SignalFd::new(&signals)?;
-    // Each pass below reaps the children that have exited, terminates the remaining children if the
-    // program is ending, and then waits for a signal.
     let mut first_code = None;
     let mut is_ending = false;
     let mut is_interrupted = false;
@@ -420,17 +417,13 @@ fn report_new_clients(clients: &mut BTreeSet<u32>, report: &dyn Fn(Report)) {
     }
 }
 
-/// Tracks how far a launcher has come in ending the processes that its program has left behind:
-/// first with SIGTERM, and after a timeout with SIGKILL.
+/// How far a launcher has come in ending the processes that its program has left behind.
 #[derive(Default)]
 struct Remaining {
-    /// The ids of the processes, left behind by the program, to which `quorate launch` has sent
-    /// SIGTERM. It is `None` until `quorate launch` begins to end those processes.
+    /// The processes that have received SIGTERM, or `None` before the first call of `terminate`.
     terminated: Option<Vec<u32>>,
-    /// The seconds after which the launcher's alarm(2) makes it kill the processes that have
-    /// ignored SIGTERM.
+    /// The seconds to which `terminate` has set the alarm for SIGKILL.
     seconds: u32,
-    /// Whether `quorate launch` has sent SIGKILL to the processes that its program has left behind.
     killed: bool,
 }
 
@@ -459,7 +452,6 @@ impl Remaining {
         }
     }
 
-    /// Sends SIGKILL to all descendants of the launcher.
     fn kill(&mut self) {
         if !self.killed {
             self.killed = true;

@@ -1,4 +1,4 @@
-//! Tells the supervisor about the children of each launcher (`quorate launch`).
+//! Tells the supervisor about the children of each launcher.
 //!
 //! Only a launcher gets the exit status of a daemon, and only the supervisor knows whether that
 //! status is a failure. So the launchers of a run write lines of JSON to one named pipe, which
@@ -12,12 +12,10 @@ use std::path::Path;
 use nix::fcntl::OFlag;
 use nix::sys::stat::Mode;
 
-/// What a launcher (`quorate launch`) tells the supervisor about one of its children, so that the
-/// supervisor can decide whether the program has ended or failed. Process ids are those of the
-/// launcher's PID namespace.
+/// Process ids are those of the launcher's PID namespace.
 #[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum Report {
-    /// The program's first process, which the launcher has started, has ended with this status.
+    /// The program's first process has ended with this status.
     First { code: i32 },
     /// An orphan that the launcher has adopted has ended with this status.
     Orphan { process: u32, code: i32 },
@@ -25,8 +23,6 @@ pub(crate) enum Report {
     Client { process: u32 },
 }
 
-/// The named pipe through which each `quorate launch`, the parent process of a program, tells the
-/// run how the program's processes have exited and which of them use corosync.
 #[derive(Debug)]
 pub(crate) struct Pipe(pub(crate) File);
 
@@ -47,15 +43,14 @@ impl Pipe {
         options.open(path).map(Self)
     }
 
-    /// Writes a report about the program with this index. The line is written in one call, so that
-    /// the lines of several launchers do not mix.
+    /// `program` is the program's index. The line is written in one call, so that the lines of
+    /// several launchers do not mix.
     pub(super) fn send(&self, program: usize, report: Report) -> io::Result<()> {
         let line = serde_json::to_string(&(program, report))? + "\n";
         (&self.0).write_all(line.as_bytes())
     }
 
-    /// Reads what the programs' parents (`quorate launch`) have written to the pipe since the last
-    /// call, such as that a process has exited. Each report comes with the index of its program.
+    /// Returns the reports since the last call, each with the index of its program.
     pub(crate) fn take(&self) -> Vec<(usize, Report)> {
         let lines = BufReader::new(&self.0).lines().map_while(Result::ok);
         lines

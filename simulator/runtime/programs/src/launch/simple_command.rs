@@ -21,8 +21,8 @@ const OWN_VARIABLES: &str = "QUORATE_";
 const BUILT_IN: &str = "alias bg cd command echo false fc fg getopts hash jobs kill printf pwd read test time true type \
                         ulimit umask unalias wait";
 
-/// Splits a shell command into a program and its arguments, so that it can run without a shell.
-/// `variable` looks up an environment variable. Returns `None` if the command may need a shell.
+/// Splits a shell command into a program and its arguments. `variable` looks up an environment
+/// variable. Returns `None` if the command may need a shell.
 pub(super) fn words<'a>(
     command: &str,
     variable: impl Fn(&str) -> Option<&'a OsStr>,

@@ -17,15 +17,14 @@ use crate::not_preloaded::NotPreloaded;
 use quorate_spawn::environment::{RUN_DIR, find_program};
 use quorate_spawn::libraries::{SEARCH_PATH, yield_to_run_path};
 
-/// The signal mask and the process group with which a launcher starts its program.
 #[derive(Clone, Copy)]
 pub(super) struct Attrs {
-    /// The signals that are blocked when the program starts. It leaves out those that the launcher
-    /// blocks for its own use.
+    /// The program's signal mask, which leaves out the signals that the launcher blocks for its own
+    /// use.
     pub(super) mask: SigSet,
-    /// Whether `quorate launch` calls setsid(2) between forking and executing its program. The
-    /// program stays in the old process group, and `quorate launch` survives a SIGKILL to that
-    /// group. It must leave before the program can start a daemon. A mere new group would not do:
+    /// Whether the launcher calls setsid(2) between forking and executing its program. The program
+    /// stays in the old process group, and the launcher survives a SIGKILL to that group. The
+    /// launcher must leave before the program can start a daemon. A mere new group would not do:
     /// that could change whether the old group is orphaned, and so cause a SIGHUP.
     pub(super) leaves_group: bool,
 }
@@ -58,7 +57,6 @@ impl Environment {
     }
 }
 
-/// Joins the name and the value of an environment variable to NAME=VALUE.
 fn assignment(name: impl AsRef<OsStr>, value: impl AsRef<OsStr>) -> OsString {
     [name.as_ref(), value.as_ref()].join(OsStr::new("="))
 }

@@ -5,14 +5,11 @@ use std::time::Duration;
 
 use quorate_event_loop::Testbed;
 
-/// The shortest virtual time by which the shell command of a check is postponed while threads of
-/// the programs are waiting to run. The interval grows with the time that the command has already
-/// waited.
+/// The shortest virtual time by which a check is postponed. The interval grows with the time that
+/// the check has already waited.
 const FIRST_INTERVAL: Duration = Duration::from_micros(100);
 
-/// Postpones the shell command of a step's `check` or of a property while threads of the programs
-/// are waiting to run, so that the command does not see a half-finished reaction. The scheduler
-/// limits the delay.
+/// Postpones the command of a step's `check` or of a property. The scheduler limits the delay.
 #[derive(Debug, Default)]
 pub(super) struct CheckDelay {
     /// The virtual time at which the postponed check became due.
@@ -20,9 +17,7 @@ pub(super) struct CheckDelay {
 }
 
 impl CheckDelay {
-    /// Decides whether the shell command of a check has to wait, because threads of the programs
-    /// have been woken and have not run yet. Returns the virtual time at which to ask again, or
-    /// `None` if the command can start now.
+    /// Returns the virtual time at which to ask again, or `None` if the command can start now.
     pub(super) fn postpone(&mut self, testbed: &mut Testbed<'_>) -> Option<Duration> {
         let now = testbed.now();
         let due = *self.due_since.get_or_insert(now);

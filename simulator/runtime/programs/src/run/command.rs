@@ -1,8 +1,7 @@
 //! Runs a shell command that examines what programs have done: a `check` or a property.
 //!
-//! Each command runs under a launcher (`quorate launch`). Properties run very often, so their
-//! launcher is *reused*: it sends each exit status through a socket, and then waits there for the
-//! next command.
+//! Each command runs under a launcher. Properties run very often, so their launcher is *reused*: it
+//! sends each exit status through a socket, and then waits there for the next command.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -23,15 +22,14 @@ use crate::node_environments::{NodeEnvironments, Role, Start};
 use crate::output::MAX_REPORTED;
 use crate::tail::Tail;
 
-/// The most times that the command of a check or a property is started again after a power cut of
-/// its node has killed it. The number is limited, because the command itself may cause the power
-/// cut.
+/// The most times that a command is started again after a power cut of its node has killed it. The
+/// number is limited, because the command itself may cause the power cut.
 const REPETITIONS: u32 = 3;
 
-/// The environment variable that marks the processes of checks and properties.
+/// The environment variable that marks the processes of checks and properties, so that they are not
+/// taken for programs under test.
 const CHECK: &str = "QUORATE_CHECK";
 
-/// Returns whether a process belongs to the command of a check or a property.
 pub(crate) fn is_check(process: u32) -> bool {
     quorate_schedule::process::variable(process, CHECK).is_some()
 }
@@ -40,9 +38,6 @@ fn shell_words(command: &str) -> [OsString; 3] {
     ["sh", "-c", command].map(Into::into)
 }
 
-/// Returns the settings for starting the command line `words` on `node` as a test of the programs'
-/// state, such as a step's `check` or an `invariant`. They set `QUORATE_CHECK` in its environment,
-/// so that its processes are not taken for programs under test.
 fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> Start<'a> {
     Start {
         options: launch::Options::default(),
@@ -58,25 +53,21 @@ fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> S
     }
 }
 
-/// The shell command of a check or a property, from its start until its result has been read.
-/// Dropping this value kills the command.
+/// A command, from its start until its result has been read. Dropping this value kills the command.
 #[derive(Debug)]
 pub(super) struct RunningCommand {
     node: NodeId,
     command: String,
-    /// How many times the command has been started again because its node has lost power.
     repetitions: u32,
     child: Child,
     output: File,
-    /// The socket to a reusable `quorate launch`, which receives commands and sends back their exit
-    /// statuses.
+    /// The socket to a reusable launcher.
     socket: Option<UnixStream>,
     /// The exit status that a reusable launcher has sent for the command.
     status: Option<u8>,
 }
 
 impl RunningCommand {
-    /// Runs a shell command on a node.
     pub(super) fn start(
         environments: &mut NodeEnvironments,
         testbed: &mut Testbed<'_>,
@@ -86,9 +77,8 @@ impl RunningCommand {
         Self::launch(environments, testbed, node, command, None)
     }
 
-    /// Starts a shell command on a node, under a parent process (`quorate launch`) that stays alive
-    /// to [run later commands](Self::reuse). That parent sends the exit status on a socket, so call
-    /// [`Self::receive`] whenever the event loop reports a readable descriptor.
+    /// Starts a command under a launcher that stays alive to [run later commands](Self::reuse).
+    /// Call [`Self::receive`] whenever the event loop reports a readable descriptor.
     pub(super) fn start_repeatable(
         environments: &mut NodeEnvironments,
         testbed: &mut Testbed<'_>,
@@ -134,8 +124,7 @@ impl RunningCommand {
         })
     }
 
-    /// Starts the shell command `command` in place of this finished one, under the same parent
-    /// process (`quorate launch`). That saves starting a new parent. Returns `None` if the parent
+    /// Starts `command` under the launcher of this finished command. Returns `None` if the launcher
     /// cannot be reused, in which case `command` has not been started.
     pub(super) fn reuse(
         mut self,
@@ -176,8 +165,8 @@ impl RunningCommand {
         self.status.is_none().then(|| self.child.id())
     }
 
-    /// Returns the exit status and the output of the shell command, or `None` until it has ended. A
-    /// command that a power cut of its node has killed is started again, up to `REPETITIONS` times.
+    /// Returns `None` until the command has ended. A command that a power cut has killed is started
+    /// again, up to `REPETITIONS` times.
     pub(super) fn result(
         &mut self,
         environments: &mut NodeEnvironments,
@@ -190,7 +179,7 @@ impl RunningCommand {
         let Some(status) = self.child.try_wait()? else {
             return Ok(None);
         };
-        // `quorate launch` exits with the status of the command, unless it is killed with the node.
+        // The launcher exits with the status of the command, unless it is killed with the node.
         let lost_power = status.signal().is_some() && environments.is_private(self.node);
         if lost_power && self.repetitions < REPETITIONS {
             let repetitions = self.repetitions + 1;
@@ -201,9 +190,9 @@ impl RunningCommand {
         self.result_with(code(status))
     }
 
-    /// Limits the space that the shell command's output file takes, by punching a hole over all but
-    /// its last `MAX_REPORTED` bytes. Returns the size of the hole. The output goes to a file,
-    /// because a full pipe would block the command and let virtual time pass.
+    /// Punches a hole over all but the last `MAX_REPORTED` bytes of the output, and returns the
+    /// size of the hole. The output goes to a file, because a full pipe would block the command and
+    /// let virtual time pass.
     pub(super) fn trim_output(&self) -> io::Result<u64> {
         let cut = self
             .output

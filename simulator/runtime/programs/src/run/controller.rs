@@ -31,18 +31,15 @@ use crate::supervisor::{Program, Supervisor, usage};
 
 type Result<T> = std::result::Result<T, DriverError>;
 
-/// The real time for which the event loop lets a property's shell command run before it checks in
-/// `/proc` whether the command's threads are asleep, because that check costs as much as running
-/// the command. The wait ends early if the command calls corosync, sleeps or exits. The stored
-/// output of commands is trimmed at the same interval.
+/// The real time for which the event loop lets a property's command run before it checks in `/proc`
+/// whether the command's threads are asleep, because that check costs as much as running the
+/// command. The wait ends early if the command calls corosync, sleeps or exits. The stored output
+/// of commands is trimmed at the same interval.
 const COMMAND_TIME: Duration = Duration::from_millis(20);
 
 /// The interval at which the run checks whether the debugger still holds the program.
 const DEBUGGER_POLL: Duration = Duration::from_millis(3);
 
-/// The state of one `quorate run`: its phase, its programs, the commands that test them, and its
-/// timeout. The event loop calls it in every iteration, to start and signal programs and to ask
-/// whether the run is over.
 pub(super) struct Run<'a, 'b> {
     scenario: &'a Scenario,
     pub(super) options: &'b RunOptions,
@@ -51,8 +48,7 @@ pub(super) struct Run<'a, 'b> {
     signals: &'b SignalFd,
     console: &'b dyn Console,
     phase: Phase,
-    /// Decides when each program gets SIGTERM and SIGKILL at the end of the run. It is `None` until
-    /// the run begins to end its programs.
+    /// This is `None` until the run begins to end its programs.
     termination: Option<Termination>,
     /// The running command of a step's `check`.
     command: Option<RunningCommand>,
@@ -64,8 +60,7 @@ pub(super) struct Run<'a, 'b> {
     /// The messages that the run has printed for the user, such as that a program waits in real
     /// time.
     pub(super) notices: Vec<String>,
-    /// The operations by which the run has undone the scenario's faults after the last step, such
-    /// as healing a partition, with their virtual times.
+    /// The repairs that the run has made, with their virtual times.
     pub(super) repairs: Vec<(Duration, Operation)>,
     deadline: Option<Deadline>,
     /// If `--timeout` has expired, the explanation of what the run was waiting for.
@@ -140,8 +135,7 @@ impl Programs for Run<'_, '_> {
             timeouts.push(COMMAND_TIME);
         }
         if let Some(termination) = &mut self.termination {
-            // While the programs are being ended, send the next SIGTERM early unless the run has to
-            // be deterministic, and kill the programs whose time to stop is over.
+            // Send the next SIGTERM early unless the run has to be deterministic.
             let is_cut_short = self.timed_out.is_some() || self.interrupt.is_some();
             let is_overdue = self.deadline.as_ref().is_some_and(Deadline::has_passed);
             if is_cut_short || !self.scenario.schedule.is_seeded() {
@@ -225,7 +219,6 @@ impl<'a, 'b> Run<'a, 'b> {
     ) -> Self {
         let scenario = testbed.state.scenario;
         let console = programs.output.borrow().console;
-        // A run begins at the scenario's steps, with no command running and nothing to report.
         Self {
             scenario,
             options,
@@ -252,9 +245,8 @@ impl<'a, 'b> Run<'a, 'b> {
         }
     }
 
-    /// Runs the event loop until the run is ready for its next stage, for example because the main
-    /// program has ended or the scenario is over. Returns that stage, which the caller passes to
-    /// `enter`.
+    /// Runs the event loop to the end of the current phase. Returns the next phase, which the
+    /// caller passes to `enter`.
     pub(super) fn finish_phase(&mut self, event_loop: &mut EventLoop<'_>) -> Result<Phase> {
         event_loop.run(self)?;
         let next = self.next_phase(Moment::Pass, &event_loop.testbed);
@@ -265,7 +257,6 @@ impl<'a, 'b> Run<'a, 'b> {
         self.phase.next(moment, &self.facts(testbed))
     }
 
-    /// Collects what [`Phase::next`] needs to know about the state of the run.
     fn facts(&self, testbed: &Testbed<'_>) -> Facts {
         Facts {
             // The exit of the main program ends the run, unless a step has caused it and the run
@@ -275,7 +266,6 @@ impl<'a, 'b> Run<'a, 'b> {
                 Some(main) if !self.may_return(main) => MainProgram::Ended,
                 _ => MainProgram::Absent,
             },
-            // A run without any programs differs from one whose programs have all ended.
             programs: match self.programs.iter().next() {
                 None => AllPrograms::None,
                 Some(_) if self.programs.have_ended() => AllPrograms::Ended,
@@ -287,7 +277,6 @@ impl<'a, 'b> Run<'a, 'b> {
                 _ if testbed.scheduler().can_skip() => Steps::InVirtualTime,
                 _ => Steps::InRealTime,
             },
-            // `progress` and `eventually` are either done, being tried, or not yet begun.
             goals: match self.properties.awaited() {
                 None => Goals::Met,
                 Some(_) if self.properties.is_unmet() => Goals::Unmet,
@@ -298,7 +287,6 @@ impl<'a, 'b> Run<'a, 'b> {
             stops_at_end: self.options.stops_at_end,
             is_examining: self.properties.is_busy(),
             awaits_restart: self.programs.iter().any(Program::awaits_restart_after_step),
-            // The three reasons to cut the run short.
             is_abandoned: self.is_abandoned(),
             has_timed_out: self.timed_out.is_some(),
             is_interrupted: self
@@ -308,8 +296,8 @@ impl<'a, 'b> Run<'a, 'b> {
         }
     }
 
-    /// Moves the run to `phase`, and takes the first actions that this requires, such as undoing
-    /// the scenario's faults before `progress` is tried, or beginning to end the programs.
+    /// Moves the run to `phase`, and takes the first actions that this requires, such as the
+    /// repairs before a goal.
     pub(super) fn enter(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<()> {
         let before = std::mem::replace(&mut self.phase, phase);
         match phase.part() {
@@ -339,10 +327,10 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(())
     }
 
-    /// Moves the run on to `phase`; call this when the programs have finished reacting. If the run
-    /// is ending its programs, the next process gets SIGTERM. If the run would end while a program
-    /// may be about to fence a node, the phase stays as it is, and the programs get more time.
-    /// Returns whether anything was done.
+    /// Moves the run on to `phase` once the programs have settled. If the run is ending its
+    /// programs, the next process gets SIGTERM. If the run would end while a program may be about
+    /// to fence, the phase stays as it is, and the programs get more time. Returns whether anything
+    /// was done.
     fn proceed(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<bool> {
         testbed.state.player.end_steps();
         if matches!(phase.part(), Part::Concluding | Part::Terminating)
@@ -360,9 +348,9 @@ impl<'a, 'b> Run<'a, 'b> {
     }
 
     /// Returns whether the end of the run should be put off, because a program may be about to
-    /// fence (power off) another node. A program that sleeps before fencing can look faulty, for
-    /// example by not reading its events. So this is true if the scenario relies on fencing and a
-    /// program seems to misuse corosync. The run grants the extra time only once.
+    /// fence another node. A program that sleeps before fencing can look faulty, for example by not
+    /// reading its events. So this is true if the scenario relies on fencing and a program seems to
+    /// misuse corosync. The run grants the extra time only once.
     fn may_be_fencing(&self, testbed: &mut Testbed<'_>) -> bool {
         self.scenario.relies_on_fencing
             && !testbed.state.is_fencing_awaited
@@ -371,9 +359,9 @@ impl<'a, 'b> Run<'a, 'b> {
     }
 
     /// Returns whether the run should end at once, without the rest of its scenario. That is so if
-    /// a program could not be executed, or an `invariant`, `progress` or `eventually` command has
-    /// failed, because the rest would only show the consequences. It is also so once `progress` has
-    /// succeeded, if `quorate search` has asked to skip `eventually`.
+    /// a program could not be executed, or a property has failed, because the rest would only show
+    /// the consequences. It is also so once `progress` has succeeded, if `quorate search` has asked
+    /// to skip `eventually`.
     pub(super) fn is_abandoned(&self) -> bool {
         self.properties.ends_run() || self.programs.has_failed_to_start()
     }
@@ -412,7 +400,7 @@ impl<'a, 'b> Run<'a, 'b> {
 
     /// Runs the scenario's remaining steps back to back, without letting programs react in between,
     /// as after the main program has ended. Returns when the run can move to its next phase, or has
-    /// to wait for a shell command or for real time. `--timeout` is checked only at such waits.
+    /// to wait for a command or for real time. `--timeout` is checked only at such waits.
     fn force_steps(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
         while self.interrupt.is_none() && !self.is_abandoned() {
             self.collect_command(testbed)?;
@@ -442,9 +430,9 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(())
     }
 
-    /// Returns whether the scenario itself may have kept the programs from fencing (powering off) a
-    /// node in a split cluster, so that they are not to blame. That is so if its steps have ended
-    /// or stopped a program, or have enabled a `[[fault]]` that was disabled at the start.
+    /// Returns whether the scenario itself may have kept the programs from fencing a node in a
+    /// split cluster, so that they are not to blame. That is so if its steps have ended or stopped
+    /// a program, or have enabled a `[[fault]]` that was disabled at the start.
     fn is_hindered(&self, testbed: &Testbed<'_>) -> bool {
         let faults = testbed.nodes().situation().faults;
         let mut faults = faults.iter().zip(&self.scenario.faults);
@@ -521,7 +509,7 @@ impl<'a, 'b> Run<'a, 'b> {
         !self.options.stops_at_end && self.programs.main().is_some()
     }
 
-    /// Describes for the user what the run would leave untested if a signal ended it now, as in
+    /// Describes what the run would leave untested if a signal ended it now, as in
     /// `progress had not held`. Returns `None` if nothing would be missing.
     fn unexamined(&self, testbed: &Testbed<'_>) -> Option<String> {
         let steps = testbed.player().unfinished();
@@ -539,12 +527,12 @@ impl<'a, 'b> Run<'a, 'b> {
         steps.or(Some(rest.to_owned()))
     }
 
-    /// Describes for the user what a signal to `quorate run`, such as SIGINT, has left untested, as
-    /// in `progress had not held`. Returns `None` if there was no signal, or nothing is missing.
+    /// Describes what a signal has left untested. Returns `None` if there was no signal, or nothing
+    /// is missing.
     ///
     /// The text normally dates from the arrival of the signal, which ends all testing. It is
-    /// computed anew if a main program runs alone and the scenario has no `invariant`, `progress`
-    /// or `eventually`, because such a run can still test more after the signal.
+    /// computed anew if a main program runs alone and the scenario has no property, because such a
+    /// run can still test more after the signal.
     pub(super) fn left_unexamined(&self, testbed: &Testbed<'_>) -> Option<String> {
         let at_signal = self.interrupt.as_ref()?.unexamined.clone();
         let can_catch_up = self.lasts_as_long_as_main()
@@ -556,10 +544,9 @@ impl<'a, 'b> Run<'a, 'b> {
         at_signal
     }
 
-    /// Returns whether the run goes on although `main`, its main program, has exited, which
-    /// normally ends a run. It goes on only if a step of the scenario has caused the exit. In
-    /// addition, the run must be one that may start the program again, or that does not wait for
-    /// its exit status.
+    /// Returns whether the run goes on although its main program has exited. It goes on only if a
+    /// step has caused the exit. In addition, the run must be one that may start the program again,
+    /// or that does not wait for its exit status.
     fn may_return(&self, main: &Program) -> bool {
         let acts = |operation: &Operation| {
             operation.target().is_some() || matches!(operation, Operation::PowerOn(_))
@@ -592,9 +579,9 @@ impl<'a, 'b> Run<'a, 'b> {
         self.next_action(testbed).is_some_and(|at| at <= now)
     }
 
-    /// Does one thing that is due: starts or signals a program, or else starts or polls the shell
-    /// command of a property. Returns the real time for which the event loop may sleep before it
-    /// checks whether the processes are blocked again.
+    /// Does one thing that is due: starts or signals a program, or else starts or polls the command
+    /// of a property. Returns the real time for which the event loop may sleep before it checks
+    /// whether the processes are blocked again.
     fn run_action(&mut self, testbed: &mut Testbed<'_>) -> Result<Duration> {
         if self.programs.wake_next(testbed)? {
             return Ok(Duration::ZERO);
@@ -614,10 +601,9 @@ impl<'a, 'b> Run<'a, 'b> {
         })
     }
 
-    /// Restarts the programs that the scenario's steps have ended, and sends SIGCONT to those that
-    /// steps have stopped, so that the `progress` or `eventually` commands can succeed. The run
-    /// calls this repeatedly, because a stopped or slow program may obey a step's SIGTERM only
-    /// after the first call.
+    /// Restarts the programs that steps have ended, and continues those that steps have stopped.
+    /// The run calls this repeatedly, because a stopped or slow program may obey a step's SIGTERM
+    /// only after the first call.
     fn repair_programs(&mut self, testbed: &mut Testbed<'_>, goal: Goal) -> Result<()> {
         self.repair(
             testbed,
@@ -635,10 +621,9 @@ impl<'a, 'b> Run<'a, 'b> {
         self.follow_steps(testbed)
     }
 
-    /// Records and logs a failure for each program that has not connected to corosync, has not
-    /// reconnected, or does not read its events. This is done once, at the end of the scenario, and
-    /// not at all if the run has ended early, as by a signal. Running programs are examined only if
-    /// they `have_settled`, that is, have had their time to react.
+    /// Records and logs the failures for `misuse`. This is done once, at the end of the scenario,
+    /// and not at all if the run has ended early, as by a signal. Running programs are examined
+    /// only if they `have_settled`.
     pub(super) fn judge_usage(&mut self, testbed: &mut Testbed<'_>, have_settled: bool) {
         if self.misuse.is_some() || self.left_unexamined(testbed).is_some() || self.is_abandoned() {
             return;
@@ -675,8 +660,8 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(true)
     }
 
-    /// Records the exit status and the output of the shell command of a step's `check`, if the
-    /// command has ended. Kills the command if its time is over.
+    /// Records the result of a step's `check`, if its command has ended. Kills the command if its
+    /// time is over.
     fn collect_command(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
         if !testbed.player().expects_command() {
             self.command = None;
@@ -689,7 +674,6 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(())
     }
 
-    /// Returns the running commands: at most one of a step's `check`, and one of a property.
     fn running_commands(&self) -> impl Iterator<Item = &RunningCommand> {
         self.command.iter().chain(self.properties.command())
     }

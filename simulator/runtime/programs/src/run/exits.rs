@@ -17,37 +17,34 @@ use crate::supervisor::{Ended, Program};
 /// The circumstances in which a run has ended, by which the exits of its programs are judged.
 #[derive(Debug, Default)]
 pub(super) struct RunEnd {
-    /// The virtual time at which the run has ended.
     pub(super) at: Duration,
-    /// The exit that counts as the main program's result; see `exit_of_main`. It is `None` if there
-    /// is no main program, or if the run was cut short, as by a timeout, before that exit.
+    /// The result of `exit_of_main`. It is `None` if there is no main program, or if the run was
+    /// cut short.
     pub(super) main_exit: Option<Ended>,
-    /// Whether a timeout or a failed property has ended the run before the programs had ended.
+    /// Whether a timeout, a property or a program that could not be executed has ended the run
+    /// early.
     pub(super) is_cut_short: bool,
-    /// The signal with which the user has interrupted `quorate run`.
     pub(super) interrupted: Option<Signal>,
-    /// A text for the user that says what the run has left untested because a signal has
-    /// interrupted it, as in `progress had not held`.
+    /// What the run has left untested because a signal has interrupted it, as in
+    /// `progress had not held`.
     pub(super) unexamined: Option<String>,
     /// Whether the main program is expected to run until the scenario is over, as with
     /// `--stop-at-end`. If it exits earlier, the user is told how many steps ran without it.
     pub(super) is_main_to_last: bool,
-    /// The exit status that the scenario expects with its key `exit_code`.
     pub(super) expected_code: Option<i32>,
 }
 
-/// The exit of one program, and whether it fails the run.
 struct JudgedExit<'a> {
     program: &'a Program,
     failure: Option<Ended>,
-    /// A phrase for the message that says how many steps ran after the program had exited.
+    /// The result of `describe_missed_steps`.
     missed_steps: Option<String>,
 }
 
-/// Returns the exit that counts as the result of a run's main program, which may have been
-/// restarted: its first failure, or else its last exit. `has_stopped_programs` says that the run
-/// itself has ended the programs with SIGTERM after the scenario. In that case the status is
-/// reported as 0 unless the program has failed.
+/// Returns the exit that counts as the result of the main program, which may have been restarted:
+/// its first failure, or else its last exit. `has_stopped_programs` says that the run itself has
+/// ended the programs with SIGTERM after the scenario. In that case, and after an abort that the
+/// scenario allows, the status is 0 unless the program has failed.
 pub(super) fn exit_of_main(main: &Program, has_stopped_programs: bool) -> Option<Ended> {
     let mut ended = main.failure.or(main.ended())?;
     if (has_stopped_programs && main.failure.is_none()) || main.has_aborted_on_purpose() {
@@ -68,7 +65,7 @@ impl RunEnd {
             exits.extend(self.judge_main(main));
             verdict.failed_status = exits.iter().find_map(|exit| Some(exit.failure?.code));
         }
-        // Judge the other programs. The main program, if there is one, is the first in the list.
+        // The main program, if there is one, is the first in the list.
         for program in &programs[main.is_some().into()..] {
             let is_expected = main.is_none() && program.has_failed_as(self.expected_code);
             exits.push(JudgedExit {
@@ -87,8 +84,8 @@ impl RunEnd {
     }
 
     /// Adds the failures that appear only during the run's final SIGTERM to the verdict: a crash or
-    /// a sanitizer's report of a `[[program]]`. `had_passed` has a flag for each of `programs`,
-    /// which is true if the verdict listed it as successful. Only those programs are examined.
+    /// a sanitizer's report of a `[[program]]`. Only the programs whose flag in `had_passed` is
+    /// true are examined.
     pub(super) fn judge_cleanup(
         &self,
         programs: &[Program],
@@ -129,9 +126,8 @@ impl RunEnd {
         }
     }
 
-    /// Corrects who is blamed in the message about an unexpected exit status (the scenario's
-    /// `exit_code`). The message in `checks` names the main program. If the status came from a
-    /// process that the program has left in the background, it is rewritten to say so.
+    /// The message about an unexpected `exit_code` names the main program. If the status came from
+    /// a process that the program has left in the background, this rewrites the message to say so.
     pub(super) fn correct_subject(&self, checks: &mut [Check]) {
         let Some(subject) = self.main_exit.and_then(|ended| ended.subject()) else {
             return;
@@ -159,9 +155,8 @@ impl RunEnd {
         Some(Check::new(name, ended.at, Some(failure)))
     }
 
-    /// Returns the exit of the run's main program, marked as a failure unless its status is 0.
-    /// Returns `None` if the program has not ended, or if the scenario's key `exit_code` expects a
-    /// status and the comparison is made elsewhere.
+    /// Returns `None` if the main program has not ended, or if its status is compared with the
+    /// scenario's `exit_code` elsewhere.
     fn judge_main<'a>(&self, main: &'a Program) -> Option<JudgedExit<'a>> {
         let ended = self.main_exit.or(main.failure)?;
         let is_judged_here = match self.expected_code {
@@ -178,9 +173,8 @@ impl RunEnd {
         })
     }
 
-    /// Marks the run as incomplete in the verdict, because the user has interrupted `quorate run`
-    /// with `signal`. Does nothing if the main program had ended and nothing was left to test. The
-    /// exit status becomes 128 plus the signal, unless the main program had ended and the run
+    /// Marks the run as incomplete, unless the main program had ended and nothing was left to test.
+    /// The exit status becomes 128 plus the signal, unless the main program had ended and the run
     /// already has a failing status.
     fn judge_interrupt(&self, signal: Signal, verdict: &mut Verdict) {
         let has_main_ended = self.main_exit.is_some();
@@ -212,7 +206,6 @@ impl RunEnd {
         let Some(ended) = exit.failure else {
             return;
         };
-        // Say which process has failed, how and when, and append what may explain the failure.
         let subject = ended.subject().map(|it| format!("{it} "));
         let mut message = format!(
             "{}: {}{} at {:?}",
@@ -258,8 +251,6 @@ impl RunEnd {
     }
 }
 
-/// Collects the details of a program's failure for the verdict, such as its last line of output and
-/// its backtrace.
 fn evidence(program: &Program, ended: Ended) -> FailedProgram {
     let backtrace = program.backtrace.clone().with_names();
     // A program that exits or aborts has usually printed the reason. After any other signal, its
