@@ -95,7 +95,7 @@ impl Start<'_> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// A program that the user has named on the command line. It inherits the standard input of
+    /// A program of the command line, or the scenario's `[main]`. It inherits the standard input of
     /// `quorate`.
     Foreground,
     /// A `[[program]]` of the scenario, which runs in the background. It need not use corosync.
