@@ -14,22 +14,18 @@ use landlock::{
 };
 use quorate_preload_protocol::programs::{SERVICES, SOCKET_DIRECTORIES};
 
-/// Whether [`restrict`] had to set the kernel's `no_new_privs` flag, which keeps set-user-ID
-/// programs from gaining privileges.
 static HAS_NO_NEW_PRIVILEGES: AtomicBool = AtomicBool::new(false);
 
 /// The kind of Unix sockets on which the machine's real corosync listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sockets {
-    /// Sockets in the abstract namespace, from which Landlock can shut programs out.
+    /// Landlock can shut programs out from these sockets.
     Abstract,
-    /// The machine's real corosync listens on sockets in the file system. [`restrict`] blocks only
-    /// abstract sockets, so it cannot keep programs under test away from these.
+    /// Sockets in the file system, which [`restrict`] cannot block.
     Files,
 }
 
-/// Returns the kind of sockets on which a real corosync listens on this machine, or `None` if none
-/// is found. Does not connect to the sockets.
+/// Returns the kind of sockets on which a real corosync listens, without connecting to them.
 pub fn corosync() -> Option<Sockets> {
     let table = std::fs::read("/proc/net/unix").ok()?;
     find_listeners(&String::from_utf8_lossy(&table))
@@ -46,7 +42,6 @@ fn find_listeners(table: &str) -> Option<Sockets> {
     const ACCEPTS_CONNECTIONS: &str = "00010000";
     let sockets = table.lines().filter_map(|line| {
         let mut fields = line.split_whitespace();
-        // The flags are the fourth column, and the path is the eighth.
         let (flags, path) = (fields.nth(3)?, fields.nth(3)?);
         // The table shows a NUL as '@'.
         let (sockets, name) = match path.strip_prefix('@') {

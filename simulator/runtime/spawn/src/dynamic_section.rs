@@ -7,8 +7,6 @@ use elf::ElfStream;
 use elf::abi::{DT_NEEDED, DT_RUNPATH};
 use elf::endian::NativeEndian;
 
-/// The entries of a program's ELF dynamic section that decide which libraries the dynamic linker
-/// loads.
 #[derive(Default)]
 pub(crate) struct DynamicSection {
     /// The SONAMEs of the libraries that the program itself is linked with.
@@ -18,8 +16,7 @@ pub(crate) struct DynamicSection {
 }
 
 impl DynamicSection {
-    /// Reads the dynamic section of a program. Returns `None` for a script, a static program, or a
-    /// file that cannot be read.
+    /// Returns `None` for a script, a static program, or a file that cannot be read.
     pub(crate) fn of(program: &Path) -> Option<Self> {
         let mut elf = ElfStream::<NativeEndian, _>::open_stream(File::open(program).ok()?).ok()?;
         let entries = Vec::from_iter(elf.dynamic().ok()??);
@@ -40,7 +37,7 @@ impl DynamicSection {
         Some(section)
     }
 
-    /// Returns whether a directory of the program's run path contains the library with this SONAME.
+    /// Returns whether a directory of the run path contains the library.
     pub(crate) fn finds(&self, soname: &str) -> bool {
         self.run_path
             .iter()

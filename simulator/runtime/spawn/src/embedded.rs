@@ -3,11 +3,10 @@
 
 use std::io;
 
-/// A hash of Quorate's shared libraries, and the file name and the content of each library.
+/// A hash of the shared libraries, and the file name and the content of each library.
 static BUILD: (u64, &[(&str, &[u8])]) = quorate_embed::include_libraries!();
 
-/// Embeds text files of the source tree at compile time, as a slice of `(name, content)`. The path
-/// of each file is the prefix, its name and the suffix, joined.
+/// Embeds text files of the source tree as a slice of `(name, content)`.
 macro_rules! source_files {
     ($prefix:literal, [$($name:literal),+ $(,)?], $suffix:literal) => {
         &[$(($name, include_str!(concat!(env!("QUORATE_SOURCES"), "/", $prefix, $name, $suffix)))),+]
@@ -52,8 +51,8 @@ pub static PKGCONFIG: &[(&str, &str)] = source_files!(
 /// The file name and the text of each manual page.
 pub static MANUAL: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/manual.rs"));
 
-/// The name of the file in which `quorate export` lists what it has written. The file is in the
-/// directory of the exported libraries.
+/// The name of the file in which `quorate export` lists what it has written. It lies beside the
+/// exported libraries.
 pub const EXPORT_LIST: &str = "quorate-export.txt";
 
 /// Returns the file name and the content of each embedded shared library.
@@ -61,9 +60,8 @@ pub fn libraries() -> &'static [(&'static str, &'static [u8])] {
     BUILD.1
 }
 
-/// Returns a warning for the user if cargo has compiled the embedded C libraries without full
-/// optimization. The code in `quorate-ffi` that wraps each call from C needs optimization to
-/// survive a thread that is cancelled or exits during a call.
+/// Returns a warning if the embedded libraries lack full optimization. The guard of `quorate-ffi`
+/// needs optimization to survive a thread that is cancelled or exits during a call.
 pub fn optimization_warning() -> Option<&'static str> {
     match env!("QUORATE_OPT_LEVEL") {
         "2" | "3" => None,
@@ -74,13 +72,11 @@ pub fn optimization_warning() -> Option<&'static str> {
     }
 }
 
-/// Returns a hash of the embedded libraries, which keeps the cached files of different builds
-/// apart.
+/// The hash keeps the cached files of different builds apart.
 pub(crate) fn hash() -> u64 {
     BUILD.0
 }
 
-/// Returns the content of the embedded library with this SONAME.
 pub(crate) fn library(soname: &str) -> io::Result<&'static [u8]> {
     let found = libraries()
         .iter()

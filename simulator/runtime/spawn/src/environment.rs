@@ -19,21 +19,18 @@ pub use crate::installed::find_program;
 use crate::libraries::{self, SEARCH_PATH};
 use crate::preload::{self, own_directory};
 
-/// The environment variable that names the directory of the sockets of a program's node.
 pub const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
 /// The file name of the directory that all nodes share, which programs know as
 /// `QUORATE_SHARED_DIR`. It lies beside the directories of the nodes' files.
 pub const SHARED: &str = "shared";
 
-/// The name and the value of an environment variable.
 pub type Variable = (&'static str, OsString);
 
 /// The directories that contain corosync's tools, and that the `PATH` of ordinary users lacks.
 const SYSTEM_PROGRAMS: [&str; 2] = ["/usr/sbin", "/sbin"];
 
-/// Returns the two variables that put a program on the node whose sockets are in `run_dir`:
-/// `LD_PRELOAD`, with the preload library at the path `library` first, and [`RUN_DIR`].
+/// Returns the two essential variables. `library` is the path of the preload library.
 pub fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
     let mut libraries = other_preloads();
     libraries.insert(0, library.into());
@@ -43,7 +40,7 @@ pub fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
     ]
 }
 
-/// Returns the libraries in this process's `LD_PRELOAD`, except for any copy of Quorate's preload
+/// Returns the libraries in this process's `LD_PRELOAD`, except for any copy of the preload
 /// library.
 pub fn other_preloads() -> Vec<OsString> {
     let inherited = std::env::var_os("LD_PRELOAD").unwrap_or_default();
@@ -52,9 +49,8 @@ pub fn other_preloads() -> Vec<OsString> {
     others.map(|path| OsStr::from_bytes(path).into()).collect()
 }
 
-/// Returns all variables to set for a program that this process starts on the node whose sockets
-/// are in `run_dir`. If `libraries` is `None`, the program gets the client libraries that were
-/// chosen for the whole cluster.
+/// Returns all variables for a program that this process starts. If `libraries` is `None`, the
+/// program gets the client libraries that were chosen for the cluster.
 pub fn of_program(
     run_dir: &Path,
     libraries: Option<Libraries>,
@@ -93,9 +89,8 @@ pub fn of_program(
     Ok(variables)
 }
 
-/// Returns the directory for the files of the node whose sockets are in `run_dir`, which programs
-/// know as `QUORATE_NODE_DIR`. Creates that directory and the shared directory, unless the cluster
-/// belongs to another user.
+/// Returns the node's `QUORATE_NODE_DIR`. Creates that directory and the shared directory, unless
+/// the cluster belongs to another user.
 pub fn node_dir(run_dir: &Path) -> PathBuf {
     let files = run_dir.with_file_name(FILES);
     let files = files.read_link().unwrap_or(files);

@@ -4,20 +4,16 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// The reason why one of Quorate's shared libraries is not available as a file that programs can
-/// load. The error can be cloned, because each library is looked up only once and the result is
-/// kept.
+/// The error can be cloned, because each library is looked up only once and the result is kept.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum LibraryError {
-    /// None of the cache directories can hold the library. `attempts` has the error of each
-    /// directory.
+    /// None of the cache directories can hold the library.
     #[error("no directory can hold {soname}: {}", list(.attempts))]
     NoDirectory {
         soname: String,
         attempts: Vec<LibraryError>,
     },
-    /// An embedded library could be written neither to a cache directory nor to a file in memory,
-    /// which is the fallback. The fields are the errors of these two attempts, in that order.
+    /// An embedded library could be written neither to a cache directory nor to a file in memory.
     #[error("{0}; in memory: {1}")]
     NoMemory(Box<LibraryError>, #[source] Arc<io::Error>),
     /// The library, or a link to it, cannot be put into this directory.

@@ -14,8 +14,8 @@ use quorate_scenario::search_path::{files_in_path, find_in_path};
 use crate::embedded::EXPORT_LIST;
 use crate::preload::own_directory;
 
-/// Returns the path of Quorate's library with this SONAME, if `make install` or a package has
-/// installed it under the same prefix as the `quorate` command or the running executable.
+/// Returns the path of Quorate's library, if `make install` or a package has installed it under the
+/// same prefix as the `quorate` command or the running executable.
 pub(crate) fn beside_command(soname: &str) -> Option<PathBuf> {
     // The RPM packages put all replacements for corosync's libraries into one directory. Debian's
     // packages have a directory for each service.
@@ -27,8 +27,8 @@ pub(crate) fn beside_command(soname: &str) -> Option<PathBuf> {
     files.find(|file| Vendor::of_file(file).is_ok_and(|vendor| vendor == Vendor::Quorate))
 }
 
-/// Returns whether the dynamic linker finds a library with this SONAME in its cache or in the
-/// system's directories.
+/// Returns whether the dynamic linker finds the library in its cache or in the system's
+/// directories.
 pub(crate) fn is_in_system(soname: &str) -> bool {
     static CACHE: LazyLock<Vec<u8>> =
         LazyLock::new(|| fs::read("/etc/ld.so.cache").unwrap_or_default());
@@ -46,9 +46,9 @@ pub(crate) fn is_in_system(soname: &str) -> bool {
         || CACHE.split(|byte| *byte == 0).any(is_cached)
 }
 
-/// The directories to search for installed copies of Quorate's libraries, such as `../lib` from the
-/// running executable. A test executable also searches beside the `quorate` command, whose
-/// libraries, unlike those embedded in the test, are sure to be optimized.
+/// The directories to search for installed copies of Quorate's libraries. A test executable also
+/// searches beside the `quorate` command, whose libraries, unlike those embedded in the test, are
+/// sure to be optimized.
 static LIBRARY_DIRS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
     let other = other_command();
     let multiarch = format!("../lib/{}", multiarch());
@@ -63,9 +63,8 @@ static LIBRARY_DIRS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
     places
 });
 
-/// Returns the directory that contains the `quorate` executable, for use by another process such as
-/// a test. The executable is the file in `QUORATE_COMMAND`, or else is searched in `PATH`. Returns
-/// `None` if it is not found, or if this process is `quorate` itself.
+/// Returns the directory of the `quorate` executable, or `None` if the executable is not found or
+/// this process is `quorate` itself.
 fn other_command() -> Option<PathBuf> {
     if std::env::current_exe().ok()?.ends_with("quorate") {
         return None;

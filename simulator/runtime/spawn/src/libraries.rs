@@ -30,11 +30,9 @@ use crate::error::LibraryError;
 use crate::installed::{beside_command, find_program, is_in_system};
 use crate::{cache, embedded};
 
-/// The environment variable that lists the directories which the dynamic linker searches for
-/// libraries.
 pub const SEARCH_PATH: &str = "LD_LIBRARY_PATH";
 
-/// The SONAMEs of Quorate's libraries that replace a library of corosync.
+/// The SONAMEs of the libraries that replace a library of corosync.
 const REPLACEMENTS: [&str; 6] = [
     "libvotequorum.so.8",
     "libquorum.so.5",
@@ -44,21 +42,16 @@ const REPLACEMENTS: [&str; 6] = [
     "libcorosync_common.so.4",
 ];
 
-/// The SONAME of libncssdk, Quorate's library of cluster-wide locks and related functions.
 pub const NCSSDK: &str = "libncssdk.so.1";
 
-/// The SONAMEs of Quorate's libraries that corosync does not have, and so no distribution provides.
+/// The SONAMEs of the libraries that corosync does not have, and so no distribution provides.
 const ONLY_OURS: [&str; 2] = [NCSSDK, "libquorate.so.0"];
 
-/// The name of the cluster's directory of links to the libraries that only Quorate has,
-/// [`ONLY_OURS`]. It goes at the end of a program's `LD_LIBRARY_PATH`.
+/// The directory of links to [`ONLY_OURS`].
 const OWN: &str = "lib-own";
-/// The name of a subdirectory of the cluster's directory that supplies the corosync libraries which
-/// are not installed on this machine. It has a link to Quorate's version of each (see
-/// [`REPLACEMENTS`]), and is appended to a program's `LD_LIBRARY_PATH`.
+/// The directory of links to those [`REPLACEMENTS`] that are not installed on this machine.
 const MISSING: &str = "lib-missing";
-/// The name of the cluster's directory of links to all of Quorate's [`REPLACEMENTS`] for corosync's
-/// libraries. It goes first in `LD_LIBRARY_PATH` if programs are to use Quorate's libraries.
+/// The directory of links to all [`REPLACEMENTS`].
 const REPLACING: &str = "lib-replacing";
 
 /// The file whose presence in a cluster's directory means that the cluster's programs get
@@ -77,8 +70,7 @@ pub fn choose(cluster: &Path, libraries: Libraries) -> io::Result<()> {
     }
 }
 
-/// Returns whether the programs of the cluster with this directory get the installed client
-/// libraries or Quorate's by default, as [`choose`] has set it.
+/// Returns what [`choose`] has set for the cluster.
 pub fn chosen(cluster: &Path) -> Libraries {
     if cluster.join(MARKER_FILE).exists() {
         Libraries::Quorate
@@ -87,9 +79,8 @@ pub fn chosen(cluster: &Path) -> Libraries {
     }
 }
 
-/// Returns the value of [`SEARCH_PATH`] for a program that would otherwise have the value
-/// `inherited`, and creates the directories of links that the value names. If `libraries` is
-/// `None`, the program gets the libraries that were [`chosen`] for the cluster.
+/// Returns the value of [`SEARCH_PATH`], and creates the directories of links that the value names.
+/// If `libraries` is `None`, the program gets the libraries that were [`chosen`] for the cluster.
 pub fn search_path(
     cluster: &Path,
     libraries: Option<Libraries>,
@@ -123,10 +114,10 @@ pub fn search_path(
     Ok(parts.join(OsStr::new(":")))
 }
 
-/// Lets `program` load the libraries in its own `DT_RUNPATH` instead of Quorate's fallback copies.
-/// Returns `search_path`, a value of `LD_LIBRARY_PATH`, without the directories of those copies,
-/// because the variable takes precedence over `DT_RUNPATH`. A directory stays if the program needs
-/// another library from it. Returns `None` if there is nothing to remove.
+/// Returns `search_path`, a value of `LD_LIBRARY_PATH`, without the directories of Quorate's
+/// fallback copies of libraries that `program` has in its own `DT_RUNPATH`. The variable would
+/// otherwise take precedence. A directory stays if the program needs another library from it.
+/// Returns `None` if there is nothing to remove.
 pub fn yield_to_run_path(program: &Path, search_path: &OsStr) -> Option<OsString> {
     let program = DynamicSection::of(program)?;
     let is_superfluous = |directory: &PathBuf| {
@@ -135,7 +126,6 @@ pub fn yield_to_run_path(program: &Path, search_path: &OsStr) -> Option<OsString
             Some(OWN) => &ONLY_OURS[..],
             _ => return false,
         };
-        // The directory must stay if the program needs a library from it that the run path lacks.
         let is_required =
             |soname: &String| !program.finds(soname) && directory.join(soname).exists();
         sonames.iter().any(|soname| program.finds(soname))
@@ -149,8 +139,8 @@ pub fn yield_to_run_path(program: &Path, search_path: &OsStr) -> Option<OsString
     std::env::join_paths(others).ok()
 }
 
-/// Applies [`yield_to_run_path`] to a command, so that its program prefers the libraries in its own
-/// run path. The command's `PATH` and [`SEARCH_PATH`] must already be set.
+/// Applies [`yield_to_run_path`] to a command, whose `PATH` and [`SEARCH_PATH`] must already be
+/// set.
 pub fn prefer_run_path(command: &mut Command) {
     let search_path =
         || yield_to_run_path(&program_of(command)?, variable_of(command, SEARCH_PATH)?);
@@ -159,9 +149,8 @@ pub fn prefer_run_path(command: &mut Command) {
     }
 }
 
-/// Returns a [warning](embedded::optimization_warning) for the user if the command's program will
-/// load one of the C libraries that are embedded in this executable, and cargo has compiled those
-/// without full optimization.
+/// Returns the [warning](embedded::optimization_warning) about unoptimized libraries only if the
+/// command's program will load an embedded library.
 pub fn optimization_warning(command: &Command, cluster: &Path) -> Option<&'static str> {
     let warning = embedded::optimization_warning()?;
     let search_path = variable_of(command, SEARCH_PATH)?;
@@ -175,21 +164,18 @@ pub fn optimization_warning(command: &Command, cluster: &Path) -> Option<&'stati
     program.needed.iter().any(is_embedded).then_some(warning)
 }
 
-/// Returns the value that was set explicitly for one of a command's environment variables.
 fn variable_of<'a>(command: &'a Command, name: &str) -> Option<&'a OsStr> {
     command.get_envs().find(|(own, _)| *own == name)?.1
 }
 
-/// Returns the file that a command will run, according to the command's own `PATH` and working
-/// directory.
 fn program_of(command: &Command) -> Option<PathBuf> {
     let here = command.get_current_dir().unwrap_or(Path::new("."));
     let program = find_program(command.get_program(), variable_of(command, "PATH")?);
     Some(here.join(program.ok()?))
 }
 
-/// Returns the path of Quorate's library with this SONAME: the library that is installed beside the
-/// command, or else a copy of the embedded one.
+/// Returns the path of the library that is installed beside the command, or else of a copy of the
+/// embedded library.
 pub fn file_of(soname: &'static str) -> Result<PathBuf, LibraryError> {
     static FILES: Mutex<BTreeMap<&str, Result<PathBuf, LibraryError>>> =
         Mutex::new(BTreeMap::new());
@@ -198,8 +184,7 @@ pub fn file_of(soname: &'static str) -> Result<PathBuf, LibraryError> {
     files.entry(soname).or_insert_with(find).clone()
 }
 
-/// Creates a directory with links to Quorate's libraries with these SONAMEs, and returns its path.
-/// Returns an empty path if `sonames` is empty.
+/// Returns `directory`, or an empty path if `sonames` is empty.
 fn make_links(directory: &Path, sonames: &[&'static str]) -> io::Result<OsString> {
     if sonames.is_empty() {
         return Ok(OsString::new());

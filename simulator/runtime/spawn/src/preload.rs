@@ -12,21 +12,18 @@ use quorate_preload_protocol::programs::LIBRARY;
 use crate::cache;
 use crate::error::LibraryError;
 
-/// Returns the path of the preload library, which is valid for at least as long as this process
-/// runs.
+/// The path is valid for at least as long as this process runs.
 pub fn library() -> Result<&'static Path, LibraryError> {
     static PATH: LazyLock<Result<PathBuf, LibraryError>> =
         LazyLock::new(|| installed().map_or_else(|| cache::file(LIBRARY), Ok));
     PATH.as_deref().map_err(Clone::clone)
 }
 
-/// Returns a path of the preload library that stays valid after this process has ended.
+/// The path stays valid after this process has ended.
 pub fn lasting_library() -> Result<PathBuf, LibraryError> {
     installed().map_or_else(|| cache::lasting_file(LIBRARY), Ok)
 }
 
-/// Returns the path of the preload library that is installed with this executable, if the dynamic
-/// linker can load it from there.
 fn installed() -> Option<PathBuf> {
     let path = own_directory()?.join("../lib/quorate").join(LIBRARY);
     (path.is_file() && cache::check_loadable(&path).is_ok()).then_some(path)

@@ -14,16 +14,14 @@ use quorate_timeline::text::plural;
 use crate::failures::{Case, Failures, SimulatedFailure, simulate_failures};
 use crate::table::{Effect, name, seconds};
 
-/// The watchdog timeout of Proxmox's HA manager, in milliseconds.
+/// The watchdog timeout of Proxmox's HA manager.
 const PROXMOX_TIMEOUT: u64 = 60_000;
-/// The default watchdog timeout of sbd, the fencing daemon of Pacemaker, in milliseconds.
+/// The default watchdog timeout of sbd.
 const SBD_TIMEOUT: u64 = 5000;
 
-/// The default of `totem.token`, in milliseconds.
 const DEFAULT_TOKEN: u32 = 3000;
-/// The default of `totem.token_coefficient`, in milliseconds.
 const DEFAULT_COEFFICIENT: u32 = 650;
-/// The default of `quorum.device.timeout`, in milliseconds.
+/// The default of `quorum.device.timeout`.
 const DEFAULT_DEVICE_TIMEOUT: u32 = 10_000;
 
 /// The options that can make a side without a majority quorate. The first of them that a file sets
@@ -36,8 +34,8 @@ const MINORITY_KEYS: [&str; 5] = [
     "quorum.device.model",
 ];
 
-/// The keys of corosync.conf that, if set wrongly, make the loss of a single node stop the cluster.
-/// If the report already has advice on one of them, it omits its general warning about such a node.
+/// The keys that, if set wrongly, make the loss of a single node stop the cluster. If the report
+/// already has advice on one of them, it omits its general warning about such a node.
 const MISSING_VOTES_KEYS: [&str; 4] = [
     "quorum.two_node",
     "quorum.expected_votes",
@@ -45,17 +43,15 @@ const MISSING_VOTES_KEYS: [&str; 4] = [
     "quorum.device.net.force_ip_version",
 ];
 
-/// The most nodes for which the failures are simulated again with each recommended change of
-/// corosync.conf, to warn of its side effects. Larger clusters get no such warnings.
+/// The most nodes for which recommended changes are checked for side effects.
 const MAX_NODES_FOR_FIXES: usize = 8;
-/// How many recommended changes of corosync.conf are checked for side effects. Each takes a further
-/// simulation of all failures, so later recommendations go unchecked.
+/// How many recommended changes are checked for side effects. Each takes a further simulation of
+/// all failures.
 const MAX_FIXES: usize = 8;
 
-/// What is known about the watchdog, which resets a node if corosync stalls for too long.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Watchdog {
-    /// The watchdog's timeout in milliseconds, if the user has passed `--watchdog`.
+    /// The value of `--watchdog`.
     pub(crate) timeout: Option<u64>,
     /// Whether the cluster seems to run Proxmox, which has its own watchdog and does not use sbd.
     pub(crate) is_proxmox: bool,
@@ -104,9 +100,7 @@ pub(crate) fn add(
     }
 }
 
-/// Returns a warning if a change of corosync.conf makes the cluster tolerate fewer node failures,
-/// one after another. `before` and `after` are the simulation's results without and with the
-/// change.
+/// Returns a warning if a change makes the cluster tolerate fewer node failures, one after another.
 fn fewer_losses(before: &Failures, after: &Failures) -> Option<String> {
     let limit = |failures: &Failures| {
         let survives = failures.survives.as_ref()?;
@@ -121,8 +115,7 @@ fn fewer_losses(before: &Failures, after: &Failures) -> Option<String> {
     })
 }
 
-/// Returns advice on the weaknesses that the simulated failures reveal, unless the advice of
-/// `quorate-conf` on the file already explains them.
+/// Returns advice on the weaknesses that the advice of `quorate-conf` does not already explain.
 fn weaknesses(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) -> Vec<Advice> {
     let known = config.advice();
     let mut found = Vec::new();
@@ -131,7 +124,6 @@ fn weaknesses(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) -
     if has_two_sides && !known.iter().any(|advice| advice.split_brain) {
         found.push(cause_of_split_brain(config));
     }
-    // Blame the loss of one node only if missing votes do not already explain it.
     let lacks_votes = failures.nodes.iter().any(|node| !node.joins)
         || !config.device_refusals().is_empty()
         || known
@@ -161,7 +153,6 @@ fn weaknesses(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) -
     found
 }
 
-/// Returns the advice to remove the option that most likely lets both sides of a split be quorate.
 fn cause_of_split_brain(config: &ClusterConfig) -> Advice {
     let is_set = |key: &&str| {
         let value = config.keys().get(key);
@@ -173,10 +164,9 @@ fn cause_of_split_brain(config: &ClusterConfig) -> Advice {
     Advice::removal(key, reason, "remove it").splitting()
 }
 
-/// Returns advice if the quorum device's `sync_timeout` exceeds the `watchdog` timeout of sbd.
-///
 /// A node that waits for its device's vote reports nothing, so sbd could reset the node later than
-/// the other nodes assume. sbd compares the two timeouts in whole seconds.
+/// the other nodes assume. sbd compares `sync_timeout` with the `watchdog` timeout in whole
+/// seconds.
 fn sync_timeout_for_sbd(config: &ClusterConfig, watchdog: u64) -> Option<Advice> {
     const KEY: &str = "quorum.device.sync_timeout";
     let timeout = u64::from(quorum_config(config.keys()).device?.sync_timeout);
@@ -192,8 +182,6 @@ fn sync_timeout_for_sbd(config: &ClusterConfig, watchdog: u64) -> Option<Advice>
     (timeout / 1000 * 1000 > highest).then(|| Advice::new(KEY, reason, change).sets(KEY, highest))
 }
 
-/// Returns the longest time, in milliseconds, for which any simulated failure keeps corosync from
-/// delivering messages.
 fn longest_stall(failures: &Failures) -> u64 {
     failures
         .cases
@@ -203,8 +191,7 @@ fn longest_stall(failures: &Failures) -> u64 {
         .unwrap_or(0)
 }
 
-/// Words the warning that a stall comes near or exceeds the watchdog's `timeout`. `whose` is the
-/// word before "watchdog timeout", such as `Proxmox's`.
+/// `whose` is the word before "watchdog timeout", such as `Proxmox's`.
 fn stall_reason(stall: u64, whose: &str, timeout: u64) -> String {
     let relation = if stall > timeout { "above" } else { "near" };
     let (stall, timeout) = (seconds(stall), seconds(timeout));
@@ -213,8 +200,7 @@ fn stall_reason(stall: u64, whose: &str, timeout: u64) -> String {
     )
 }
 
-/// Returns whether a `stall`, a time in which corosync delivers no messages, lasts at least three
-/// quarters of the `watchdog` timeout, and so risks a reset of the node. Both are in milliseconds.
+/// Returns whether a stall is long enough to risk a reset of the node.
 fn is_near(stall: u64, watchdog: u64) -> bool {
     stall >= watchdog / 4 * 3
 }
@@ -267,8 +253,7 @@ fn shorter_timeouts(config: &ClusterConfig, reason: String, watchdog: u64) -> Ad
         let coefficient = u64::from(coefficient.unwrap_or(DEFAULT_COEFFICIENT));
         let nodes_beyond_two = config.nodes().len().saturating_sub(2) as u64;
         changes.extend((token > highest).then_some(("totem.token", Some(highest))));
-        // Each node beyond the second adds the coefficient to the token timeout. Compute the
-        // highest coefficient that fits.
+        // Each node beyond the second adds the coefficient to the token timeout.
         let lower = highest
             .saturating_sub(token)
             .checked_div(nodes_beyond_two)

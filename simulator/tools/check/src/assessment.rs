@@ -19,49 +19,41 @@ use crate::table::{Row, Statement, rows, summary};
 /// The version of corosync by whose rules a file is accepted or refused.
 pub const COROSYNC: &str = "3.1.7";
 
-/// The reasons for which `quorate check` cannot assess a file.
 #[derive(Debug, Error)]
 pub enum CheckError {
-    /// corosync refuses the file that `--from` names, so no cluster can be running with it.
+    /// corosync refuses the file that `--from` names.
     #[error("--from: no cluster runs with this file: {}", .0.render())]
     OldFile(Box<ConfigError>),
     /// The cluster cannot have the failures that `--down` names, or they cannot be simulated.
     #[error("--down: {0}")]
     Down(#[source] down::DownError),
-    /// The simulated cluster has refused an operation.
     #[error(transparent)]
     Simulation(#[from] OperationError),
 }
 
-/// Everything that `quorate check` has found out about a corosync.conf. `--json` prints this
-/// structure.
+/// Everything that `quorate check` has found out about a corosync.conf.
 #[derive(Debug, Default, Serialize)]
 pub struct Assessment {
     /// The path of the corosync.conf, as the user has written it.
     pub file: String,
-    /// The version of corosync by whose rules the file is accepted or refused.
     corosync: &'static str,
     /// The major version of corosync that the file is written for.
     pub written_for: u8,
-    /// Whether corosync starts with the file.
     pub valid: bool,
-    /// The errors that keep corosync from starting with the file.
     pub errors: Vec<FileError>,
-    /// Warnings about dangerous settings, each with the change that is recommended.
+    /// Warnings about dangerous settings.
     pub advice: Vec<Advice>,
     /// Less urgent remarks, which `--strict` ignores.
     pub notes: Vec<Advice>,
-    /// The value of `totem.cluster_name`, if the file has that key.
     pub cluster_name: Option<String>,
     /// The failures that the cluster survives, in a few sentences.
     pub summary: Vec<Statement>,
-    /// The rows of the table that shows which nodes keep quorum after each kind of failure.
+    /// The rows of the table of failures.
     pub rows: Vec<Row>,
-    /// The results of the simulated failures. `None` if neither corosync 2 nor corosync 3 starts
-    /// with the file, or if the cluster does not use votequorum.
+    /// `None` if neither corosync 2 nor corosync 3 starts with the file, or if the cluster does not
+    /// use votequorum.
     pub failures: Option<Failures>,
-    /// The recommended procedure for the edit. `None` without `--from`, or if corosync refuses the
-    /// new file.
+    /// `None` without `--from`, or if corosync refuses the new file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit: Option<EditVerdict>,
     /// The text of an equivalent file for corosync 3, if only corosync 2 runs the user's file.
@@ -69,7 +61,7 @@ pub struct Assessment {
     pub(crate) upgraded: Option<String>,
 }
 
-/// An error that keeps corosync from starting with the file, as `--json` prints it.
+/// An error that keeps corosync from starting with the file.
 #[derive(Debug, Serialize)]
 pub struct FileError {
     pub line: Option<usize>,
@@ -95,20 +87,16 @@ impl From<&ConfigError> for FileError {
 }
 
 impl Assessment {
-    /// Does the work of `quorate check`: reviews the corosync.conf in `question`, simulates the
-    /// cluster's failures, and with `--from` plans how to apply the edit. `machine` must come from
-    /// `Question::machine`.
+    /// `machine` must come from `Question::machine`.
     ///
     /// # Errors
     ///
     /// See [`CheckError`]. If corosync refuses the file to be judged, that is a result and not an
     /// error.
     pub fn new(question: &Question, machine: &Machine) -> Result<Self, CheckError> {
-        // An invalid file of `--from` is an error, because no cluster can be running with it.
         let parse = |file: &SourceFile| ClusterConfig::parse_on(machine, &file.name, &file.text);
         let old = question.from.as_ref().map(parse).transpose();
         let old = old.map_err(|error| CheckError::OldFile(Box::new(error)))?;
-        // Review the file's text. Its errors are part of the result.
         let mut review = Review::of(machine, &question.file.name, &question.file.text);
         let mut assessment = Assessment {
             file: question.file.name.clone(),
@@ -119,8 +107,8 @@ impl Assessment {
             upgraded: review.upgraded.clone(),
             ..Assessment::default()
         };
-        // Simulate only if the file is valid, or can be translated from corosync 2 into a valid
-        // one.
+        // `config` exists if the file is valid, or can be translated from corosync 2 into a valid
+        // file.
         if let Some(config) = review.config.clone() {
             // `--down` names parts of the running cluster, which with `--from` has the old file.
             let running = old.as_ref().unwrap_or(&config);
@@ -132,7 +120,6 @@ impl Assessment {
                 is_proxmox: question.file.name.starts_with("/etc/pve/") || is_of_proxmox(&config),
             };
             assessment.cluster_name = config.cluster_name().map(str::to_owned);
-            // Simulate the failures of the new cluster, on top of those that the edit does not end.
             if config.has_votequorum() {
                 assessment.add_failures(
                     &mut review,
@@ -141,7 +128,6 @@ impl Assessment {
                     watchdog,
                 )?;
             }
-            // With `--from`, plan how the running cluster gets the new file.
             match &question.from {
                 Some(from) if assessment.valid => {
                     let edit = EditVerdict::new((from, running), (&question.file, &config), &down);
@@ -157,15 +143,12 @@ impl Assessment {
         Ok(assessment)
     }
 
-    /// Returns whether `--strict` accepts the file: there is no advice, and any edit is known to
-    /// keep quorum.
+    /// Returns whether `--strict` accepts the file.
     #[must_use]
     pub fn is_safe(&self) -> bool {
         self.advice.is_empty() && self.edit.as_ref().is_none_or(EditVerdict::is_safe)
     }
 
-    /// Returns whether `--scenarios` has anything to write: a row of the table, or the steps of an
-    /// edit.
     #[must_use]
     pub fn has_scenarios(&self) -> bool {
         !self.rows.is_empty()
@@ -175,8 +158,8 @@ impl Assessment {
                 .is_some_and(|edit| edit.scenario.is_some())
     }
 
-    /// Simulates the cluster's failures on top of those in `down`, and fills in the summary and the
-    /// table. Adds the resulting advice to `review`.
+    /// Fills in the summary and the table for the failures on top of `down`, and adds the resulting
+    /// advice to `review`.
     fn add_failures(
         &mut self,
         review: &mut Review,
@@ -204,9 +187,8 @@ impl Assessment {
     }
 }
 
-/// Adds a warning to `review` if an edit does not raise `config_version`, or raises it too little
-/// to give each intermediate corosync.conf a number of its own. The second case is a warning only
-/// if the cluster `is_proxmox`, and otherwise a note, which `--strict` ignores.
+/// Warns if an edit does not raise `config_version`, or leaves no number for each intermediate
+/// file. Without Proxmox the second case is only a note.
 fn advise_on_version(review: &mut Review, edit: &EditVerdict, is_proxmox: bool) {
     if let Some(advice) = edit.advice() {
         review.advise(advice);
@@ -227,9 +209,9 @@ fn is_of_proxmox(config: &ClusterConfig) -> bool {
         && nodes.all(|node| has(&format!("nodelist.node.{}.quorum_votes", node.position)))
 }
 
-/// Erases the calculated time without message delivery (`stall_ms`) from the cases in which a link
-/// fails and all nodes stay together. This is for a file of corosync 2: the time is calculated from
-/// knet's timers, but corosync 2 switches to another ring by rules of its own.
+/// Erases the stall from the cases in which a link fails and all nodes stay together. This is for a
+/// file of corosync 2: the stall is calculated from knet's timers, but corosync 2 switches links by
+/// rules of its own.
 fn clear_link_stalls(failures: &mut Failures) {
     for case in &mut failures.cases {
         let has = |predicate: fn(&SimulatedFailure) -> bool| case.failures.iter().any(predicate);

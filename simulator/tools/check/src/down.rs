@@ -8,7 +8,6 @@ use quorate_engine::NodeId;
 
 use crate::failures::SimulatedFailure;
 
-/// The reasons for which the arguments of `--down` are refused.
 #[derive(Debug, thiserror::Error)]
 pub enum DownError {
     /// An argument names no part of the cluster. The message lists the valid names.
@@ -22,9 +21,7 @@ pub enum DownError {
     Simulation(#[from] quorate_cluster::OperationError),
 }
 
-/// Turns the arguments of `--down` into a sorted list of failures without duplicates. Fails if an
-/// argument names no part of the cluster, if no node would be left, or if the cluster does not use
-/// votequorum.
+/// Returns the failures sorted and without duplicates.
 pub(crate) fn parse(
     config: &ClusterConfig,
     words: &[String],
@@ -47,8 +44,7 @@ pub(crate) fn parse(
     Ok(failures)
 }
 
-/// Interprets one argument of `--down` as a node's name, a word for the quorum device, a link such
-/// as `link1`, or a node id, in this order of precedence.
+/// A node's name takes precedence over the words for the quorum device, a link or a node id.
 fn resolve(config: &ClusterConfig, word: &str) -> Option<SimulatedFailure> {
     let mut nodes = config.nodes().iter();
     if let Some(node) = nodes.find(|node| node.name.eq_ignore_ascii_case(word)) {
@@ -63,7 +59,6 @@ fn resolve(config: &ClusterConfig, word: &str) -> Option<SimulatedFailure> {
     }
 }
 
-/// Returns whether the cluster has the node, link or quorum device that a failure concerns.
 fn exists(config: &ClusterConfig, failure: &SimulatedFailure) -> bool {
     match failure {
         SimulatedFailure::Node(node) => config.node(NodeId(*node)).is_some(),
@@ -72,7 +67,6 @@ fn exists(config: &ClusterConfig, failure: &SimulatedFailure) -> bool {
     }
 }
 
-/// Returns the error message for an argument of `--down` that names no part of the cluster.
 fn unknown_name_message(config: &ClusterConfig, word: &str) -> String {
     let nodes = config.nodes().iter().map(|node| node.name.clone());
     let links = config.links().into_iter().map(|link| format!("link{link}"));
@@ -84,9 +78,9 @@ fn unknown_name_message(config: &ClusterConfig, word: &str) -> String {
     .to_string()
 }
 
-/// Returns the failures of `down` that remain after an edit from `old` to `new`. An edit ends a
-/// failure if it removes the failed part, names another server for the quorum device, or follows
-/// [machines that have moved](moved_links) to new addresses.
+/// Returns the failures that remain. An edit ends a failure if it removes the failed part, names
+/// another server for the quorum device, or follows [machines that have moved](moved_links) to new
+/// addresses.
 pub(crate) fn after_edit(
     down: &[SimulatedFailure],
     old: &ClusterConfig,
@@ -101,17 +95,13 @@ pub(crate) fn after_edit(
     down.iter().filter(remains).cloned().collect()
 }
 
-/// Returns whether `down` includes every link of the cluster.
 pub(crate) fn has_no_network(down: &[SimulatedFailure], config: &ClusterConfig) -> bool {
     let mut links = config.links().into_iter();
     !down.is_empty() && links.all(|link| down.contains(&SimulatedFailure::Link(link as u8)))
 }
 
-/// Returns the numbers of the links that an edit from `old` to `new` repairs by changing their
-/// addresses.
-///
-/// This applies only if `down` includes all links of the cluster. The machines are then assumed to
-/// have moved to the new addresses already. In any other case the list is empty.
+/// Returns the links that an edit repairs by changing their addresses. This applies only if all
+/// links are down. The machines are then assumed to have moved to the new addresses already.
 pub(crate) fn moved_links(
     down: &[SimulatedFailure],
     old: &ClusterConfig,
@@ -131,7 +121,7 @@ pub(crate) fn moved_links(
     links.filter(has_moved).map(|link| link as u8).collect()
 }
 
-/// Returns whether two configurations name the same host and port for the quorum device's server.
+/// Compares the host and port of the quorum device's server.
 pub(crate) fn has_same_server(one: &ClusterConfig, other: &ClusterConfig) -> bool {
     let keys = ["quorum.device.net.host", "quorum.device.net.port"];
     keys.iter()

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use quorate_conf::Machine;
 
-/// A file that the user has named on the command line, with its content.
 #[derive(Debug)]
 pub struct SourceFile {
     /// The file's path, as the user has written it.
@@ -12,7 +11,6 @@ pub struct SourceFile {
     pub text: Vec<u8>,
 }
 
-/// The arguments of `quorate check`, with the content of the files that they name.
 #[derive(Debug)]
 pub struct Question {
     /// The corosync.conf to check. With `--from`, this is the new file.
@@ -24,8 +22,7 @@ pub struct Question {
     /// `--other-machine`: whether the files are meant for other machines, so that their host names,
     /// key and directories need not exist here.
     pub is_other_machine: bool,
-    /// `--down`: the nodes, links and quorum device that have already failed, as the user has named
-    /// them.
+    /// `--down`: the nodes, links and quorum device that have already failed.
     pub down: Vec<String>,
     /// `--watchdog`: the time after which a watchdog resets a node that stalls.
     pub watchdog: Option<Duration>,

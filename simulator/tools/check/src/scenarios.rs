@@ -15,14 +15,13 @@ use crate::assessment::Assessment;
 use crate::question::Question;
 use crate::table::Row;
 
-/// The name under which the judged corosync.conf is copied into the directory of scenarios.
+/// The name of the copy of the judged corosync.conf.
 pub(crate) const CONFIG: &str = "cluster.conf";
-/// The name under which the file of `--from` is copied into the directory of scenarios.
+/// The name of the copy of the file of `--from`.
 pub(crate) const OLD_CONFIG: &str = "old.conf";
 const HOSTS: &str = "hosts";
 
-/// Writes a scenario for each row of the table of failures and for the edit, and the files that
-/// these scenarios name, into a new or empty directory.
+/// Writes the scenarios, and the files that they name, into a new or empty directory.
 ///
 /// # Errors
 ///
@@ -38,8 +37,8 @@ pub fn write_scenarios(
             "not empty; expected a new or empty directory",
         ));
     }
-    // Copy the files that the scenarios name. A file for corosync 2 is written in its translation
-    // for corosync 3, with which it was simulated.
+    // A file for corosync 2 is written in its translation for corosync 3, with which it was
+    // simulated.
     let config = assessment
         .upgraded
         .as_ref()
@@ -48,7 +47,6 @@ pub fn write_scenarios(
     if let Some(hosts) = &question.hosts {
         fs::write(directory.join(HOSTS), &hosts.text)?;
     }
-    // With `--from`, write the scenario that rehearses the edit, and the files that it installs.
     if let Some((old, edit)) = question.from.as_ref().zip(assessment.edit.as_ref()) {
         if let Some(steps) = &edit.scenario {
             write_config(&directory.join(OLD_CONFIG), &old.text)?;
@@ -61,7 +59,6 @@ pub fn write_scenarios(
             write_config(&directory.join(&stage.file), &stage.text)?;
         }
     }
-    // Write one scenario for each row of the table, named after the row's number and failure.
     for (number, row) in (1..).zip(&assessment.rows) {
         let words = row.failure.split(|c: char| !c.is_ascii_alphanumeric());
         let mut name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
@@ -74,8 +71,7 @@ pub fn write_scenarios(
     Ok(())
 }
 
-/// Creates a copy of a corosync.conf. Only the owner may read the copy if the text may contain the
-/// cluster's encryption key.
+/// Only the owner may read the copy if the text may contain the cluster's encryption key.
 fn write_config(file: &Path, text: &[u8]) -> io::Result<()> {
     let has_key = text.windows(4).any(|bytes| bytes == b"key:");
     let mut options = OpenOptions::new();
@@ -86,8 +82,7 @@ fn write_config(file: &Path, text: &[u8]) -> io::Result<()> {
     options.open(file)?.write_all(text)
 }
 
-/// Returns the beginning of a scenario: its name, and a table `[cluster]` that uses the file
-/// `config`. The caller may append further keys of that table.
+/// The text ends in the table `[cluster]`, so the caller may append further keys of that table.
 fn header(question: &Question, name: &str, config: &str) -> String {
     let mut text = format!(
         "name = {}\n\n[cluster]\nconfig = \"{config}\"\n",
@@ -102,10 +97,9 @@ fn header(question: &Question, name: &str, config: &str) -> String {
     text + "compat = [\"corosync-3.1\"]\n"
 }
 
-/// Returns the TOML that makes a scenario start its cluster by `operations`: `start = false`, which
-/// must directly follow the keys of `[cluster]`, and one table `[[setup]]` for each operation.
-/// Returns an empty text if the operations just start all `nodes`, which a scenario does by
-/// default.
+/// Returns the TOML that makes a scenario start its cluster by `operations`. It must directly
+/// follow the keys of `[cluster]`. The text is empty if the operations just start all `nodes`,
+/// which a scenario does by default.
 pub(crate) fn setup(operations: &[Operation], nodes: usize) -> String {
     if matches!(operations, [Operation::Up(started)] if started.len() == nodes) {
         return String::new();
@@ -116,7 +110,6 @@ pub(crate) fn setup(operations: &[Operation], nodes: usize) -> String {
     format!("start = false\n{}", tables.collect::<String>())
 }
 
-/// Returns a scenario that causes the failures of a table's row, and expects the simulated outcome.
 fn scenario(question: &Question, assessment: &Assessment, row: &Row) -> String {
     let name = format!("{}; quorate: {}", row.failure, row.quorate);
     let mut text = header(question, &name, CONFIG);

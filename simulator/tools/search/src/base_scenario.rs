@@ -1,10 +1,10 @@
 //! Writes the files and options of a search into one scenario, which runs in any directory and
 //! without options.
 //!
-//! That *base scenario* is what the search adds random steps to. A failing result is saved and
-//! replayed elsewhere, so it must contain everything: the programs and properties from the command
-//! line, and files such as corosync.conf, which go into the table `[files]`. The functions here
-//! edit the scenario as a TOML table.
+//! That *base scenario* is what the search adds random steps to. A find is saved and replayed
+//! elsewhere, so it must contain everything: the programs and properties from the command line, and
+//! files such as corosync.conf, which go into the table `[files]`. The functions here edit the
+//! scenario as a TOML table.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -16,8 +16,8 @@ use quorate_scenario::{
 };
 use toml::{Table, Value};
 
-/// Parses a scenario's text into a self-contained TOML table, which includes the files that the
-/// scenario names. The words in `compat` are appended to the key `cluster.compat`.
+/// Parses a scenario's text into a self-contained table. The words in `compat` are appended to the
+/// key `cluster.compat`.
 ///
 /// # Errors
 ///
@@ -43,9 +43,8 @@ pub fn table(
     Ok(table)
 }
 
-/// Embeds `files` (contents by path) in the scenario's table `[files]`, and updates the keys that
-/// refer to them. The names lose their directories: `/etc/a.conf` becomes `a.conf`, or `2-a.conf`
-/// if that name is taken.
+/// Embeds `files` in the table `[files]`, and updates the keys that refer to them. The names lose
+/// their directories: `/etc/a.conf` becomes `a.conf`, or `2-a.conf` if that name is taken.
 fn embed_files(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
     let mut included = match table.remove("files") {
         Some(Value::Table(included)) => included,
@@ -78,16 +77,14 @@ fn embed_files(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
     }
 }
 
-/// Converts a file's content to a TOML value, for embedding it in a scenario's table `[files]`:
-/// text if it is UTF-8, and otherwise a list of bytes. corosync's secret key is removed, because
-/// users commit and publish saved scenarios.
+/// Returns the value for the table `[files]`: text if `content` is UTF-8, and otherwise a list of
+/// bytes. corosync's secret key is removed, because users commit and publish finds.
 fn file_value(content: &[u8]) -> Value {
     let text = String::from_utf8(quorate_conf::without_secret_key(content));
     text.map_or_else(|error| error.into_bytes().into(), Value::from)
 }
 
-/// Returns the bytes of a file that is embedded in a scenario's table `[files]`. The TOML `value`
-/// is either text or a list of bytes.
+/// Returns the content of a file from its value in the table `[files]`.
 fn bytes_of(value: &Value) -> Vec<u8> {
     let numbers = value
         .as_array()
@@ -98,8 +95,7 @@ fn bytes_of(value: &Value) -> Vec<u8> {
     value.as_str().map_or(bytes.collect(), Vec::from)
 }
 
-/// Writes the command and node of the main program into the table `[main]` of a scenario, or
-/// removes that table if `main` is `None`.
+/// Replaces the table `[main]`, or removes it if `main` is `None`.
 pub fn set_main(table: &mut Table, main: Option<&Main>) {
     table.remove("main");
     if let Some(Main { words, node }) = main {
@@ -109,9 +105,8 @@ pub fn set_main(table: &mut Table, main: Option<&Main>) {
     }
 }
 
-/// Sets the scenario key `default_node`, which says where test commands (checks and properties)
-/// run, to `node`. The key is removed instead where it is needless: if `node` is the cluster's
-/// first node, or if `has_main` says that a table `[main]` names the node.
+/// Leaves the key out where it is needless: if `node` is the cluster's first node, or if a table
+/// `[main]` names the node.
 pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, has_main: bool) {
     table.remove("default_node");
     if !has_main && scenario.nodes().first() != Some(&node) {
@@ -119,9 +114,8 @@ pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, ha
     }
 }
 
-/// Copies the name and command of each program with `replaceable = true` from the parsed `scenario`
-/// back into its TOML `table`. The command line may have substituted another program, and the TOML
-/// must name the one that really runs.
+/// Copies the replaceable programs from `scenario` back into its `table`, because the command line
+/// may have substituted other programs.
 pub fn update_replaceable(table: &mut Table, scenario: &Scenario) {
     for (keys, program) in tables(table, "program").zip(&scenario.programs) {
         if program.is_replaceable {
@@ -132,7 +126,7 @@ pub fn update_replaceable(table: &mut Table, scenario: &Scenario) {
     }
 }
 
-/// Returns the tables of a TOML array such as `[[step]]`, for changing them.
+/// Returns the tables of an array such as `[[step]]`.
 pub(crate) fn tables<'a>(
     table: &'a mut Table,
     key: &str,
@@ -141,14 +135,11 @@ pub(crate) fn tables<'a>(
     list.into_iter().flatten().filter_map(Value::as_table_mut)
 }
 
-/// Builds a TOML table from pairs of a key and a value.
 pub(crate) fn table_of<const N: usize>(keys: [(&str, Value); N]) -> Table {
     Table::from_iter(keys.map(|(key, value)| (key.to_owned(), value)))
 }
 
-/// Writes `properties` (the commands of `invariant`, `progress` and `eventually`, and their time
-/// limit `within`) over those in a scenario's table, because command-line options may have changed
-/// them.
+/// Overwrites the properties in `table`, because options may have changed them.
 pub fn set_properties(table: &mut Table, properties: &Properties) {
     let value = |property: &Property| {
         let command = Value::from(property.command.as_str());
@@ -174,7 +165,7 @@ fn node_list(nodes: &[NodeId]) -> Value {
     Value::Array(nodes.iter().map(|node| node.0.into()).collect())
 }
 
-/// Appends values to a TOML key, which may be missing, a single value or an array.
+/// Appends values to a key, which may be missing, a single value or an array.
 fn append<T: Clone + Into<Value>>(table: &mut Table, key: &str, values: &[T]) {
     let mut all = match table.remove(key) {
         Some(Value::Array(all)) => all,
@@ -186,10 +177,9 @@ fn append<T: Clone + Into<Value>>(table: &mut Table, key: &str, values: &[T]) {
     }
 }
 
-/// Adds the programs of the command line to a scenario's table. If a node already has a program of
-/// the same name, the new name gets a number.
+/// Adds the programs of the command line. If a node already has a program of the same name, the new
+/// name gets a number.
 pub fn add_programs(table: &mut Table, scenario: &Scenario, programs: &[Program]) {
-    // The pairs of a node and a program's name that are in use.
     let mut taken: BTreeSet<(NodeId, String)> = BTreeSet::new();
     for own in &scenario.programs {
         taken.extend(own.nodes.iter().map(|node| (*node, own.name.clone())));
@@ -244,11 +234,10 @@ pub(crate) fn command(words: &[OsString]) -> Value {
     line.into()
 }
 
-/// Returns all values in a scenario's table that name a file, so that they can be renamed.
+/// Returns all values that name a file.
 fn file_names(table: &mut Table) -> Vec<&mut String> {
     let mut names = Vec::new();
     for (key, value) in table.iter_mut() {
-        // `file_keys` are the keys that hold a file name, and `tables` are where those keys occur.
         let (file_keys, tables) = match (key.as_str(), value) {
             ("cluster", cluster) => (&["config", "hosts"][..], vec![cluster]),
             ("step" | "setup" | "before", Value::Array(steps)) => {
@@ -273,8 +262,7 @@ fn file_names(table: &mut Table) -> Vec<&mut String> {
     names
 }
 
-/// Makes a scenario tolerate the condition `allowed`, such as a brief split, by adding its name to
-/// the list `allow` of the table `[expect]`. A name is never listed twice.
+/// Adds `allowed` to the list `allow` of the table `[expect]`.
 pub(crate) fn allow(expect: &mut Table, allowed: Allowed) {
     let word = allowed.name().into();
     match expect.entry("allow").or_insert(Value::Array(Vec::new())) {

@@ -1,8 +1,7 @@
 //! Recognizes a command after its file has moved or its arguments have changed.
 //!
-//! A saved failing scenario (a find) contains the commands with which it once ran. When it runs
-//! again, each of these *stored* commands must be matched with the *present* command, from today's
-//! command line, that replaces it.
+//! When a find runs again, each of its stored commands must be matched with the present command
+//! that replaces it.
 //!
 //! Two commands are versions of each other if they start a program or script with the same file
 //! name. For example, `sh /old/rule.sh` and `checks/rule.sh --strict` both start `rule.sh`.
@@ -23,14 +22,12 @@ const INTERPRETERS: [&str; 6] = ["awk", "gawk", "node", "perl", "python", "ruby"
 
 const SCRIPT_EXTENSIONS: [&str; 6] = ["awk", "js", "pl", "py", "rb", "sh"];
 
-/// Returns whether a file name is that of a wrapper or an interpreter, and so does not identify the
-/// command's program.
+/// Interpreters count too, because their names do not identify the command's program either.
 pub(crate) fn is_wrapper(name: &str) -> bool {
     WRAPPERS.contains(&name) || is_interpreter(name)
 }
 
-/// Returns whether a file name is that of a script interpreter, with any version, as in
-/// `python3.12`.
+/// The name may include a version, as in `python3.12`.
 fn is_interpreter(name: &str) -> bool {
     INTERPRETERS.contains(&name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.'))
 }
@@ -70,14 +67,14 @@ fn subject(command: &str) -> Option<&str> {
     None
 }
 
-/// Returns the file name of the program or script that a command starts.
+/// Returns the file name of the command's subject.
 pub(crate) fn name(command: &str) -> Option<&str> {
     subject(command).map(file_name)
 }
 
-/// Returns the file name of the real program in a `command` that begins with a `wrapper` such as
-/// `sh` or `env`: `server` for `env A=1 ./server`. Returns `None` if `wrapper` is an ordinary
-/// program, or if the command is a shell script of several commands that does not end with `exec`.
+/// Returns the file name of the real program in a `command` that begins with `wrapper`: `server`
+/// for `env A=1 ./server`. Returns `None` if `wrapper` is an ordinary program, or if the command is
+/// a shell script of several commands without `exec`.
 pub(crate) fn wrapped_by<'a>(wrapper: &str, command: &'a str) -> Option<&'a str> {
     let is_evident = words(command).contains(&"exec") || !command.contains([';', '&', '|', '\n']);
     if is_wrapper(file_name(wrapper)) && is_evident {
@@ -87,7 +84,6 @@ pub(crate) fn wrapped_by<'a>(wrapper: &str, command: &'a str) -> Option<&'a str>
     }
 }
 
-/// Returns whether two commands have the same words, apart from the directories in paths.
 pub(crate) fn differ_only_in_paths(one: &str, other: &str) -> bool {
     words(one)
         .into_iter()
@@ -95,13 +91,12 @@ pub(crate) fn differ_only_in_paths(one: &str, other: &str) -> bool {
         .eq(words(other).into_iter().map(file_name))
 }
 
-/// Returns whether two commands are equal, or start a program or script with the same file name.
 pub(crate) fn are_versions(one: &str, other: &str) -> bool {
     one == other || name(one).is_some_and(|own| name(other) == Some(own))
 }
 
 /// Returns whether the `present` command of a property or check tests the same rule as the `stored`
-/// command of a saved scenario, and so can replace it.
+/// command, and so can replace it.
 ///
 /// That is the case if both start the same program or script of the user. A system tool such as
 /// grep serves many rules, so two commands that start such a tool may differ only in the paths of
@@ -130,9 +125,8 @@ fn is_own_file(word: &str) -> bool {
     is_script(word) || (word.contains('/') && !is_of_system)
 }
 
-/// Returns whether the script or program of a saved command has been deleted or moved: it exists
-/// neither in the working directory, nor in `directory` (where the command first ran), nor in
-/// `PATH`. In case of doubt, the answer is false.
+/// Returns whether the script or program of a stored command has been deleted or moved. `directory`
+/// is where the command first ran. In case of doubt, the answer is false.
 pub(crate) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
     let Some(file) = subject(command) else {
         return false;

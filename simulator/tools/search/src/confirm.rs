@@ -17,11 +17,9 @@ use crate::histories::RunSettings;
 use crate::observer::{Activity, Event};
 use crate::reduce::SLOW_REPLAYS;
 
-/// The least time that a run on real daemons gets before it counts as hanging. A longer `--timeout`
-/// takes precedence.
+/// The least time that a run on real daemons gets before it counts as hanging.
 const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The result of trying a find on real daemons.
 #[derive(Clone, Debug)]
 pub enum Confirmation {
     Tried {
@@ -88,9 +86,8 @@ fn run_on_real_daemons(cx: Context<'_>, found: &FailedRun) -> Result<Confirmatio
     })
 }
 
-/// Returns why `failure` cannot be reproduced on real corosync daemons: the name of a feature that
-/// it needs and that only the simulator has, such as `stalls`. Returns `None` if real daemons can
-/// try the scenario.
+/// Returns the name of a feature that `failure` needs and that only the simulation has, such as
+/// `stalls`.
 fn simulated_only(scenario: &Scenario, failure: &Failure) -> Option<String> {
     match failure {
         Failure::Misuse { misuse, .. } => {

@@ -8,11 +8,8 @@ use crate::observer::Observer;
 use crate::options::Options;
 use crate::runner::HistoryRunner;
 
-/// The shared arguments of all functions that run scenarios for a search: the command-line options,
-/// the runner of subprocesses, and the observer that shows progress.
-///
-/// Each task, such as shortening or repeating a failing scenario, has a copy with its own limits on
-/// parallel runs and real time.
+/// Each task, such as shrinking or replaying, has a copy with its own limits on parallel runs and
+/// real time.
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) options: &'a Options,
@@ -25,8 +22,8 @@ pub(crate) struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// Returns this context with parallel runs turned off if the saved scenario `history` has a
-    /// `check` step. The check's command may look at files which parallel runs share.
+    /// Turns parallel runs off if a stored history has a `check` step, whose command may look at
+    /// files that parallel runs share.
     pub(crate) fn for_history(mut self, history: &History) -> Self {
         if history.has_stored_check() {
             self.jobs = 1;
@@ -34,9 +31,8 @@ impl Context<'_> {
         self
     }
 
-    /// Returns this context with parallel runs turned off if they could disturb a replay of
-    /// `failed`. That is so for a hang, which is judged by the wall clock, and for a saved scenario
-    /// whose `check` may look at shared files.
+    /// Does the same as `for_history`, and also turns parallel runs off for a hang, which is judged
+    /// by the wall clock.
     pub(crate) fn for_failure(mut self, failed: &FailedRun) -> Self {
         if failed.hangs() {
             self.jobs = 1;

@@ -1,6 +1,5 @@
 //! Defines why a search, or one of its runs, ends without a verdict.
 
-/// The reason for which a run has no verdict, and the search cannot continue as planned.
 #[derive(Debug, thiserror::Error)]
 pub enum SearchError {
     /// A signal such as Ctrl-C ends the search.
@@ -10,7 +9,7 @@ pub enum SearchError {
     /// error only when the time is used up.
     #[error("--duration is over, so the search leaves its finds as they are")]
     Cancelled,
-    /// A program or property of the user cannot be executed, as the given message explains.
+    /// A program or property of the user cannot be executed.
     #[error("{0}")]
     Usage(String),
     /// Quorate or the machine has failed, which says nothing about the programs.

@@ -1,9 +1,9 @@
 //! Runs random histories in parallel, and passes their failures on in the order of the runs, so
 //! that the number of jobs does not change the result.
 //!
-//! Worker threads ask the `Explorer` for the next history (a generated scenario), run it, and put
-//! the result into a `ReorderBuffer`. The calling thread receives the failures from that buffer one
-//! at a time, and may shrink each while the workers continue.
+//! Worker threads ask the `Explorer` for the next history, run it, and put the result into a
+//! `ReorderBuffer`. The calling thread receives the failures from that buffer one at a time, and
+//! may shrink each while the workers continue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -20,36 +20,28 @@ use crate::observer::{Activity, Event, Progress};
 use crate::statistics::Explored;
 use crate::time_limit::TimeLimit;
 
-/// The most histories that are saved for the user as slow: they timed out while other runs loaded
-/// the machine, and passed when repeated alone.
+/// The most histories that are saved for the user as slow: they timed out on a loaded machine, and
+/// passed when repeated alone.
 const MAX_SLOW: usize = 10;
 
-/// The progress through the random histories, which the worker threads share under a lock: what to
-/// run next, when to stop, and the statistics so far. Runs are numbered from 0 within this
-/// process's share (`--shard`) of the search.
+/// The state that the workers share. Runs are numbered from 0 within this process's shard.
 struct Exploration<'a> {
     explorer: Explorer<'a>,
-    /// The run number at which the search stops. Runs with this or a higher number do not start, or
-    /// are cancelled. An error, or a failure that ends the search, lowers it.
+    /// Runs with this or a higher number do not start, or are cancelled. An error, or a failure
+    /// that ends the search, lowers the number.
     end: u64,
     explored: Explored,
 }
 
-/// Reports the failures of parallel runs in the order of their run numbers, whichever run ends
-/// first. It stores each result until all earlier runs have ended, and then sends a failed run to
-/// the channel `failures`.
+/// Holds each result until all earlier runs have ended, and then sends a failed run to `failures`.
 struct ReorderBuffer {
-    /// The number of the run whose result must be reported next. Results of later runs wait in
-    /// `ended` until this run has ended.
+    /// The number of the run whose result must be reported next.
     next: u64,
-    /// The results of runs that have ended while an earlier run is still going, by run number. They
-    /// wait here so that failures are reported in order. The value is `None` for a run that has
-    /// passed.
+    /// The results that are held, by run number. The value is `None` for a run that has passed.
     ended: BTreeMap<u64, Option<FailedRun>>,
     failures: SyncSender<FailedRun>,
 }
 
-/// The threads that run random histories, with everything that they share.
 struct Workers<'a> {
     cx: Context<'a>,
     ends_at_failure: bool,
@@ -58,13 +50,11 @@ struct Workers<'a> {
     deadline: Option<Instant>,
     progress: Box<dyn Progress>,
     shared: Mutex<Exploration<'a>>,
-    /// Signalled when a run ends or an error stops the search. A worker thread sleeps on it while
-    /// it cannot choose its next scenario, because that depends on the result of an unfinished run.
+    /// Signalled when a run ends or an error stops the search.
     has_changed: Condvar,
 }
 
-/// Runs random histories from `generator` in parallel until `--runs` or `--duration` is used up,
-/// and returns their statistics. Calls `on_failure` for each failed run, in the order of the runs.
+/// Runs histories until `--runs` or `--duration` is used up.
 ///
 /// With `ends_at_failure`, the first failure ends the runs, although runs that had begun may still
 /// report further failures.
@@ -134,12 +124,9 @@ pub(crate) fn explore(
 }
 
 impl Workers<'_> {
-    /// Runs one history after another on the calling thread, until no further run may start.
     fn work(&self, order: &Mutex<ReorderBuffer>) {
         while let Some(planned) = self.next() {
             let run = planned.run;
-            // The closure cancels the run if a failure or an error has lowered `end` to its number
-            // or below.
             let verdict = self
                 .cx
                 .runner
@@ -149,7 +136,6 @@ impl Workers<'_> {
                 Err(SearchError::Cancelled) => return,
                 Err(error) => return self.stop(error),
             };
-            // Pass on all results that no longer wait for an earlier run.
             let order = &mut *order.lock();
             order.ended.insert(run, found);
             while let Some(found) = order.ended.remove(&order.next) {
@@ -167,9 +153,8 @@ impl Workers<'_> {
         options.seed.wrapping_add(options.shard.number(run))
     }
 
-    /// Chooses the history for the next run, or returns `None` if no further run may start. The
-    /// choice depends on the results of some earlier runs, so the calling worker sleeps until those
-    /// have ended.
+    /// Returns `None` if no further run may start. The choice of the next history depends on the
+    /// results of some earlier runs, so the worker sleeps until those runs have ended.
     fn next(&self) -> Option<Planned> {
         let mut shared = self.shared.lock();
         loop {
@@ -185,7 +170,7 @@ impl Workers<'_> {
         }
     }
 
-    /// Cancels all runs because of an error. Only the first error is kept.
+    /// Cancels all runs. Only the first error is kept.
     fn stop(&self, error: SearchError) {
         let mut shared = self.shared.lock();
         shared.end = 0;

@@ -8,31 +8,27 @@ use crate::command;
 use crate::histories::History;
 use crate::signature::{message, signature};
 
-/// The number of last lines of output that an error about a run quotes.
 const LAST_LINES: usize = 20;
 
 /// The exit statuses of a shell for a command that it cannot execute or find.
 const NOT_EXECUTED: [i32; 2] = [126, 127];
 
-/// A history (a scenario with random steps) that has failed, with the verdict of its run. Once it
-/// is saved, it is called a find.
 #[derive(Clone, Debug)]
 pub struct FailedRun {
     pub history: History,
     pub verdict: Verdict,
-    /// What has gone wrong, such as a crash or a failed invariant. The search reports this failure,
-    /// and accepts only shortened scenarios that still show it. It is normally the run's first
-    /// failure, but a shortened scenario may fail in another way before it.
+    /// The failure that the search reports, and that shrinking must preserve. It is normally the
+    /// run's first failure, but a shrunk history may fail in another way before it.
     pub failure: Failure,
     /// Tells the user which run has discovered the failure, as in `run 3 (seed 1003)`.
     pub origin: String,
-    /// Whether the failure is known to depend on the scheduler's deliberate delays of threads or
-    /// child processes, because the scenario has passed without them.
+    /// Whether the failure is known to need stalls or slow children, because the history has passed
+    /// without them.
     pub(crate) needs_delays: bool,
 }
 
 impl FailedRun {
-    /// Pairs a history with its verdict, or returns `None` if the run has passed.
+    /// Returns `None` if the run has passed.
     pub(crate) fn of(history: &History, verdict: &Verdict, origin: &str) -> Option<Self> {
         Some(Self {
             failure: failure_of(verdict.failures_by_cause().first()?, history)?,
@@ -43,9 +39,8 @@ impl FailedRun {
         })
     }
 
-    /// Checks whether this run's failure has recurred in a run of another `history`, such as a
-    /// shortened one. If `verdict` contains a similar failure, returns that run with this run's
-    /// origin.
+    /// Returns the run of another `history`, with this run's origin, if its `verdict` contains a
+    /// failure like this run's.
     pub(crate) fn recurrence(&self, history: &History, verdict: Verdict) -> Option<Self> {
         let mut failures = verdict
             .failures_by_cause()
@@ -65,8 +60,7 @@ impl FailedRun {
         self.verdict.failures_by_cause()[0]
     }
 
-    /// Returns the details (last line, backtrace) of the program under test that has failed, if its
-    /// exit is the first failure of the run.
+    /// Returns the failed program, if its exit is the first failure of the run.
     fn program_at_fault(&self) -> Option<&FailedProgram> {
         match self.first_failed_check().cause {
             Some(Failure::Program { .. } | Failure::ExitStatus { .. }) => {
@@ -86,7 +80,7 @@ impl FailedRun {
     }
 
     /// Returns the message of the failed program or command, without the words that differ from run
-    /// to run, such as process ids. The search compares these texts to recognize the same bug.
+    /// to run.
     pub(crate) fn signature(&self) -> String {
         signature(self.failed_output())
     }
@@ -105,7 +99,6 @@ impl FailedRun {
         self.signature() == known.signature() && self.crash_site() == known.crash_site()
     }
 
-    /// Returns the failure and the first line of its message.
     pub(crate) fn headline(&self) -> String {
         match message(self.failed_output()).lines().next() {
             Some(line) => format!("{}: {}", self.failure, line.trim()),
@@ -146,8 +139,7 @@ impl FailedRun {
     }
 
     /// Returns the lines that tell the user which programs have failed, followed by warnings that
-    /// may explain the failure, such as that a program has done something that the simulation
-    /// cannot model.
+    /// may explain the failure.
     #[must_use]
     pub fn messages(&self) -> Vec<String> {
         self.verdict
@@ -158,8 +150,8 @@ impl FailedRun {
             .collect()
     }
 
-    /// Returns the text to show for the failed checks: the output of each failed command, and a
-    /// line for each other failed check that `messages` does not already explain.
+    /// Returns the output of each failed command, and a line for each other failed check that
+    /// `messages` does not already explain.
     #[must_use]
     pub fn check_output(&self) -> String {
         // If a program's exit has failed the run, the messages already say so.
@@ -205,11 +197,10 @@ impl FailedRun {
     }
 
     /// Returns an error message if the run has failed only because a command could not be executed,
-    /// as after a typo in its path. That applies to a property or check at any time, but to a
-    /// program under test only if it fails before the first step.
+    /// as after a typo in its path. A program counts only if it fails before the first step.
     ///
-    /// Ask this only of a search's first run: a property that has worked once and then exits with
-    /// 127 has probably found something.
+    /// Ask this only of the first run of a scenario or of a stored find: a property that has worked
+    /// once and then exits with 127 has probably found something.
     pub(crate) fn usage_error(&self) -> Option<String> {
         let result = self.first_failed_check().command.as_ref();
         let (what, status, output) = match &self.failure {
@@ -242,9 +233,7 @@ impl FailedRun {
         })
     }
 
-    /// Returns the summary that begins the report on this failed run. It lists the scenario's
-    /// steps, any threads or child processes that were delayed on purpose, and the programs' last
-    /// lines of output.
+    /// Returns the summary that begins the report on this run.
     #[must_use]
     pub fn synopsis(&self) -> Synopsis {
         // Parsing the history cannot fail, because it has already run.
@@ -264,9 +253,8 @@ impl FailedRun {
     }
 }
 
-/// Returns what has gone wrong in `check`, one item of a run's result, or `None` if it has not
-/// failed. The search uses the value as a title, and to compare failures. A program that is started
-/// through `sh` or the like gets the name of the real program, which says more.
+/// Returns `None` if `check` has not failed. A program that is started through a wrapper such as
+/// `sh` gets the name of the real program, which says more.
 fn failure_of(check: &Check, history: &History) -> Option<Failure> {
     let mut failure = check.as_failure()?;
     if let Failure::Program { name, .. } | Failure::Misuse { name, .. } = &mut failure {
@@ -277,9 +265,8 @@ fn failure_of(check: &Check, history: &History) -> Option<Failure> {
     Some(failure)
 }
 
-/// Returns the file name of the program that really runs, if the scenario's program `name` is only
-/// a launcher: `server` for `env A=1 ./server`. Returns `None` for an ordinary program, and if
-/// several programs are called `name`.
+/// Returns the file name of the real program, if the scenario's program `name` is only a wrapper.
+/// Returns `None` if several programs are called `name`.
 fn wrapped_name(name: &str, scenario: &Scenario) -> Option<String> {
     let mut namesakes = scenario.programs.iter().filter(|it| it.name == name);
     let words = match (namesakes.next(), namesakes.next()) {
@@ -302,10 +289,8 @@ pub fn synopsis_of(scenario: &Scenario) -> Synopsis {
     }
 }
 
-/// Returns a sentence for each artificial delay that a failing scenario has turned on: child
-/// processes that start late, and threads that are briefly suspended. Each tells the user how to
-/// turn the delay off. `verb` is "needs" if the scenario is known to pass without the delays, and
-/// otherwise "uses".
+/// Returns a sentence for each kind of delay that the scenario has turned on. `verb` is "needs" if
+/// the scenario is known to pass without the delays, and otherwise "uses".
 fn delays(scenario: &Scenario, verb: &str) -> Vec<String> {
     let mut sentences = Vec::new();
     if scenario.has_slow_children {
@@ -334,7 +319,6 @@ fn lacks_script(status: i32, output: &str) -> bool {
     status == 2 && complaints.any(|(_, rest)| rest.contains("No such file") && names_script(rest))
 }
 
-/// Returns the end of an output, for quoting it in an error.
 pub(crate) fn last_lines(text: &str) -> String {
     let lines = Vec::from_iter(text.lines());
     lines[lines.len().saturating_sub(LAST_LINES)..].join("\n")

@@ -2,8 +2,8 @@
 //!
 //! Each proposal differs from the current file in one respect: a link, a node, a group of settings,
 //! or a node's votes. A proposal need not be valid or safe, because the planner parses it and
-//! simulates its stage. Among procedures of equal length, the earlier proposal wins, so the
-//! proposals that stop no node come first.
+//! simulates its stage. Among procedures of equal length, the earlier proposal wins, so changes of
+//! links, which stop no node, come before the removal of nodes.
 //!
 //! For example, corosync refuses to change an address. If all nodes get new addresses on the
 //! cluster's only link, these proposals lead around the refusal:
@@ -26,26 +26,19 @@ use super::config_file::ConfigFile;
 use super::config_text::ConfigText;
 use super::settings::{CLUSTER_NAME, Need, READ_AT_START};
 
-/// The number of links that knet supports.
 const MAX_LINKS: usize = 8;
-/// The most nodes that an intermediate corosync.conf may leave out temporarily, so that a later
-/// file can add them back with new addresses. The limit of two lets two nodes swap their addresses.
+/// The most nodes that an intermediate file may leave out, so that a later file can add them back
+/// with new addresses. The limit of two lets two nodes swap their addresses.
 const MAX_UNLISTED_NODES: usize = 2;
 
-/// Collects candidates for the next version of corosync.conf, when an edit cannot be applied at
-/// once and must pass through intermediate versions. Each candidate is `current` with one small
-/// change.
 struct Proposals<'a> {
     task: &'a EditTask<'a>,
     current: &'a ConfigFile,
-    /// The changes that remain, from the current file to the user's new file.
+    /// The changes that remain, from the current file to the new file.
     rest: Edit<'a>,
     texts: Vec<ConfigText>,
 }
 
-/// Returns candidates for the corosync.conf to install after `current`, when an edit must pass
-/// through intermediate versions. Each makes one small change, such as adding a link or a node. The
-/// preferred candidates come first.
 pub(super) fn candidates(task: &EditTask<'_>, current: &ConfigFile) -> Vec<ConfigText> {
     let mut proposals = Proposals {
         task,
@@ -64,18 +57,12 @@ pub(super) fn candidates(task: &EditTask<'_>, current: &ConfigFile) -> Vec<Confi
 }
 
 impl Proposals<'_> {
-    /// Adds a candidate for the next intermediate corosync.conf: a copy of the current file with
-    /// `change` applied.
     fn propose(&mut self, change: impl FnOnce(&mut ConfigText)) {
         let mut text = self.current.text.clone();
         change(&mut text);
         self.texts.push(text);
     }
 
-    /// Adds candidates for the next intermediate corosync.conf that change its knet links. They
-    /// move the traffic to a link that stays, remove a link that must change or go, or add a link
-    /// of the new file. If the only working link must change, a further candidate adds a temporary
-    /// link.
     fn change_links(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let target = &self.task.new.text;
@@ -139,8 +126,7 @@ impl Proposals<'_> {
         }
     }
 
-    /// Adds candidates for the next intermediate corosync.conf, each with one more node of the new
-    /// file. The node gets only the links that the cluster has so far.
+    /// An added node gets only the links that the cluster has so far.
     fn add_nodes(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let target = &self.task.new.text;
@@ -155,8 +141,8 @@ impl Proposals<'_> {
         }
     }
 
-    /// Adds candidates for the next intermediate corosync.conf, each without one node: a node that
-    /// the new file lacks, or one that a later file must add back with a new address.
+    /// Proposes to remove a node that the new file lacks, or a node that a later file must add back
+    /// with a new address.
     fn remove_nodes(&mut self) {
         let old = self.rest.old;
         let mut nodes = self.rest.removed();
@@ -179,10 +165,8 @@ impl Proposals<'_> {
         }
     }
 
-    /// Thins out `nodes`, the candidates for being added or removed next, so that fewer
-    /// intermediate files are simulated. Nodes affect quorum alike if they have the same votes, and
-    /// are both running or both down. Only one of each such group is kept. A list of up to two
-    /// nodes stays as it is.
+    /// Keeps one of each group of `nodes` that affect quorum alike, so that fewer files are
+    /// simulated.
     fn representatives<'a>(
         &self,
         config: &ClusterConfig,
@@ -192,16 +176,15 @@ impl Proposals<'_> {
 
         if nodes.len() > SHORT_LIST {
             let mut kinds = BTreeSet::new();
-            // `insert` returns true only for the first node of each kind.
             nodes
                 .retain(|node| kinds.insert((config.votes(node), self.task.is_node_down(node.id))));
         }
         nodes
     }
 
-    /// Adds candidates for the next intermediate corosync.conf that take only some settings from
-    /// the new file: the section `quorum`, or the keys that need a restart. If the quorum device or
-    /// the cluster's name changes, a further candidate removes the device.
+    /// Proposes to take only the section `quorum`, or only the keys that need a restart, from the
+    /// new file. If the quorum device or the cluster's name changes, also proposes to remove the
+    /// device.
     fn change_settings(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let target = &self.task.new.text;
@@ -230,8 +213,8 @@ impl Proposals<'_> {
         }
     }
 
-    /// Adds candidates for the next intermediate corosync.conf that each change one node's votes:
-    /// to the number in the new file, or by one towards it.
+    /// Proposes to change one node's votes to the number in the new file, or by one towards that
+    /// number.
     fn change_votes(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let common = self.rest.common();
@@ -257,9 +240,8 @@ impl Proposals<'_> {
     }
 }
 
-/// Updates the section `quorum` of an intermediate corosync.conf after its node list has changed.
-/// Removes `two_node` if there are now more than two `nodes`. If the file sets `expected_votes`,
-/// adds `added_votes` to that value.
+/// Adapts the section `quorum` to a node list that now has `nodes` entries and `added_votes` more
+/// votes.
 fn adapt_quorum(text: &mut ConfigText, nodes: usize, added_votes: i64) {
     const EXPECTED: &str = "quorum.expected_votes";
 

@@ -32,7 +32,6 @@ pub enum ReloadEffect {
     Unknown,
 }
 
-/// One difference between the old and the new corosync.conf.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Change {
     /// The key or section that changes. The key of a node does not contain the node's position, as
@@ -40,10 +39,8 @@ pub struct Change {
     pub key: String,
     /// The description of the change for the user, such as `link 1 is added`.
     pub text: String,
-    /// What a reload does with the change.
     pub reload: ReloadEffect,
-    /// How this change would usually be applied if it were the only one, such as by a reload or by
-    /// restarting one node at a time.
+    /// How this change would usually be applied if it were the only one.
     procedure: Procedure,
     #[serde(skip)]
     pub(super) need: Need,
@@ -59,7 +56,6 @@ pub(super) struct Edit<'a> {
 }
 
 impl<'a> Edit<'a> {
-    /// Compares two configurations.
     pub(super) fn new(old: &'a ClusterConfig, new: &'a ClusterConfig) -> Self {
         let changes = Vec::new();
         let mut edit = Self { old, new, changes };
@@ -72,8 +68,6 @@ impl<'a> Edit<'a> {
         edit
     }
 
-    /// Returns whether any change between the two files requires the action `need`, such as a
-    /// restart, to take effect.
     pub(super) fn needs(&self, need: Need) -> bool {
         self.changes.iter().any(|change| change.need == need)
     }
@@ -89,12 +83,10 @@ impl<'a> Edit<'a> {
         ENCRYPTION.iter().any(|key| self.changes_key(key))
     }
 
-    /// Returns the nodes that only the new file has.
     pub(super) fn added(&self) -> Vec<&'a NodeConfig> {
         only_in(self.new, self.old)
     }
 
-    /// Returns the nodes that only the old file has.
     pub(super) fn removed(&self) -> Vec<&'a NodeConfig> {
         only_in(self.old, self.new)
     }
@@ -129,12 +121,6 @@ impl<'a> Edit<'a> {
         found
     }
 
-    /// Adds one entry to the list of differences between the old and the new corosync.conf. `text`
-    /// describes the change of `key` for the user. `need` is what the administrator must do to
-    /// apply it.
-    ///
-    /// From `need`, the entry gets the effect of a reload (applied, ignored or refused) and the
-    /// usual procedure.
     fn add(&mut self, key: &str, text: String, need: Need) {
         use ReloadEffect::{Applied, Ignored, Refused, Unknown};
         let (reload, procedure) = match need {
@@ -161,8 +147,6 @@ impl<'a> Edit<'a> {
         });
     }
 
-    /// Adds an entry to `changes` for each node that only the old or only the new corosync.conf
-    /// lists.
     fn compare_node_lists(&mut self) {
         // If an id comes from an unresolved host name, a removed and an added node may be one node.
         let may_be_same = !self.added().is_empty() && !self.removed().is_empty();
@@ -189,8 +173,7 @@ impl<'a> Edit<'a> {
         }
     }
 
-    /// Adds an entry to `changes` for each changed key, such as `quorum_votes`, of a node that both
-    /// versions of corosync.conf list. Addresses are left to `compare_link`.
+    /// Addresses are left to `compare_link`.
     fn compare_node_keys(&mut self) {
         let keys = |config: &ClusterConfig, node: &NodeConfig| {
             let mut keys = values_below(config, &format!("nodelist.node.{}.", node.position));
@@ -217,8 +200,6 @@ impl<'a> Edit<'a> {
         }
     }
 
-    /// Compares the link number `link` in the old and the new file, and records the differences:
-    /// that the link is added or removed, or else each node's changed address on it.
     fn compare_link(&mut self, link: usize) {
         let key = format!("nodelist.node.ring{link}_addr");
         let [had, has] = [self.old, self.new].map(|config| config.links().contains(&link));
@@ -243,8 +224,6 @@ impl<'a> Edit<'a> {
         }
     }
 
-    /// Adds an entry to `changes` for each cluster-wide difference between the old and the new
-    /// corosync.conf, such as a changed `totem.token` or an added quorum device.
     fn compare_settings(&mut self) {
         if self.old.has_device() != self.new.has_device() {
             let verb = if self.new.has_device() {
@@ -274,10 +253,8 @@ impl<'a> Edit<'a> {
         }
     }
 
-    /// Returns what an administrator must do, such as a reload or a restart, so that a change of
-    /// the corosync.conf `key` takes effect. Returns `None` if the key needs no entry in the list
-    /// of changes: it has no effect, or is part of a change that is listed separately, such as a
-    /// new link or quorum device.
+    /// Returns `None` if the key needs no entry in the list of changes: it has no effect, or is
+    /// part of a change that is listed separately, such as a new link or quorum device.
     fn need_of_setting(&self, key: &str) -> Option<Need> {
         let is_listed = is_within(key, "nodelist.node")
             || [CONFIG_VERSION, "totem.transport"].contains(&key)
@@ -303,8 +280,7 @@ impl<'a> Edit<'a> {
     }
 }
 
-/// Returns the addresses of a node on all links. The set is empty if the file does not have the
-/// node.
+/// The set is empty if the file does not have the node.
 pub(super) fn addresses(config: &ClusterConfig, node: NodeId) -> BTreeSet<Address> {
     let links = config.links().into_iter();
     links
@@ -324,21 +300,18 @@ fn has_made_up_id(config: &ClusterConfig, node: &NodeConfig) -> bool {
         && node.addresses[0].is_some_and(is_id)
 }
 
-/// Returns the nodes of `one` whose ids `other` does not have.
 fn only_in<'a>(one: &'a ClusterConfig, other: &ClusterConfig) -> Vec<&'a NodeConfig> {
     let nodes = one.nodes().iter();
     nodes.filter(|node| other.node(node.id).is_none()).collect()
 }
 
-/// Returns the values of the keys that begin with `prefix`, as text, by the rest of their key.
+/// The returned keys lack `prefix`.
 fn values_below(config: &ClusterConfig, prefix: &str) -> BTreeMap<String, String> {
     let keys = config.keys().below(prefix);
     keys.map(|(name, value)| (name.to_owned(), value.to_string()))
         .collect()
 }
 
-/// Returns each key whose value differs between `old` and `new`, with a phrase that describes the
-/// [`difference`].
 fn differences(
     old: &BTreeMap<String, String>,
     new: &BTreeMap<String, String>,

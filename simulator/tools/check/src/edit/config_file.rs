@@ -6,7 +6,7 @@ use super::config_text::ConfigText;
 use super::settings::CONFIG_VERSION;
 use crate::question::SourceFile;
 
-/// A valid corosync.conf, as editable text and as a parsed configuration.
+/// A valid corosync.conf.
 #[derive(Clone, Debug)]
 pub(super) struct ConfigFile {
     /// The file's name in the steps that are printed for the user.
@@ -18,7 +18,7 @@ pub(super) struct ConfigFile {
 }
 
 impl ConfigFile {
-    /// Wraps a file that the user has named. `config` must be the result of parsing `source`.
+    /// `config` must be the result of parsing `source`.
     pub(super) fn of_user(source: &SourceFile, config: &ClusterConfig, stored_name: &str) -> Self {
         Self {
             name: source.name.clone(),
@@ -28,9 +28,7 @@ impl ConfigFile {
         }
     }
 
-    /// Makes the intermediate file number `stage`, counted from 1, on the way from `old` to `new`.
-    /// Raises the `config_version` in `text` if both files have a version. Returns `None` if
-    /// corosync would refuse the file.
+    /// `stage` counts from 1. Returns `None` if corosync would refuse the file.
     pub(super) fn of_stage(
         stage: usize,
         mut text: ConfigText,
@@ -55,7 +53,6 @@ impl ConfigFile {
         })
     }
 
-    /// Returns the value of `totem.config_version`, if the file has that key.
     pub(super) fn version(&self) -> Option<u64> {
         self.config
             .keys()

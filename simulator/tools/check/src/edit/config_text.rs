@@ -26,16 +26,14 @@ use super::settings::is_within;
 
 #[derive(Clone, Debug)]
 struct ConfigLine {
-    /// The full name of the line's key, such as `totem.token`, or else of the line's section.
     path: String,
-    /// The value of the line's key. `None` for braces, comments and empty lines.
+    /// `None` for braces, comments and empty lines.
     value: Option<String>,
     /// The bytes of the line, without the line feed.
     text: Vec<u8>,
 }
 
 impl ConfigLine {
-    /// Creates the line `name: value`, where the name is the last part of `path`.
     fn key(path: &str, value: impl Display, indent: &str) -> Self {
         let (_, name) = path.rsplit_once('.').unwrap_or_default();
         Self {
@@ -46,14 +44,11 @@ impl ConfigLine {
     }
 }
 
-/// The text of a corosync.conf, in which keys and sections can be changed without touching the
-/// comments and layout of the other lines.
 #[derive(Clone, Debug)]
 pub(super) struct ConfigText(Vec<ConfigLine>);
 
 impl ConfigText {
-    /// Divides `text` into lines, and gives each line its path. `config` must be the result of
-    /// parsing `text`.
+    /// `config` must be the result of parsing `text`.
     pub(super) fn new(text: &[u8], config: &ClusterConfig) -> Self {
         let mut lines: Vec<ConfigLine> = Vec::new();
         // The index of the first line of each section that is still open.
@@ -112,7 +107,7 @@ impl ConfigText {
             .collect()
     }
 
-    /// Returns the value of the key at `path`. If the key is repeated, the last value counts.
+    /// If the key is repeated, the last value counts.
     pub(super) fn get(&self, path: &str) -> Option<&str> {
         self.0
             .iter()
@@ -140,7 +135,7 @@ impl ConfigText {
         self.replace(path, vec![line]);
     }
 
-    /// Sets a link's `knet_link_priority`, and creates a section `interface` if the link has none.
+    /// Creates a section `interface` if the link has none.
     pub(super) fn set_link_priority(&mut self, link: usize, priority: u8) {
         let section = format!("totem.interface.{link}");
         if !self.0.iter().any(|line| line.path == section) {
@@ -187,7 +182,6 @@ impl ConfigText {
     }
 }
 
-/// Returns the path of the key or section `name` within `section`.
 fn join(section: &str, name: &str) -> String {
     let name = name.trim_end_matches([' ', '\t', ':']);
     if section.is_empty() {
@@ -197,7 +191,6 @@ fn join(section: &str, name: &str) -> String {
     }
 }
 
-/// Returns the link that the lines of a section `interface` configure, if they state its number.
 fn link_number(interface: &[ConfigLine]) -> Option<u32> {
     let is_number = |line: &&ConfigLine| {
         line.path.ends_with(".linknumber") || line.path.ends_with(".ringnumber")

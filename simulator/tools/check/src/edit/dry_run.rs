@@ -16,13 +16,11 @@ use thiserror::Error;
 
 use super::step::EditStep;
 
-/// The most nodes that are each tried in a simulation of their own when an edit of corosync.conf is
-/// checked. This limits two tests: requesting the reload on each node, and losing each node after
-/// the edit. In a larger cluster, the first nodes stand for all.
+/// The most nodes that each get a simulation of their own, as the node that requests a reload or
+/// that is lost after the edit. In a larger cluster, the first nodes stand for all.
 const MAX_VARIED_NODES: usize = 8;
 
-/// The reason why a proposed step in changing a running cluster's corosync.conf is unsafe or
-/// impossible, and must not be recommended.
+/// The reason why a proposed step is unsafe or impossible.
 #[derive(Clone, Debug, Error)]
 pub(super) enum Rejection {
     #[error("quorum would be lost at the step \"{0}\"")]
@@ -33,16 +31,13 @@ pub(super) enum Rejection {
         "votequorum would disable the quorum device, which conflicts with an option that only a restart ends"
     )]
     DisablesDevice,
-    /// The proposed corosync.conf cannot safely be installed in the running cluster, as is known
-    /// without simulating it. The text says why.
+    /// The step is known to be unsafe without simulating it.
     #[error("{0}")]
     Impossible(&'static str),
     #[error(transparent)]
     Operation(#[from] OperationError),
 }
 
-/// A rehearsal of a change of corosync.conf: a simulated cluster, and the administrator's steps
-/// that have been carried out in it so far.
 #[derive(Clone, Debug)]
 pub(super) struct DryRun {
     pub(super) cluster: Cluster,
@@ -53,7 +48,6 @@ pub(super) struct DryRun {
     pub(super) has_bypassed_pmxcfs: bool,
 }
 
-/// The members, votes and quorum that each running node reports.
 pub(super) type NodeStatuses = BTreeMap<NodeId, NodeStatus>;
 
 impl DryRun {
@@ -77,12 +71,9 @@ impl DryRun {
         self.state().values().any(|status| status.quorate)
     }
 
-    /// Returns whether `operation`, such as lowering the expected votes, gives the cluster quorum
-    /// until `step` without leaving a lasting effect.
-    ///
-    /// All running nodes must be quorate after `operation`, and `step` must then be safe.
-    /// Afterwards the cluster must behave as if only `step` had run. This is tried on copies, so
-    /// `self` does not change.
+    /// Returns whether `operation`, such as lowering the expected votes, gives all running nodes
+    /// quorum without leaving a lasting effect: `step` must then be safe, and afterwards the
+    /// cluster must behave as if only `step` had run.
     pub(super) fn gives_quorum_only_until(&self, operation: Operation, step: &EditStep) -> bool {
         let compare = || {
             let mut with = self.cluster.clone();
@@ -100,15 +91,13 @@ impl DryRun {
         self.steps.iter().map(|(step, _)| step)
     }
 
-    /// Adds an instruction that the user carries out by hand, and that changes nothing in the
-    /// simulated cluster.
     pub(super) fn add_manual_step(&mut self, text: impl AsRef<str>) {
         self.steps
             .push((EditStep::manual(text), NodeStatuses::new()));
     }
 
-    /// Carries out and records a step that must keep quorum, and must leave all running nodes in
-    /// one ring. After an error, the dry run must not be continued.
+    /// Carries out and records a step that must be safe. After an error, the dry run must not be
+    /// continued.
     pub(super) fn run(&mut self, step: EditStep) -> Result<(), Rejection> {
         if let [
             Operation::Reload(Reload {
@@ -137,8 +126,8 @@ impl DryRun {
         Ok(())
     }
 
-    /// Carries out and records a step without requiring quorum, for a procedure that stops the
-    /// whole cluster.
+    /// Carries out and records a step that need not be safe, for a procedure that stops the whole
+    /// cluster.
     pub(super) fn run_in_outage(&mut self, step: EditStep) -> Result<(), OperationError> {
         operate(&mut self.cluster, &step.operations)?;
         self.steps.push((step, self.state()));
@@ -184,8 +173,8 @@ impl DryRun {
     }
 }
 
-/// Formats the nodes' `state` as assertions for the key `expect` of a scenario's step. Nodes with
-/// the same members, votes and quorum share one inline TOML table.
+/// Formats `state` for the key `expect` of a scenario's step. Nodes with the same status share one
+/// inline table.
 fn expectations(state: &NodeStatuses) -> Vec<String> {
     let mut groups: BTreeMap<_, Vec<u32>> = BTreeMap::new();
     for (node, status) in state {
@@ -221,9 +210,7 @@ fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), Operat
     Ok(())
 }
 
-/// Applies operations, and fails if a node loses quorum, if votequorum disables the quorum device,
-/// or if the running nodes do not end up in one ring. `step` is the instruction that an error
-/// quotes.
+/// `step` is the instruction that an error quotes.
 fn operate_safely(
     cluster: &mut Cluster,
     operations: &[Operation],
@@ -248,8 +235,6 @@ fn operate_safely(
     {
         return Err(Rejection::DisablesDevice);
     }
-    // Each started node must run, and all running nodes must share one membership and agree on
-    // quorum.
     let has_started = operations.iter().all(|operation| match operation {
         Operation::Up(nodes) => nodes.iter().all(|node| after.contains_key(node)),
         _ => true,

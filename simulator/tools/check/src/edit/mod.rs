@@ -46,14 +46,12 @@ use changes::Edit;
 use config_file::ConfigFile;
 use dry_run::DryRun;
 
-/// The way in which `quorate check --from` recommends to apply an edit, from the least to the most
-/// disruptive.
+/// The recommended way to apply an edit, from the least to the most disruptive.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Procedure {
-    /// Nothing needs to be done, because the old and the new file have the same settings.
+    /// The old and the new file have the same settings.
     Nothing,
-    /// The cluster reloads the new file.
     Reload,
     /// corosync restarts on one node at a time.
     Restart,
@@ -68,8 +66,7 @@ pub enum Procedure {
     Unknown,
 }
 
-/// The input for planning how a running cluster gets a new corosync.conf: the old and the new file,
-/// what is already down, and the simulated clusters at the start and at the goal.
+/// The input of the planner.
 struct EditTask<'a> {
     old: &'a ConfigFile,
     new: &'a ConfigFile,
@@ -79,8 +76,8 @@ struct EditTask<'a> {
     is_server_down: bool,
     /// The operations that start the cluster with the old file, and cause the failures of `down`.
     setup: Vec<Operation>,
-    /// The simulated cluster running with the old file, with the user's manual preparations
-    /// recorded as the first steps. Each attempt at a plan continues from a copy of it.
+    /// The cluster with the old file, with the user's manual preparations as the first steps. Each
+    /// attempt at a plan continues from a copy of it.
     start: DryRun,
     /// A cluster that has started with the new file. The table of failures describes this cluster,
     /// so the edited cluster should behave like it.
@@ -88,7 +85,6 @@ struct EditTask<'a> {
 }
 
 impl<'a> EditTask<'a> {
-    /// Starts one simulated cluster with the old file and one with the new file.
     fn new(
         old: &'a ConfigFile,
         new: &'a ConfigFile,

@@ -23,32 +23,25 @@ use super::stage::{Stage, restart};
 use super::step::EditStep;
 use super::{EditTask, Procedure};
 
-/// The most intermediate versions of corosync.conf that are explored in search of a way from the
-/// old to the new file. Beyond this number, the search gives up.
+/// The number of files after which the search gives up.
 const MAX_FILES: usize = 400;
 
-/// A sequence of steps that gives a running cluster its new corosync.conf, all of which have been
-/// simulated.
+/// A sequence of steps that have all been simulated.
 pub(super) struct Plan {
     pub(super) procedure: Procedure,
-    /// The administrator's steps for installing the new corosync.conf, and the simulated cluster as
-    /// these steps have left it.
     pub(super) dry_run: DryRun,
     /// The files that the cluster reloads before the new file, in their order.
     pub(super) stages: Vec<ConfigFile>,
 }
 
-/// The reason why no way was found to install the new corosync.conf while the cluster keeps quorum.
 pub(super) enum NoPlan {
-    /// No sequence of the proposed intermediate versions of corosync.conf leads safely to the new
-    /// file. The value says why that file cannot be installed directly.
+    /// No sequence of proposed files leads safely to the new file. The value says why that file
+    /// cannot be installed directly.
     Exhausted(Rejection),
     /// The search has given up after [`MAX_FILES`] files, so a plan may still exist.
     TooManyFiles,
 }
 
-/// Returns a plan that applies the edit to the running cluster without losing quorum, with as few
-/// intermediate files as the search can find.
 pub(super) fn keeping_quorum(task: &EditTask<'_>) -> Result<Plan, NoPlan> {
     let direct = Stage::new(task, task.old, task.new);
     let edit = Edit::new(&task.old.config, &task.new.config);
@@ -72,9 +65,8 @@ pub(super) fn keeping_quorum(task: &EditTask<'_>) -> Result<Plan, NoPlan> {
     plan.or_else(|rejection| in_stages(task, rejection))
 }
 
-/// Searches breadth-first for a series of intermediate versions of corosync.conf that a running
-/// cluster can reload one after another to reach the new file. `rejection` says why the new file
-/// cannot be installed directly, and is returned if there is no such series.
+/// `rejection` says why the new file cannot be installed directly, and is returned if no stages
+/// help.
 fn in_stages(task: &EditTask<'_>, rejection: Rejection) -> Result<Plan, NoPlan> {
     // Files that differ only in their version or layout count as the same file.
     let identity = |text: &ConfigText| {
@@ -104,8 +96,6 @@ fn in_stages(task: &EditTask<'_>, rejection: Rejection) -> Result<Plan, NoPlan> 
             // The file counts as reached only here: a file that fails from one predecessor may work
             // from another.
             reached.insert(identity(&file.text));
-            // Try to finish from this file. If that fails, queue the file, so that a further one
-            // can follow it.
             let last = Stage::new(task, &file, task.new).by_reload(&dry_run);
             let stages = [&earlier[..], &[file]].concat();
             let plan = last.map(|dry_run| Plan {
@@ -122,8 +112,7 @@ fn in_stages(task: &EditTask<'_>, rejection: Rejection) -> Result<Plan, NoPlan> 
     Err(NoPlan::Exhausted(rejection))
 }
 
-/// Returns whether `config` is safe to recommend as a temporary corosync.conf between the user's
-/// old and new file.
+/// Returns whether `config` is safe to recommend as an intermediate file.
 ///
 /// All nodes must be able to start, and no two links may share an address and port. Its risks of a
 /// split brain must already exist in one of the user's files. Its quorum device, if any, must be
@@ -164,12 +153,11 @@ fn is_sound(task: &EditTask<'_>, config: &ClusterConfig) -> bool {
         && (!config.has_device() || own.iter().any(|own| device(own) == device(config)))
 }
 
-/// Extends `plan` so that the edited cluster behaves as if it had started with the new
-/// corosync.conf, because the report's table of failures assumes that.
+/// Extends `plan` so that the edited cluster behaves as if it had started with the new file, as the
+/// table of failures assumes.
 ///
-/// Adds a second reload if knet's ping timers are still outdated. If the behavior then still
-/// differs, adds a restart of each node in turn, provided that this is safe and removes the
-/// difference.
+/// A second reload updates knet's ping timers. A restart of each node is added only if it is safe
+/// and removes the remaining difference.
 fn add_final_steps(task: &EditTask<'_>, mut plan: Plan) -> Result<Plan, Rejection> {
     let new = &task.new.config;
     let running = plan.dry_run.running();

@@ -13,8 +13,7 @@ use super::settings::CLUSTER_NAME;
 use super::step::names;
 use crate::down::has_same_server;
 
-/// Returns the instructions that the user must follow before any new corosync.conf is installed,
-/// such as distributing a key or creating a log directory. `down` lists the nodes that have failed.
+/// Returns the steps that come before the first stage.
 pub(super) fn of_edit(edit: &Edit<'_>, down: &[NodeId]) -> Vec<String> {
     let mut steps = Vec::new();
     if !down.is_empty() {
@@ -44,9 +43,7 @@ pub(super) fn of_edit(edit: &Edit<'_>, down: &[NodeId]) -> Vec<String> {
     steps
 }
 
-/// Returns an instruction for the administrator to copy or compare corosync's encryption key file,
-/// so that all nodes have the same one. It is needed if an edit of corosync.conf changes the
-/// encryption, or adds a node to an encrypted cluster. Otherwise the result is `None`.
+/// Returns the step that gives all nodes the same encryption key, if the edit needs that step.
 fn key(edit: &Edit<'_>) -> Option<String> {
     let file = edit.new.key_file()?;
     let compare = format!("'sha256sum {file}' must print the same sum on all nodes");
@@ -67,8 +64,6 @@ fn key(edit: &Edit<'_>) -> Option<String> {
     }
 }
 
-/// Returns the steps that prepare the server, the certificates and the heuristics of the quorum
-/// device, as far as the edit affects them.
 fn device(edit: &Edit<'_>) -> Vec<String> {
     let mut steps = Vec::new();
     let Some(device) = edit.new.device() else {
@@ -106,16 +101,13 @@ fn device(edit: &Edit<'_>) -> Vec<String> {
     steps
 }
 
-/// Returns the instructions that the administrator must follow before installing the next version
-/// of corosync.conf, such as adding an address or opening a port. They come after stopping the
-/// nodes that this version removes.
+/// Returns the steps that prepare one stage. They come after stopping the nodes that the stage
+/// removes.
 ///
-/// An edit may pass through several versions (stages). `edit` leads from the previous version to
-/// the next, and `first` is the original configuration, whose addresses and ports need no
-/// preparation.
+/// `edit` is the stage's own edit. `first` is the original configuration, whose addresses and ports
+/// need no preparation.
 pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
     let mut steps = Vec::new();
-    // Ask for each address that this stage gives a node, unless the node had it before the edit.
     let addresses = edit
         .new_addresses()
         .into_iter()
@@ -128,8 +120,6 @@ pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
             addresses.join(", ")
         ));
     }
-    // Ask to open the firewall for each link whose port or protocol is new, compared with both the
-    // original file and the previous stage.
     for link in edit.new.links() {
         let is_new = [first, edit.old]
             .iter()
@@ -142,8 +132,7 @@ pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
             _ => {}
         }
     }
-    // Without link 0, corosync finds its own entry by the host name. Mention that if this stage
-    // removes link 0, or renames a node while there is none.
+    // Without link 0, corosync finds its own entry by the host name.
     let is_renamed = edit.changes_key("nodelist.node.name");
     let lacks_link_0 = edit.new.transport() == Transport::Knet && !edit.new.links().contains(&0);
     if lacks_link_0 && (is_renamed || edit.old.links().contains(&0)) {

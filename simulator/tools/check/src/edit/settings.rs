@@ -9,7 +9,6 @@ use quorate_engine::NodeId;
 /// What an administrator must do so that one change of corosync.conf takes effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Need {
-    /// A reload of the file applies the change.
     Reload,
     /// The file must be reloaded while corosync-qdevice is stopped on all nodes.
     DeviceRestart,
@@ -17,23 +16,26 @@ pub(super) enum Need {
     Restart,
     /// A node's address on a link changes, so the node or the link must be removed and added again.
     /// Restarts also work while another link connects the nodes.
-    NewAddress { node: NodeId, link: usize },
+    NewAddress {
+        node: NodeId,
+        link: usize,
+    },
     /// A link's port or protocol changes, so the link must be removed and added again.
-    NewSocket { link: usize },
+    NewSocket {
+        link: usize,
+    },
     /// corosync must stop on all nodes before it starts again on any node.
     Stop,
-    /// Quorate cannot tell how to apply the change, because that depends on the address of a host
-    /// name that does not resolve on this machine.
+    /// What is needed depends on the address of a host name that does not resolve on this machine.
     Hosts,
-    /// Quorate cannot tell how to apply the change, because its effect has not been tested on real
-    /// corosync daemons.
+    /// The effect of the change has not been tested on real daemons.
     Unknown,
 }
 
 pub(super) const CONFIG_VERSION: &str = "totem.config_version";
 pub(super) const CLUSTER_NAME: &str = "totem.cluster_name";
 
-/// The keys that decide how packets are encrypted. A reload applies changes of these keys.
+/// A reload applies changes of these keys.
 pub(super) const ENCRYPTION: [&str; 6] = [
     "totem.secauth",
     "totem.crypto_cipher",
@@ -90,7 +92,6 @@ pub(super) const READ_AT_START: [&str; 7] = [
     "quorum.auto_tie_breaker_node",
 ];
 
-/// Returns what it takes to apply a change of a key outside the node list.
 pub(super) fn need_of(key: &str) -> Need {
     let is_listed = |paths: &[&str]| paths.iter().any(|path| is_within(key, path));
     let is_of_link = link_key(key).is_some_and(|(_, name)| APPLIED_TO_LINK.contains(&name));
@@ -106,7 +107,6 @@ pub(super) fn need_of(key: &str) -> Need {
 }
 
 /// Divides a key such as `totem.interface.1.mcastport` into the link's number and the last name.
-/// Returns `None` for a key outside `totem.interface`.
 pub(super) fn link_key(key: &str) -> Option<(usize, &str)> {
     let (link, name) = key.strip_prefix("totem.interface.")?.split_once('.')?;
     Some((link.parse().ok()?, name))

@@ -18,14 +18,10 @@ use super::{cluster_managers, preconditions};
 use crate::down::{has_same_server, moved_links};
 use crate::failures::SimulatedFailure;
 
-/// The transition of a cluster from one corosync.conf to the next, as a part or the whole of an
-/// edit.
 pub(super) struct Stage<'a> {
     task: &'a EditTask<'a>,
-    /// The differences between the corosync.conf that the cluster has before this stage and the one
-    /// that the stage installs.
+    /// The changes of this stage alone.
     edit: Edit<'a>,
-    /// The file that this stage installs.
     to: &'a ConfigFile,
 }
 
@@ -35,9 +31,8 @@ impl<'a> Stage<'a> {
         Self { task, edit, to }
     }
 
-    /// Simulates the installation of the stage's file by a reload, and returns `before` with the
-    /// new steps. Removed nodes stop before the reload, and added nodes start after it. If the
-    /// reload ignores a change, the nodes then restart one at a time.
+    /// Removed nodes stop before the reload, and added nodes start after it. If the reload ignores
+    /// a change, the nodes then restart one at a time.
     pub(super) fn by_reload(&self, before: &DryRun) -> Result<DryRun, Rejection> {
         self.check_feasible(|need| {
             matches!(need, Need::Reload | Need::DeviceRestart | Need::Restart)
@@ -68,7 +63,6 @@ impl<'a> Stage<'a> {
             dry_run.run(EditStep::enable_devices(&running))?;
             await_votes(&mut dry_run);
         }
-        // Start the added nodes, one at a time.
         for node in self.task.startable_nodes(new) {
             if !running.contains(&node) {
                 dry_run.run(EditStep::start(new, &[node]))?;
@@ -80,8 +74,7 @@ impl<'a> Stage<'a> {
         Ok(dry_run)
     }
 
-    /// Simulates the installation of a file that corosync would refuse to reload, by restarting one
-    /// node at a time, and returns `before` with the new steps. Nodes with the old and the new file
+    /// Installs a file that corosync would refuse to reload. Nodes with the old and the new file
     /// run side by side meanwhile, so the files may differ only in addresses and in keys that
     /// corosync reads at its start.
     pub(super) fn by_restarts(&self, before: &DryRun) -> Result<DryRun, Rejection> {
@@ -95,8 +88,7 @@ impl<'a> Stage<'a> {
         Ok(dry_run)
     }
 
-    /// Simulates the installation of the stage's file while the whole cluster is stopped, and
-    /// returns `before` with the new steps. This method works for any change.
+    /// This method works for any change.
     pub(super) fn by_stop(&self, before: &DryRun) -> Result<DryRun, OperationError> {
         let Edit { old, new, .. } = self.edit;
         let mut dry_run = before.clone();
@@ -128,10 +120,8 @@ impl<'a> Stage<'a> {
         Ok(dry_run)
     }
 
-    /// Returns an error if installing this stage's corosync.conf in a running cluster would fail
-    /// for a reason that the simulation does not show, such as two nodes needing the same address.
-    /// `is_handled` says which kinds of change the caller's method, a reload or restarts, can
-    /// apply.
+    /// Fails if the stage would go wrong in a running cluster for a reason that the simulation does
+    /// not show. `is_handled` says which kinds of change the caller's method can apply.
     fn check_feasible(&self, is_handled: impl Fn(Need) -> bool) -> Result<(), Rejection> {
         let Edit { old, new, .. } = self.edit;
         // corosync-qdevice keeps using the address with which it has connected. That matters if a
@@ -167,9 +157,7 @@ impl<'a> Stage<'a> {
         Err(Rejection::Impossible(obstacle))
     }
 
-    /// Adds steps to `dry_run` that stop corosync on each running node which the next corosync.conf
-    /// does not list. If the user's final file lacks the node too, the instruction says to stop it
-    /// for good.
+    /// A node that the user's new file lacks too is stopped for good.
     fn stop_removed_nodes(&self, dry_run: &mut DryRun) -> Result<(), Rejection> {
         let Edit { old, new, .. } = self.edit;
         let mut removed = dry_run.running();
@@ -183,16 +171,14 @@ impl<'a> Stage<'a> {
         Ok(())
     }
 
-    /// Adds the instructions to `dry_run` that the administrator must follow before installing the
-    /// next corosync.conf, such as configuring an address or opening a port.
     fn prepare(&self, dry_run: &mut DryRun) {
         for text in preconditions::of_stage(&self.edit, &self.task.old.config) {
             dry_run.add_manual_step(text);
         }
     }
 
-    /// Adds a step that waits for each new or changed link to connect, because a later stage may
-    /// rely on the link.
+    /// A later stage may rely on a new or changed link, so the user must wait until the link is
+    /// connected.
     fn await_links(&self, dry_run: &mut DryRun) {
         for link in &self.edit.new.links() - &self.edit.lasting_links() {
             if !self.task.is_link_down(link) && dry_run.running().len() > 1 {
@@ -201,30 +187,25 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// Returns whether corosync-qdevice must be stopped for installing the next corosync.conf. That
-    /// is so if the file removes the quorum device, or if the device has to start anew with it.
     fn stops_devices(&self) -> bool {
         self.edit.old.has_device() && (!self.edit.new.has_device() || self.starts_devices())
     }
 
-    /// Returns whether corosync-qdevice must start, because the stage adds or repairs the quorum
-    /// device, or changes a setting that the device reads only at its start.
+    /// corosync-qdevice must start if the stage adds or repairs the quorum device, or changes a
+    /// setting that the device reads only at its start.
     fn starts_devices(&self) -> bool {
         let is_new = self.edit.old.device().is_none() || self.edit.needs(Need::DeviceRestart);
         self.edit.new.device().is_some() && is_new
     }
 
-    /// Returns whether the next corosync.conf gives the quorum device a working server
-    /// (corosync-qnetd) in place of one that is down before the edit. That is so if it names
-    /// another server than the original file, or if the original file had no working device at all.
+    /// Returns whether this stage gives the quorum device a working server in place of a server
+    /// that is down before the edit.
     fn replaces_failed_server(&self) -> bool {
         let old = &self.task.old.config;
         self.task.is_server_down && (old.device().is_none() || !has_same_server(old, self.edit.new))
     }
 }
 
-/// Adds the steps that restart corosync on `nodes`, one node at a time. Fails if a step loses
-/// quorum, or a node does not join again.
 pub(super) fn restart(
     dry_run: &mut DryRun,
     config: &ClusterConfig,
@@ -238,9 +219,8 @@ pub(super) fn restart(
     Ok(())
 }
 
-/// Adds an instruction to wait until `corosync-quorumtool` shows the quorum device's vote on every
-/// node. The next step may need that vote, and a device that has just started does not cast it at
-/// once. Adds nothing unless the simulated device votes on all nodes.
+/// The next step may need the quorum device's vote, and a device that has just started does not
+/// cast it at once.
 fn await_votes(dry_run: &mut DryRun) {
     let mut devices = dry_run.state().into_values().map(|status| status.qdevice);
     if devices.all(|device| device.is_some_and(|device| device.casts_vote)) {

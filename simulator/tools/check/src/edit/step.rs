@@ -10,13 +10,11 @@ use quorate_scenario::{Device, DeviceAction, Link, Operation, OwnConfig, Reload}
 
 use super::config_file::ConfigFile;
 
-/// One step in applying an edit: the instruction for the user, and the operations that simulate it.
 #[derive(Clone, Debug)]
 pub(super) struct EditStep {
-    /// The instruction for the user. If it lists commands, each command has its own line.
+    /// If the instruction lists commands, each command has its own line.
     pub(super) text: String,
-    /// The operations that simulate the step. They run together, once the cluster is idle after the
-    /// previous step.
+    /// The operations run together, once the cluster is idle after the previous step.
     pub(super) operations: Vec<Operation>,
 }
 
@@ -28,13 +26,11 @@ impl EditStep {
         }
     }
 
-    /// Returns a step in which the user prepares or observes the machines. It changes nothing in a
-    /// running daemon, and so has no operations.
+    /// Returns a step in which the user prepares or observes the machines.
     pub(super) fn manual(text: impl AsRef<str>) -> Self {
         Self::new(text, [])
     }
 
-    /// Returns the step that shuts corosync down cleanly on `nodes`.
     pub(super) fn stop(config: &ClusterConfig, nodes: &[NodeId]) -> Self {
         let text = format!(
             "stop corosync on {} (with Pacemaker, first stop Pacemaker {})",
@@ -48,16 +44,14 @@ impl EditStep {
         Self::new(text, [Operation::Leave(nodes.to_vec())])
     }
 
-    /// Returns the step that stops corosync for good on a node that leaves the cluster.
     pub(super) fn retire(config: &ClusterConfig, node: NodeId) -> Self {
         let mut step = Self::stop(config, &[node]);
         step.text += ", and make sure that it never starts with the old file again";
         step
     }
 
-    /// Returns the step that starts corosync on `nodes`, with corosync-qdevice if the cluster has a
-    /// quorum device. The text names each daemon, because systemd stops corosync-qdevice and
-    /// Pacemaker with corosync, but starts neither with corosync.
+    /// The text names each daemon, because systemd stops corosync-qdevice and Pacemaker with
+    /// corosync, but starts neither with corosync.
     pub(super) fn start(config: &ClusterConfig, nodes: &[NodeId]) -> Self {
         let mut operations = vec![Operation::Up(nodes.to_vec())];
         let mut daemons = "corosync";
@@ -78,7 +72,6 @@ impl EditStep {
         Self::new(text, operations)
     }
 
-    /// Returns the step that copies a file to all nodes, and requests a reload on the node `on`.
     pub(super) fn reload(file: &ConfigFile, on: NodeId) -> Self {
         let text = format!(
             "{}, then run 'corosync-cfgtool -R' on one running node",
@@ -87,21 +80,18 @@ impl EditStep {
         Self::new(text, [install(file, on)])
     }
 
-    /// Returns the step that reloads the installed file once more, to update knet's ping timers.
     pub(super) fn reload_again(file: &ConfigFile, on: NodeId) -> Self {
         let text = "run 'corosync-cfgtool -R' a second time: up to corosync 3.1.10, a reload computes knet's ping \
                     timers from the previous token timeout";
         Self::new(text, [install(file, on)])
     }
 
-    /// Returns the step that copies a file to all nodes while corosync runs on none of them.
     /// `stopped` is any node of the cluster.
     pub(super) fn copy_while_stopped(file: &ConfigFile, stopped: NodeId) -> Self {
         Self::new(copy(file), [install(file, stopped)])
     }
 
-    /// Returns the step that copies a file to all nodes of a running cluster. Each node reads the
-    /// file only at its next start.
+    /// Each node reads the file only at its next start.
     pub(super) fn copy_without_reload(file: &ConfigFile) -> Self {
         let operations = file.config.nodes().iter().map(|node| {
             Operation::OwnConfig(OwnConfig {
@@ -133,9 +123,8 @@ impl EditStep {
         )
     }
 
-    /// Returns the step that tells the user to make sure that the nodes reach each other on `link`
-    /// with their new addresses. In the simulation, it brings the link up on all nodes. The link
-    /// was down only because the machines had left the old addresses.
+    /// The link was down only because the machines had left the old addresses, so the simulation
+    /// brings it up on all nodes.
     pub(super) fn move_link(config: &ClusterConfig, link: u8) -> Self {
         let nodes = config.nodes().iter().map(|node| node.id);
         Self::new(
@@ -146,8 +135,6 @@ impl EditStep {
         )
     }
 
-    /// Returns the step that starts a new server for the quorum device, in place of a server that
-    /// is down.
     pub(super) fn start_server() -> Self {
         Self::new(
             "make sure that the new corosync-qnetd runs",
@@ -169,7 +156,6 @@ fn install(file: &ConfigFile, on: NodeId) -> Operation {
     })
 }
 
-/// Returns the operations that start or stop corosync-qdevice on `nodes`.
 fn set_devices(nodes: &[NodeId], is_enabled: bool) -> impl Iterator<Item = Operation> {
     let action = DeviceAction::Enabled(is_enabled);
     nodes
@@ -177,8 +163,6 @@ fn set_devices(nodes: &[NodeId], is_enabled: bool) -> impl Iterator<Item = Opera
         .map(move |&node| Operation::Qdevice(Device { node, action }))
 }
 
-/// Lists the names of nodes, such as `pve1, pve2`, or returns `all nodes` for a whole cluster of
-/// several nodes.
 pub(super) fn names(config: &ClusterConfig, nodes: &[NodeId]) -> String {
     if nodes.len() > 1 && nodes.len() == config.nodes().len() {
         return "all nodes".to_owned();

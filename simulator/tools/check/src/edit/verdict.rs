@@ -30,18 +30,16 @@ use crate::question::SourceFile;
 use crate::scenarios::{self, CONFIG, OLD_CONFIG};
 use crate::table::{Sign, Statement};
 
-/// The result of `quorate check --from`: what an edit changes, and how to apply it to a running
-/// cluster. `--json` prints this structure as `edit`.
+/// What an edit changes, and how to apply it to a running cluster. `--json` prints this structure
+/// as `edit`.
 #[derive(Debug, Default, Serialize)]
 pub struct EditVerdict {
     /// The path of the old file, as the user has written it.
     pub from: String,
-    /// The differences between the old and the new file.
     pub changes: Vec<Change>,
     config_version: ConfigVersion,
-    /// The recommended way to apply the edit.
     pub procedure: Procedure,
-    /// The instructions for the user, in the order in which they have been simulated.
+    /// The instructions for the user.
     pub steps: Vec<String>,
     /// The files that the cluster reloads before the new file, in their order.
     pub(crate) stages: Vec<IntermediateFile>,
@@ -50,16 +48,13 @@ pub struct EditVerdict {
     /// Whether all running nodes keep quorum during the procedure, and have quorum in the end.
     /// `None` if no procedure was simulated.
     keeps_quorum: Option<bool>,
-    /// Sentences for the user about the recommended steps, such as whether quorum holds throughout,
-    /// and which risks remain.
+    /// Sentences about the steps, such as whether quorum holds throughout, and which risks remain.
     pub summary: Vec<Statement>,
-    /// The warnings that the report prints above the administrator's first step. Each is a copy of
-    /// the text of a sentence in `summary`.
+    /// The texts of those sentences in `summary` that the report prints above the first step.
     #[serde(skip)]
     precautions: Vec<String>,
-    /// Whether the simulated cluster, after the recommended steps, behaves like one that was
-    /// started with the new corosync.conf. The report's table of failures is computed for the
-    /// latter, and so applies only if this is true.
+    /// Whether the cluster, after the steps, behaves like a cluster that was started with the new
+    /// file. Only then does the table of failures apply.
     #[serde(skip)]
     reaches_table: bool,
     /// The scenario that rehearses the steps, without the header that `--scenarios` puts before it.
@@ -68,7 +63,6 @@ pub struct EditVerdict {
     pub(crate) scenario: Option<String>,
 }
 
-/// The values of `totem.config_version` in the old and the new file.
 #[derive(Debug, Default, Serialize)]
 struct ConfigVersion {
     old: Option<u64>,
@@ -76,7 +70,6 @@ struct ConfigVersion {
     has_risen: bool,
 }
 
-/// A corosync.conf that the cluster runs with between the old and the new file.
 #[derive(Debug, Serialize)]
 pub(crate) struct IntermediateFile {
     /// The file's name, such as `stage-1.conf`.
@@ -88,14 +81,11 @@ pub(crate) struct IntermediateFile {
 }
 
 impl EditVerdict {
-    /// Compares the old and the new file, and plans the edit for a cluster that has the failures
-    /// `down`. Each file is passed with its parsed configuration.
     pub(crate) fn new(
         old: (&SourceFile, &ClusterConfig),
         new: (&SourceFile, &ClusterConfig),
         down: &[SimulatedFailure],
     ) -> Self {
-        // Compare the files, and begin with a verdict that recommends nothing.
         let old = ConfigFile::of_user(old.0, old.1, OLD_CONFIG);
         let new = ConfigFile::of_user(new.0, new.1, CONFIG);
         let edit = Edit::new(&old.config, &new.config);
@@ -119,7 +109,6 @@ impl EditVerdict {
         if is_unchanged {
             return verdict;
         }
-        // Plan the steps in a simulated cluster, or tell the user why that is not possible.
         if let Some(reason) = why_not_simulated(&edit, down) {
             verdict.say_not_simulated(reason);
         } else if let Err(error) =
@@ -144,9 +133,7 @@ impl EditVerdict {
         verdict
     }
 
-    /// Returns whether `--strict` accepts this edit of corosync.conf. It does if nothing changes.
-    /// Otherwise the recommended steps must keep quorum, and leave the cluster behaving as if it
-    /// had started with the new file.
+    /// Returns whether `--strict` accepts the edit.
     pub(crate) fn is_safe(&self) -> bool {
         self.procedure == Procedure::Nothing
             || (self.keeps_quorum == Some(true) && self.reaches_table)
@@ -172,8 +159,8 @@ impl EditVerdict {
     }
 
     /// Returns the advice to raise `config_version` further, if the edit has raised it too little
-    /// to give each intermediate corosync.conf a number between the old and the new one. Proxmox's
-    /// manual asks for a higher version with every file.
+    /// to give each intermediate file a number. Proxmox's manual asks for a higher version with
+    /// every file.
     pub(crate) fn advice_for_proxmox(&self) -> Option<Advice> {
         let ConfigVersion { new, has_risen, .. } = self.config_version;
         if has_risen && new < self.lowest_version() {
@@ -185,17 +172,14 @@ impl EditVerdict {
         }
     }
 
-    /// Returns the lowest `config_version` for the new corosync.conf that leaves a number of its
-    /// own for each intermediate file between the old and the new one. Returns `None` if the old
-    /// file has no version.
+    /// Returns the lowest `config_version` for the new file that leaves a number for each
+    /// intermediate file, or `None` if the old file has no version.
     fn lowest_version(&self) -> Option<u64> {
         let old = self.config_version.old?;
         Some(old.saturating_add(self.stages.len() as u64 + 1))
     }
 
-    /// Returns advice to raise `config_version` in the new corosync.conf, with `reason` as its
-    /// explanation. The advised number leaves room for all intermediate files. Returns `None` if
-    /// the old file has no version.
+    /// Returns `None` if the old file has no version.
     fn raise_version(&self, reason: &str) -> Option<Advice> {
         let version = self.lowest_version()?;
         Some(
@@ -211,20 +195,16 @@ impl EditVerdict {
         statements.partition(|statement| self.precautions.contains(&statement.text))
     }
 
-    /// Adds a sentence to the summary that the report prints about the edit, marked as good, bad or
-    /// uncertain by `sign`. Control characters are escaped.
     fn say(&mut self, sign: Sign, text: impl AsRef<str>) {
         let text = escape(text.as_ref()).to_string();
         self.summary.push(Statement { sign, text });
     }
 
-    /// Adds a sentence to the summary that the report prints above the first step.
     fn say_before_steps(&mut self, sign: Sign, text: impl AsRef<str>) {
         self.precautions.push(escape(text.as_ref()).to_string());
         self.say(sign, text);
     }
 
-    /// Adds the sentence that no procedure is recommended, with the reason why none was simulated.
     fn say_not_simulated(&mut self, reason: impl std::fmt::Display) {
         self.say(
             Sign::NotSimulated,
@@ -232,8 +212,6 @@ impl EditVerdict {
         );
     }
 
-    /// Adds a sentence to the summary that says whether the new file has a higher `config_version`
-    /// than the old file.
     fn describe_version(&mut self) {
         let word = |version: Option<u64>| version.map_or("none".to_owned(), |it| it.to_string());
         let old = word(self.config_version.old);
@@ -253,8 +231,6 @@ impl EditVerdict {
         }
     }
 
-    /// Searches for a procedure that keeps quorum, and records it. If there is none, recommends to
-    /// repair the failures of `--down` if that would help, and otherwise to stop the whole cluster.
     fn recommend(&mut self, task: &EditTask<'_>, edit: &Edit<'_>) -> Result<(), OperationError> {
         // Try to keep the cluster running, unless the edit must first bring back its whole network,
         // or has a change that needs a stop anyway.
@@ -295,17 +271,14 @@ impl EditVerdict {
         self.adopt(task, edit, plan)
     }
 
-    /// Records the simulated `plan` as the recommended way to apply the edit. Appends the steps for
-    /// Proxmox and Pacemaker and for checking the result, stores all steps as instructions and as a
-    /// scenario, and adds the warnings that apply.
+    /// Completes `plan` with the steps for cluster managers and for verification, records it as the
+    /// recommendation, and adds the warnings that apply.
     fn adopt(
         &mut self,
         task: &EditTask<'_>,
         edit: &Edit<'_>,
         mut plan: Plan,
     ) -> Result<(), OperationError> {
-        // Close the procedure with the steps for cluster managers and the commands that verify the
-        // result.
         self.reaches_table = plan.dry_run.behaves_like(&task.goal)?;
         cluster_managers::after_edit(&mut plan.dry_run, edit, task.new);
         self.verify = verifications(edit, &plan.dry_run.state());
@@ -319,7 +292,6 @@ impl EditVerdict {
         self.scenario =
             Some(scenarios::setup(&task.setup, edit.old.nodes().len()) + &plan.dry_run.scenario());
         self.describe_stages(task.old, &plan.stages);
-        // Say what the procedure promises, and add the warnings to read before the first step.
         let may_drop_node = plan.procedure != Procedure::Stop && edit.changes_encryption();
         self.describe_quorum(task, &plan, may_drop_node);
         if plan.procedure != Procedure::Stop && cluster_managers::may_be_proxmox(task.old) {
@@ -346,9 +318,8 @@ impl EditVerdict {
         Ok(())
     }
 
-    /// Adds a sentence to the summary on how to start the nodes that are down and get a new address
-    /// from the edit, if the simulation shows that they would join. Such a node may be down only
-    /// because its machine has the new address already.
+    /// Tells the user how to start the nodes that are down and get a new address, if they would
+    /// join. Such a node may be down only because its machine has the new address already.
     fn describe_moved_nodes(&mut self, task: &EditTask<'_>, edit: &Edit<'_>, plan: &Plan) {
         let mut moved = Vec::from_iter(edit.new_addresses().into_iter().map(|(node, _)| node.id));
         moved.retain(|node| task.is_node_down(*node));
@@ -395,11 +366,9 @@ impl EditVerdict {
         }
     }
 
-    /// Adds sentences to the summary on whether the nodes have quorum during and after the steps of
-    /// `plan`, and sets `keeps_quorum`. `may_drop_node` is true if a reload changes the encryption,
-    /// which can drop a node although the simulation does not show that.
+    /// Also sets `keeps_quorum`. `may_drop_node` is true if a reload changes the encryption, which
+    /// can drop a node although the simulation does not show that.
     fn describe_quorum(&mut self, task: &EditTask<'_>, plan: &Plan, may_drop_node: bool) {
-        // Find the nodes that should be quorate after the last step, but are down or inquorate.
         let state = plan.dry_run.state();
         let mut missing = task.startable_nodes(&task.new.config);
         missing.retain(|node| state.get(node).is_none_or(|status| !status.quorate));
@@ -407,7 +376,7 @@ impl EditVerdict {
         self.keeps_quorum = Some(
             had_quorum && missing.is_empty() && plan.procedure != Procedure::Stop && !may_drop_node,
         );
-        // Describe the time during the steps. Only the most serious case is mentioned.
+        // Of the risks during the steps, only the most serious is mentioned.
         if plan.procedure == Procedure::Stop {
             self.say(Sign::Weakness, "the whole cluster is down meanwhile");
         } else if !had_quorum {
@@ -426,7 +395,6 @@ impl EditVerdict {
                 format!("quorum holds throughout, if nothing fails besides {down}"),
             );
         }
-        // Describe the cluster after the steps, and whether the table of failures applies to it.
         if !missing.is_empty() {
             self.say_before_steps(
                 Sign::Weakness,
@@ -447,15 +415,12 @@ impl EditVerdict {
     }
 }
 
-/// Returns the reason why an edit cannot be simulated reliably, or `None` if it can.
 fn why_not_simulated(edit: &Edit<'_>, down: &[SimulatedFailure]) -> Option<&'static str> {
     let Edit { old, new, .. } = edit;
     let has_dead_link = [old, new]
         .iter()
         .any(|config| !config.addresses().dead_links.is_empty());
-    // The file configures a quorum device, but the device cannot run.
     let is_broken = |config: &ClusterConfig| config.has_device() && config.device().is_none();
-    // At least one node can start with the file, and is not named by `--down`.
     let runs_a_node = |config: &ClusterConfig| {
         let absent = config.addresses().absent;
         let mut nodes = config.nodes().iter();
@@ -463,7 +428,6 @@ fn why_not_simulated(edit: &Edit<'_>, down: &[SimulatedFailure]) -> Option<&'sta
             !absent.contains(&node.id) && !down.contains(&SimulatedFailure::Node(node.id.0))
         })
     };
-    // Only the first reason that applies is reported.
     if !old.has_votequorum() || !new.has_votequorum() {
         Some("the cluster does not use votequorum")
     } else if has_dead_link {

@@ -31,7 +31,6 @@ const FLAGS: [(u32, &str); 7] = [
     (flags::VOTEQUORUM_INFO_QDEVICE_REGISTERED, "Qdevice"),
 ];
 
-/// A command that the user runs on each running node after an edit, with the output to expect.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Verification {
     command: String,
@@ -59,9 +58,7 @@ impl fmt::Display for Verification {
     }
 }
 
-/// Returns the commands, with their expected output, by which the administrator verifies that an
-/// edit of corosync.conf has taken effect. `state` is what the simulated nodes report after the
-/// edit.
+/// `state` is what the simulated nodes report after the edit.
 pub(super) fn verifications(edit: &Edit<'_>, state: &NodeStatuses) -> Vec<Verification> {
     let status = state.values().next();
     let mut all = Vec::from_iter(status.map(quorum));
@@ -76,9 +73,6 @@ pub(super) fn verifications(edit: &Edit<'_>, state: &NodeStatuses) -> Vec<Verifi
     all
 }
 
-/// Returns a `corosync-quorumtool -s` command for the administrator to run after an edit, with its
-/// expected output. The expected number of members, votes, quorum and flags come from `status`,
-/// that of a simulated node.
 fn quorum(status: &NodeStatus) -> Verification {
     let flags = FLAGS.iter().filter(|(flag, _)| status.flags & flag != 0);
     let flags: String = flags.map(|(_, word)| format!(" {word}")).collect();
@@ -111,10 +105,8 @@ fn changed_keys(edit: &Edit<'_>) -> Vec<String> {
     keys
 }
 
-/// Returns a `corosync-cmapctl` command, with its expected output, by which the user verifies
-/// knet's ping timeout on the first link. Returns `None` if the edit cannot have changed that
-/// timeout. It is worth verifying because a single reload computes it from the previous token
-/// timeout.
+/// knet's ping timeout is worth verifying, because a single reload computes it from the previous
+/// token timeout. Returns `None` if the edit cannot have changed the timeout of the first link.
 fn ping_timeout(edit: &Edit<'_>) -> Option<Verification> {
     let link = *edit.new.links().first()?;
     let timeout = edit.new.pings(link)?.timeout.as_millis();
@@ -126,9 +118,7 @@ fn ping_timeout(edit: &Edit<'_>) -> Option<Verification> {
     may_have_changed.then(|| Verification::new(command, [format!("= {timeout}")]))
 }
 
-/// Returns a `corosync-cfgtool -n` command, with its expected output, by which the administrator
-/// verifies that knet uses the nodes' new addresses. Returns `None` if the tool would show no new
-/// address of a running node.
+/// Returns `None` if `corosync-cfgtool -n` would show no new address of a running node.
 fn addresses(edit: &Edit<'_>, state: &NodeStatuses) -> Option<Verification> {
     let mut new = edit.new_addresses();
     new.retain(|(node, address)| {
@@ -142,9 +132,8 @@ fn addresses(edit: &Edit<'_>, state: &NodeStatuses) -> Option<Verification> {
     is_shown.then(|| Verification::new("corosync-cfgtool -n", prints))
 }
 
-/// Returns a `corosync-qdevice-tool -s` command, with its expected output, by which the
-/// administrator verifies that corosync-qdevice has reconnected to its server. Returns `None`
-/// unless the edit restarts the device, and the simulated device votes afterwards.
+/// Verifies that corosync-qdevice has reconnected to its server, if a changed setting has made it
+/// restart.
 fn server(edit: &Edit<'_>, status: &NodeStatus) -> Option<Verification> {
     let host = edit.new.keys().str("quorum.device.net.host")?;
     let has_restarted = edit.needs(Need::DeviceRestart) && status.qdevice.as_ref()?.casts_vote;

@@ -19,21 +19,19 @@ use quorate_scenario::{Heuristics, Link, Nodes as _, Operation};
 
 use super::case::{Case, SimulatedFailure};
 
-/// A simulated cluster as it would really run with a corosync.conf, without the parts that do not
-/// work or that `--down` names. Each combination of failures is tried on a copy of it.
 #[derive(Clone)]
 pub(crate) struct Baseline<'a> {
     pub(super) config: &'a ClusterConfig,
-    /// The defects that follow from the addresses in corosync.conf: which nodes cannot start, and
-    /// which links do not work. The links that `--down` names are added to the latter.
+    /// The defects that follow from the file's addresses. The dead links include those that
+    /// `--down` names.
     pub(super) addresses: Addresses,
-    /// The quorum device, or `None` if there is none, or if the device or its server does not run.
+    /// `None` if there is no quorum device, or if the device or its server does not run.
     pub(super) device: Option<Device>,
-    /// The votes of each node that runs and has a working link, by node id.
+    /// The votes of each member, by node id. A node whose links fail only because of `--down` stays
+    /// a member.
     pub(super) members: BTreeMap<u32, u32>,
     /// The operations that have brought the cluster into this state, for use in scenarios.
     pub(crate) setup: Vec<Operation>,
-    /// The simulated cluster, which each case clones before it applies its failures.
     pub(crate) cluster: Cluster,
 }
 
@@ -55,7 +53,6 @@ fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), Operat
 }
 
 impl<'a> Baseline<'a> {
-    /// Starts the whole cluster, and then causes the failures that `down` names.
     pub(crate) fn start(
         config: &'a ClusterConfig,
         down: &[SimulatedFailure],
@@ -94,8 +91,6 @@ impl<'a> Baseline<'a> {
         Ok(baseline)
     }
 
-    /// Starts all nodes and links, and the quorum device, as far as the configuration lets them
-    /// work.
     fn start_whole(config: &'a ClusterConfig) -> Result<Self, OperationError> {
         let addresses = config.addresses();
         let device = config.device();
@@ -114,7 +109,6 @@ impl<'a> Baseline<'a> {
             setup.push(Operation::Up(started.iter().map(|node| node.id).collect()));
         }
         operate(&mut cluster, &setup)?;
-        // A node that runs without any working link is no member.
         let is_dead = |node, link: usize| addresses.dead_links.contains(&(node, link as u8));
         started.retain(|node| node.links().any(|(link, _)| !is_dead(node.id, link)));
         Ok(Baseline {
@@ -146,13 +140,12 @@ impl<'a> Baseline<'a> {
         Ok(states.any(|status| status.quorate))
     }
 
-    /// Returns the id of the node that runs the quorum device's server, if a node of the cluster
-    /// does.
+    /// Returns the node that runs the quorum device's server, if a node of the cluster does.
     pub(super) fn server(&self) -> Option<u32> {
         self.device?.server.map(|node| node.0)
     }
 
-    /// Returns the ids of the running nodes that are not in `part`.
+    /// Returns the members that are not in `part`.
     pub(super) fn rest(&self, part: &[u32]) -> Vec<u32> {
         self.members
             .keys()
@@ -161,8 +154,8 @@ impl<'a> Baseline<'a> {
             .collect()
     }
 
-    /// Returns the numbers of the links that work on the node `id` after `failures`. Links that
-    /// share a network interface fail together.
+    /// Returns the links that work on the node `id` after `failures`. Links that share a network
+    /// interface fail together.
     pub(super) fn links(&self, id: u32, failures: &[SimulatedFailure]) -> BTreeSet<u8> {
         let node = self.config.node(NodeId(id));
         let all = Vec::from_iter(node.iter().flat_map(|node| node.links()));
@@ -179,8 +172,7 @@ impl<'a> Baseline<'a> {
             .collect()
     }
 
-    /// Returns, for each running node, the numbers of its knet links that still work after
-    /// `failures`. Nodes with the same working links give a single entry.
+    /// Returns the distinct sets of links that work on the members after `failures`.
     fn link_sets(&self, failures: &[SimulatedFailure]) -> BTreeSet<BTreeSet<u8>> {
         self.members
             .keys()
@@ -189,7 +181,7 @@ impl<'a> Baseline<'a> {
     }
 
     /// Returns whether the cluster certainly stays connected after the link `failures`: every two
-    /// running nodes share a working link, and the link to the quorum device's server still works.
+    /// members share a working link, and the link to the quorum device's server still works.
     pub(super) fn stays_whole(&self, failures: &[SimulatedFailure]) -> bool {
         !has_disjoint(self.link_sets(failures).iter()) && !self.loses_server_link(failures)
     }
@@ -210,15 +202,11 @@ impl<'a> Baseline<'a> {
             .then_some("the loss of the link with the address of the quorum device's server")
     }
 
-    /// Returns whether `failures` include the link through which the nodes reach the quorum
-    /// device's server.
     fn loses_server_link(&self, failures: &[SimulatedFailure]) -> bool {
         let link = self.device.and_then(|device| device.server_link);
         link.is_some_and(|link| failures.contains(&SimulatedFailure::Link(link)))
     }
 
-    /// Returns whether `failures` stop the quorum device's server, directly or with the node that
-    /// runs the server.
     fn loses_server(&self, failures: &[SimulatedFailure]) -> bool {
         let server = self.server().map(SimulatedFailure::Node);
         failures
@@ -226,8 +214,8 @@ impl<'a> Baseline<'a> {
             .any(|failure| *failure == SimulatedFailure::Device || Some(failure) == server.as_ref())
     }
 
-    /// Returns the simulator's operations, such as powering a node off, that bring about
-    /// `failures[index]`. The failures before `index` are assumed to have happened already.
+    /// Returns the operations that cause `failures[index]`, after the failures before `index` have
+    /// happened.
     fn operations(&self, failures: &[SimulatedFailure], index: usize) -> Vec<Operation> {
         let before = &failures[..index];
         let after = &failures[..=index];
@@ -259,8 +247,7 @@ impl<'a> Baseline<'a> {
         operations
     }
 
-    /// Returns the operation that splits the network between the nodes of `part` and the other
-    /// running nodes.
+    /// Returns the operation that separates `part` from the other members.
     ///
     /// If a node runs the quorum device's server, the server goes to that node's side. If
     /// `failures` cut one side off from the server, it goes to the other side. Otherwise the
@@ -282,8 +269,7 @@ impl<'a> Baseline<'a> {
         Operation::Partition(groups)
     }
 
-    /// Applies simultaneous failures to a copy of the baseline. Returns the outcome, and the
-    /// cluster in its new state.
+    /// Applies simultaneous failures to a copy of the baseline.
     pub(super) fn at_once(
         &self,
         failures: Vec<SimulatedFailure>,
@@ -291,9 +277,7 @@ impl<'a> Baseline<'a> {
         self.simulate(&self.cluster, failures, 0)
     }
 
-    /// Simulates `failure` as the next in a sequence of failures. The pair `(case, cluster)` has
-    /// the earlier failures and the simulated cluster after them, and stays unchanged. Returns the
-    /// same pair for the longer sequence.
+    /// Applies `failure` to a copy of `cluster`, in which the failures of `case` have happened.
     pub(super) fn then(
         &self,
         (case, cluster): &(Case, Cluster),
@@ -303,9 +287,8 @@ impl<'a> Baseline<'a> {
         self.simulate(cluster, failures, case.failures.len())
     }
 
-    /// Simulates the failures from index `from` on, all at the same moment, in a copy of `cluster`.
-    /// The failures before `from` must already have happened in `cluster`. Returns which nodes are
-    /// then quorate, and the copy in its new state.
+    /// Applies the failures from index `from` on, all at once, to a copy of `cluster`. The failures
+    /// before `from` must already have happened in `cluster`.
     fn simulate(
         &self,
         cluster: &Cluster,
@@ -327,8 +310,6 @@ impl<'a> Baseline<'a> {
         Ok((case, cluster))
     }
 
-    /// Calculates for how long `failures` keep corosync from delivering messages, in the worst case
-    /// of a machine or network that falls silent without warning.
     fn stall(&self, failures: &[SimulatedFailure]) -> Duration {
         let has = |predicate: fn(&SimulatedFailure) -> bool| failures.iter().any(predicate);
         let loses_node = has(SimulatedFailure::is_node);
@@ -368,7 +349,6 @@ impl<'a> Baseline<'a> {
         vote_delay.clamp(membership, membership + sync_timeout)
     }
 
-    /// Returns for how long the failure of a link stalls the cluster, or zero for other failures.
     /// In passive mode, knet keeps using a failed link until its pings time out. In the other modes
     /// the stall counts as zero.
     fn link_stall(&self, failure: &SimulatedFailure) -> Duration {
@@ -399,9 +379,8 @@ fn ids(nodes: &[u32]) -> Vec<NodeId> {
     nodes.iter().copied().map(NodeId).collect()
 }
 
-/// Returns whether some two nodes share no working link, and so cannot reach each other directly.
-/// Each of `sets` has the numbers of one node's working links. A node without any link always makes
-/// the answer true.
+/// Returns whether two of the nodes' `sets` of links have no link in common. An empty set always
+/// makes the answer true.
 fn has_disjoint<'a>(sets: impl Iterator<Item = &'a BTreeSet<u8>> + Clone) -> bool {
     let mut ones = sets.clone();
     ones.any(|one| sets.clone().any(|other| one.is_disjoint(other)))

@@ -4,7 +4,6 @@ use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 use serde::Serialize;
 
-/// A failure of a node, the network or the quorum device that `quorate check` simulates.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SimulatedFailure {
@@ -31,10 +30,9 @@ pub struct Case {
     /// Whether there are several failures that all happen before the cluster has detected the
     /// first.
     pub at_once: bool,
-    /// The ids of the quorate nodes, with one list for each part of the network that has any.
+    /// The quorate nodes, with one list for each part of the network that has any.
     pub quorate: Vec<Vec<u32>>,
-    /// The ids of the nodes that run without quorum, with one list for each part of the network
-    /// that has any.
+    /// The nodes that run without quorum, with one list for each part of the network that has any.
     pub inquorate: Vec<Vec<u32>>,
     /// The longest time in which corosync delivers no message, calculated from the timeouts. `None`
     /// if the time is unknown.
@@ -45,7 +43,6 @@ pub struct Case {
 }
 
 impl SimulatedFailure {
-    /// Returns the node that loses power, if the failure is the loss of a node.
     pub(crate) fn node(&self) -> Option<NodeId> {
         match self {
             Self::Node(node) => Some(NodeId(*node)),

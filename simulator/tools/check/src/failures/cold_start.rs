@@ -9,21 +9,17 @@ use quorate_cluster::OperationError;
 use super::baseline::Baseline;
 use super::sampling::heaviest_first;
 
-/// The nodes that must boot before a cluster has quorum, after all nodes were down.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ColdStart {
     /// The number of booted nodes that always gives quorum, whichever nodes they are.
     pub any: usize,
-    /// The ids of a smallest set of nodes that gets quorum after booting.
+    /// A smallest set of nodes that gets quorum after booting.
     pub fewest: Vec<u32>,
     /// The nodes that must boot in any case: without any one of them, all other nodes together get
     /// no quorum.
     pub essential: Vec<u32>,
 }
 
-/// Finds the nodes that must boot before the `baseline` cluster has quorum. `classes` are the
-/// groups of interchangeable nodes, of which one node each is tested for being essential.
-///
 /// Booting the nodes with the most votes first gives the best case, and the reverse order gives the
 /// worst case. The node that runs the quorum device's server may count for more than its votes, so
 /// an order that begins with that node is tried too.

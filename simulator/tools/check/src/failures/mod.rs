@@ -27,57 +27,51 @@ use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 use serde::Serialize;
 
-/// A node in the `nodelist` of corosync.conf.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct ListedNode {
-    /// The node's `nodeid`.
     pub id: u32,
     /// The node's name, or its address if it has no name.
     pub name: String,
-    /// The node's `quorum_votes`.
     pub votes: u32,
-    /// Whether corosync.conf lets this node join the cluster: corosync starts there, and reaches
-    /// other nodes. The value is also true for a node that `--down` names as failed.
+    /// Whether corosync starts on the node, and reaches other nodes. The value is also true for a
+    /// node that `--down` names.
     pub joins: bool,
 }
 
-/// The results of simulating a cluster's failures: the outcome of each case, and how many nodes and
-/// links may fail. `--json` prints this structure as `failures`.
+/// `--json` prints this structure as `failures`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Failures {
     /// The total votes before any simulated failure, including those of the quorum device.
     pub votes: u32,
-    /// The votes that are required for quorum.
     pub quorum: u32,
-    /// The votes of the quorum device, or 0 if there is no device or the device cannot run.
+    /// The value is 0 if there is no quorum device, or if the device cannot run.
     pub device_votes: u32,
     /// All nodes of the node list, in the order of the file.
     pub nodes: Vec<ListedNode>,
     /// The failures that `--down` names, which precede each case. All figures describe the rest of
     /// the cluster.
     pub down: Vec<SimulatedFailure>,
-    /// The ids of the running nodes, divided into classes of interchangeable nodes. In a small
-    /// cluster, each node is a class of its own.
+    /// The ids of the members, by class. In a small cluster, each node is a class of its own.
     pub classes: Vec<Vec<u32>>,
     /// The numbers of the links that work.
     pub links: BTreeSet<u8>,
-    /// How many nodes may fail without stopping the cluster, or `None` if that was not simulated.
+    /// How many nodes may fail, or `None` if that was not simulated.
     pub survives: Option<Survives>,
     /// How many nodes may fail at once while the quorum device's server is down, or `None` without
-    /// a device.
+    /// a working device.
     pub survives_without_device: Option<usize>,
-    /// How many links may fail, whichever they are, while all nodes still reach each other.
+    /// How many links may fail, whichever they are, while all nodes still reach each other and the
+    /// quorum device's server.
     pub survives_links: usize,
     /// Descriptions, for the user, of the failures that `cases` and `survives` leave out.
     pub not_simulated: BTreeSet<String>,
-    /// Whether `cases` includes the loss of a node from every class of interchangeable nodes.
+    /// Whether `cases` includes the loss of a node from every class.
     pub has_all_nodes: bool,
     /// Whether `cases` includes every failure of one or two links.
     pub has_all_links: bool,
     /// Whether `cases` includes every split of the network into two sides.
     pub has_all_splits: bool,
-    /// The outcome of each simulated combination of failures. The first case has no failure. The
-    /// list is empty if not even that case could be simulated.
+    /// The first case has no failure. The list is empty if not even that case could be simulated.
     pub cases: Vec<Case>,
     /// The operations that start the cluster and cause the failures of `down`.
     #[serde(skip)]
@@ -86,15 +80,12 @@ pub struct Failures {
     /// all restarted.
     #[serde(skip)]
     pub is_restart_fatal: bool,
-    /// The nodes that must boot before the cluster has quorum. `None` if something is down, or if a
-    /// cold start was not simulated.
+    /// `None` if something is down, or if a cold start was not simulated.
     #[serde(skip)]
     pub cold_start: Option<ColdStart>,
 }
 
-/// Simulates the failure of every node, link and quorum device, of every two of them at once and
-/// one after another, and every split into two. Also finds the number of nodes that may fail. The
-/// failures in `down` have happened before.
+/// Simulates the cluster's failures on top of those in `down`.
 ///
 /// # Errors
 ///
@@ -104,7 +95,6 @@ pub(crate) fn simulate_failures(
     down: &[SimulatedFailure],
 ) -> Result<Failures, OperationError> {
     let baseline = Baseline::start(config, down)?;
-    // Read the votes from a member of the cluster, or else from any node that runs.
     let first = baseline.members.keys().map(|id| NodeId(*id));
     let mut ids = first.chain(baseline.cluster.nodes());
     let info = ids.find_map(|node| baseline.cluster.engine(node)?.node_info(node));
@@ -115,7 +105,6 @@ pub(crate) fn simulate_failures(
         joins: baseline.members.contains_key(&node.id.0)
             || down.contains(&SimulatedFailure::Node(node.id.0)),
     });
-    // Describe the cluster before any simulated failure. `add_cases` fills in the results.
     let mut failures = Failures {
         votes: info.as_ref().map_or(0, |info| info.total_votes),
         quorum: info.as_ref().map_or(0, |info| info.quorum),
@@ -136,11 +125,9 @@ pub(crate) fn simulate_failures(
         setup: baseline.setup.clone(),
         ..Failures::default()
     };
-    // Simulate the failures, unless the simulator cannot even model the cluster without them.
     if failures.admit(&baseline, &[]) {
         failures.add_cases(&baseline)?;
     }
-    // Tell the user that the simulation substitutes another algorithm for `2nodelms`.
     if baseline.device.is_some()
         && config.keys().str("quorum.device.net.algorithm") == Some("2nodelms")
     {
@@ -150,14 +137,12 @@ pub(crate) fn simulate_failures(
 }
 
 impl Failures {
-    /// Records, for the user, a kind of failure that is not simulated.
     fn leave_out(&mut self, what: impl Into<String>) {
         self.not_simulated.insert(what.into());
     }
 
-    /// Returns whether the simulator can model this combination of `failures` in the `baseline`
-    /// cluster. If it cannot, the results are marked as incomplete: the reason goes into
-    /// `not_simulated` for the user, and `has_all_links` becomes false.
+    /// Returns whether `failures` can be simulated. If they cannot, marks the results as
+    /// incomplete.
     fn admit(&mut self, baseline: &Baseline<'_>, failures: &[SimulatedFailure]) -> bool {
         let obstacle = baseline.obstacle(failures);
         self.not_simulated.extend(obstacle.map(str::to_owned));
@@ -165,11 +150,6 @@ impl Failures {
         obstacle.is_none()
     }
 
-    /// Runs all simulations of `quorate check`, each on a copy of the running `baseline` cluster,
-    /// and stores their results in `self`.
-    ///
-    /// They cover the cluster without a failure, a restart or cold start, single failures, pairs of
-    /// failures and network splits. They also find how many nodes and links may fail.
     fn add_cases(&mut self, baseline: &Baseline<'_>) -> Result<(), OperationError> {
         self.cases.push(baseline.at_once(Vec::new())?.0);
         if !self.down.is_empty() {
@@ -197,8 +177,7 @@ impl Failures {
         Ok(())
     }
 
-    /// Simulates the failure of each node, link and quorum device, and of each pair of them. A pair
-    /// fails at once, and one after another in both orders.
+    /// A pair fails at once, and one after another in both orders.
     fn add_singles_and_pairs(&mut self, baseline: &Baseline<'_>) -> Result<(), OperationError> {
         let classes = sampling::simulated_classes(baseline, &self.classes);
         self.has_all_nodes = classes.len() == self.classes.len();
@@ -211,8 +190,7 @@ impl Failures {
         let singles = Vec::from_iter(nodes.chain(links).chain(device));
         for (index, first) in singles.iter().enumerate() {
             let one = vec![first.clone()];
-            // The outcome and the cluster after the first failure alone, from which a later second
-            // failure continues.
+            // A second failure that comes later continues from this case and its cluster.
             let mut failed = None;
             if self.admit(baseline, &one) {
                 let (case, cluster) = baseline.at_once(one)?;
@@ -242,10 +220,9 @@ impl Failures {
         Ok(())
     }
 
-    /// Simulates the splits of the network into two sides. The file does not say where a quorum
-    /// device's external server is located, or what its heuristics return. So each split is also
-    /// simulated with either side cut off from the server, and with failing heuristics on either
-    /// side.
+    /// The file does not say where a quorum device's external server is located, or what its
+    /// heuristics return. So each split is also simulated with either side cut off from the server,
+    /// and with failing heuristics on either side.
     fn add_splits(&mut self, baseline: &Baseline<'_>) -> Result<(), OperationError> {
         let all = sampling::all_splits(&self.classes);
         self.has_all_splits = all.is_some();

@@ -22,18 +22,14 @@ use super::baseline::Baseline;
 /// The size of the largest cluster in which all combinations of nodes are simulated, so that no
 /// node stands for another.
 pub(super) const MAX_EXHAUSTIVE: usize = 8;
-/// Limits how many different node failures are simulated in a large cluster. Interchangeable nodes
-/// form a group, and up to this many groups, one node of each is failed. With more groups, only the
-/// nodes with the most and the fewest votes, and the node that decides a tie, are failed.
+/// The most classes of a large cluster that each lose a node in the simulation.
 const MAX_CLASSES: usize = 6;
-/// The most ways to split the network in two that are all simulated in a large cluster. If there
-/// are more, only a few extreme splits are tried. Each split counts twice towards this limit, once
-/// for either side.
+/// The most splits that are all simulated in a large cluster. Each split counts twice, once for
+/// either side.
 const MAX_SPLITS: usize = 130;
 
-/// Returns the running nodes, sorted so that the node whose side wins an even network split comes
-/// first. The second value is how many node ids corosync.conf lists explicitly in
-/// `auto_tie_breaker_node` and in the quorum device's `tie_breaker`.
+/// Returns the members, beginning with the node whose side wins an even split. The second value is
+/// how many node ids `auto_tie_breaker_node` and the quorum device's `tie_breaker` list.
 fn tie_break_order(baseline: &Baseline<'_>) -> (Vec<u32>, usize) {
     let keys = [
         "quorum.auto_tie_breaker_node",
@@ -52,17 +48,16 @@ fn tie_break_order(baseline: &Baseline<'_>) -> (Vec<u32>, usize) {
     (nodes, named.len())
 }
 
-/// Returns the running nodes by descending votes. Among nodes with equal votes, those that decide a
-/// tie come first.
+/// Returns the members by descending votes. Among nodes with equal votes, those that decide a tie
+/// come first.
 pub(super) fn heaviest_first(baseline: &Baseline<'_>) -> Vec<u32> {
     let (mut nodes, _) = tie_break_order(baseline);
     nodes.sort_by_key(|node| Reverse(baseline.members[node]));
     nodes
 }
 
-/// Divides the running nodes into classes of interchangeable nodes, which have the same votes and
-/// links. A node is a class of its own if it decides ties, if it runs the quorum device's server,
-/// or if the cluster is small.
+/// A node is a class of its own if it decides ties, if it runs the quorum device's server, or if
+/// the cluster is small.
 pub(super) fn classes(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
     let quorum = quorum_config(baseline.config.keys());
     let (nodes, named) = tie_break_order(baseline);
@@ -73,8 +68,6 @@ pub(super) fn classes(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
     for (rank, &id) in nodes.iter().enumerate() {
         let is_unique =
             nodes.len() <= MAX_EXHAUSTIVE || rank < deciding || baseline.server() == Some(id);
-        // Nodes with the same key form a class. A special node has its id in the key, and so stays
-        // alone.
         let key = (
             is_unique.then_some(id),
             baseline.members[&id],
@@ -87,10 +80,7 @@ pub(super) fn classes(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
     classes
 }
 
-/// Selects from `classes`, the groups of interchangeable nodes, those from which the loss of a node
-/// is simulated. Usually these are all. If there are too many, they are only the groups of the two
-/// nodes with the most votes, of the node with the fewest, and of the node that runs the quorum
-/// device's server or else decides a tie.
+/// Returns the classes from which the loss of a node is simulated.
 pub(super) fn simulated_classes(baseline: &Baseline<'_>, classes: &[Vec<u32>]) -> Vec<Vec<u32>> {
     if baseline.members.len() <= MAX_EXHAUSTIVE || classes.len() <= MAX_CLASSES {
         return classes.to_vec();
@@ -103,9 +93,7 @@ pub(super) fn simulated_classes(baseline: &Baseline<'_>, classes: &[Vec<u32>]) -
     classes.iter().filter(is_chosen).cloned().collect()
 }
 
-/// Lists every way to split the cluster's network in two, each as the node ids of one side. Returns
-/// `None` if there are too many to simulate. `classes` are groups of interchangeable nodes, so
-/// splits that take equally many nodes from each group are listed once.
+/// Returns one side of each split, or `None` if there are too many splits.
 pub(super) fn all_splits(classes: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
     // A side can take from each class any number of nodes, from none to all.
     let mut choices = classes.iter().map(|class| class.len() + 1);
@@ -139,11 +127,8 @@ pub(super) fn all_splits(classes: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
     Some(splits)
 }
 
-/// Chooses a few network splits to simulate in a cluster that is too large for trying all, and
-/// returns the node ids of one side of each.
-///
-/// They are the most even split by votes, that split with one node moved over, and the splits that
-/// isolate the node with the most or the fewest votes.
+/// Returns one side of a few extreme splits: the most even split by votes, that split with one node
+/// moved over, and the splits that isolate the node with the most or the fewest votes.
 pub(super) fn some_splits(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
     let nodes = heaviest_first(baseline);
     let votes = Vec::from_iter(nodes.iter().map(|node| baseline.members[node]));

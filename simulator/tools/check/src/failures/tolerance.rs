@@ -25,26 +25,23 @@ pub struct Limit {
     pub nodes: usize,
     /// A case in which the cluster survives the loss of `nodes` nodes. `None` if `nodes` is 0.
     pub survived: Option<Case>,
-    /// An example of a failure just beyond the limit: it loses one node more than `nodes`, and no
-    /// node keeps quorum. `None` if that many losses would leave no node at all.
+    /// A case that loses one node more than `nodes`, and in which no node keeps quorum. `None` if
+    /// that many losses would leave no node at all.
     pub fatal: Option<Case>,
 }
 
-/// How many nodes a cluster may lose at once, and how many one after another.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Survives {
-    /// How many nodes may fail simultaneously, that is, before the cluster has detected the first
-    /// loss.
+    /// The nodes fail before the cluster has detected the first loss.
     pub at_once: Limit,
-    /// How many nodes may fail if the cluster has time to adapt to each loss before the next.
-    /// `None` if that was not simulated.
+    /// The cluster has time to adapt to each loss before the next. `None` if that was not
+    /// simulated.
     pub one_after_another: Option<Limit>,
 }
 
 impl Limit {
-    /// Updates this limit of tolerated node losses with one simulated `case`, and returns whether
-    /// any node has kept quorum in it. If so, the limit rises to the number of nodes that the case
-    /// loses, unless it is that high already. Otherwise the case is stored in `fatal`.
+    /// Records `case` as an example on either side of the limit, and returns whether any node has
+    /// kept quorum in it.
     fn add(&mut self, case: &Case) -> bool {
         let lost = case.failures.len();
         let survives = !case.quorate.is_empty();
@@ -56,9 +53,8 @@ impl Limit {
         survives
     }
 
-    /// Tests whether the cluster tolerates the loss of one node more than this limit, and returns
-    /// the updated limit. `cases` are the simulations of such losses. If all keep quorum, the limit
-    /// rises by one. Otherwise it stays, and the first case without quorum is stored in `fatal`.
+    /// Returns the limit raised by one if all `cases` keep quorum, and otherwise the same limit
+    /// with a `fatal` case. Each case must lose one node more than the limit.
     fn raised(self, cases: impl Iterator<Item = Case>) -> Self {
         let mut higher = self.clone();
         for case in cases {
@@ -71,7 +67,6 @@ impl Limit {
     }
 }
 
-/// Returns how many nodes may fail at the same moment, whichever they are.
 pub(super) fn at_once(baseline: &Baseline<'_>) -> Result<Limit, OperationError> {
     let mut nodes = heaviest_first(baseline);
     if nodes.len() <= MAX_EXHAUSTIVE {
@@ -101,7 +96,6 @@ pub(super) fn links(baseline: &Baseline<'_>, links: &BTreeSet<u8>) -> usize {
     fatal.map(|lost| lost.len() - 1).min().unwrap_or(0)
 }
 
-/// Returns how many nodes may fail at once, and how many one after another.
 pub(super) fn survives(baseline: &Baseline<'_>) -> Result<Survives, OperationError> {
     let nodes = heaviest_first(baseline);
     let at_once = at_once(baseline)?;
@@ -129,19 +123,17 @@ fn subset<T: Clone>(items: &[T], set: u32) -> Vec<T> {
     indexes.map(|index| items[index].clone()).collect()
 }
 
-/// Simulates the simultaneous loss of `nodes`.
 fn lose(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Case, OperationError> {
     let (case, _) =
         baseline.at_once(nodes.iter().copied().map(SimulatedFailure::Node).collect())?;
     Ok(case)
 }
 
-/// Finds how many nodes may fail at once, by simulating the loss of every single node, then of
-/// every two nodes, and so on until a loss stops the cluster.
+/// Simulates the loss of every single node, then of every two nodes, and so on until a loss stops
+/// the cluster.
 fn limit_by_all_sets(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, OperationError> {
     let mut limit = Limit::default();
     while limit.fatal.is_none() && limit.nodes + 1 < nodes.len() {
-        // Each set of nodes is a bit mask. Take the sets with one node more than the limit.
         let sets =
             (0..1_u32 << nodes.len()).filter(|set| set.count_ones() as usize == limit.nodes + 1);
         let case = |set| lose(baseline, &subset(nodes, set));
@@ -151,8 +143,7 @@ fn limit_by_all_sets(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, Op
     Ok(limit)
 }
 
-/// Finds the highest N for which the cluster keeps quorum if the first N of `nodes` fail at the
-/// same moment. A binary search keeps the number of simulations low.
+/// Finds the highest N for which the cluster keeps quorum if the first N of `nodes` fail at once.
 fn limit_by_bisection(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, OperationError> {
     let mut limit = Limit::default();
     let mut fatal = nodes.len();
@@ -169,9 +160,8 @@ fn limit_by_bisection(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, O
     Ok(limit)
 }
 
-/// Finds how many nodes may fail one after another before the cluster loses quorum. Different
-/// orders of loss are simulated, breadth-first. To limit their number, only the first `choices` of
-/// the `nodes` that still run are tried as the next to fail.
+/// Simulates the orders in which `nodes` can fail one after another, breadth-first. Only the first
+/// `choices` of the nodes that still run are tried as the next to fail.
 fn limit_in_turn(
     baseline: &Baseline<'_>,
     nodes: &[u32],
@@ -199,9 +189,8 @@ fn limit_in_turn(
     Ok(limit)
 }
 
-/// Summarizes votequorum's state on each of `nodes` as a text, which is empty where corosync is
-/// down. Two simulated clusters with equal texts react alike to further failures, so only one of
-/// them needs to be simulated further.
+/// Two clusters with equal fingerprints react alike to further failures, so only one of them needs
+/// to be simulated further.
 fn quorum_fingerprint(cluster: &Cluster, nodes: &[u32]) -> Vec<String> {
     let of = |&node: &u32| {
         let engine = cluster.engine(NodeId(node))?;

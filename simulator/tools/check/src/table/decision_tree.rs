@@ -1,6 +1,5 @@
 //! Divides cases of one kind by rules that a person can read, until each group has one outcome.
 //!
-//! A [`Case`] is a combination of failures, such as the loss of two nodes, with its outcome.
 //! Cases of one kind can have different outcomes, so that "any 2 nodes" cannot be a single row.
 //! Listing each case would make the table too long. Instead, this module builds a decision tree: it
 //! divides the cases by the property that leaves the fewest cases in groups with mixed outcomes,
@@ -22,11 +21,9 @@ use quorate_timeline::text::plural;
 use super::outcome::{FailureKind, lost, name, nameable_nodes, names, outcome, split, votes};
 use crate::failures::{Case, Failures, SimulatedFailure};
 
-/// The number of links that knet supports.
 const MAX_LINKS: u8 = 8;
 
-/// A criterion for dividing cases into rows of the table that `quorate check` prints, such as
-/// whether a certain node is lost. It is used if cases of one kind have different outcomes.
+/// A criterion for dividing cases.
 ///
 /// The variants speak of *failed nodes*. These are the nodes that lose power. In a network split
 /// they are the smaller side, or the half that the quorum device does not favor.
@@ -47,42 +44,34 @@ pub(super) enum Property {
     Identity,
 }
 
-/// A condition that selects the cases of one row of the table, such as "the failed nodes have 2 to
-/// 3 votes": the value of a property must be within a range.
+/// A condition that selects cases, such as "the failed nodes have 2 to 3 votes".
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rule {
     pub(super) property: Property,
-    /// The lowest and the highest value that the rule's property may have, inclusive. For a
-    /// property that is true or false, 1 means true.
+    /// The lowest and the highest value of the property, inclusive. For a property that is true or
+    /// false, 1 means true.
     pub(super) range: (u64, u64),
 }
 
-/// The cases that share one row of the table of `quorate check`, because they have the same
-/// outcome. The first element has the conditions that select them, such as "includes node 1", and
-/// the second has the cases.
+/// Cases with the same outcome, and the rules that select them.
 pub(super) type Group<'a> = (Vec<Rule>, Vec<&'a Case>);
 
-/// Returns the ids of the nodes that lose power in `case`. For a network split, returns the side
-/// with fewer votes, or the half that the quorum device does not favor.
 fn failed_nodes(failures: &Failures, case: &Case) -> Vec<u32> {
     split(failures, case).map_or_else(|| lost(case), |split| split.sides[1].clone())
 }
 
-/// Returns whether the table would show the same outcome for all `cases`, which must not be empty.
+/// `cases` must not be empty.
 fn has_one_outcome(failures: &Failures, cases: &[&Case]) -> bool {
     let first = outcome(failures, cases[0]);
     cases.iter().all(|case| outcome(failures, case) == first)
 }
 
-/// Divides cases into groups that each have one outcome, and returns each group with the rules that
-/// select it. If all cases have the same outcome, the only group has no rules.
+/// If all cases have the same outcome, the only group has no rules.
 pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group<'a>> {
     if has_one_outcome(failures, &cases) {
         return vec![(Vec::new(), cases)];
     }
-    // A class is a set of interchangeable nodes, which have the same votes and links. In a large
-    // cluster, one node is simulated for its whole class, and some classes may be left out. A rule
-    // may name a node only if the loss of a node from every class was simulated.
+    // A rule may name a node only if the loss of a node from every class was simulated.
     let mut nameable = Vec::new();
     if failures.has_all_nodes {
         nameable = nameable_nodes(failures);
@@ -114,7 +103,6 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
         let alone = |case| (vec![rule], vec![case]);
         return cases.into_iter().map(alone).collect();
     };
-    // Divide each group further, and put its rule before the rules of its subgroups.
     let mut groups = Vec::new();
     for (rule, cases) in best {
         for (mut rules, subgroup) in divide(failures, cases) {
@@ -125,15 +113,12 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
     groups
 }
 
-/// Divides cases into groups by their value of `property`, such as the number of lost votes, and
-/// returns each group with its range of values. Adjacent values share a group if all their cases
-/// have the same outcome.
+/// Adjacent values of `property` share a group if all their cases have the same outcome.
 fn group_by<'a>(
     failures: &Failures,
     property: Property,
     cases: &[&'a Case],
 ) -> Vec<(Rule, Vec<&'a Case>)> {
-    // Sort the cases by their value of the property. True counts as 1, and false as 0.
     let mut values: BTreeMap<u64, Vec<&Case>> = BTreeMap::new();
     for case in cases {
         let nodes = failed_nodes(failures, case);
@@ -147,8 +132,6 @@ fn group_by<'a>(
         };
         values.entry(value).or_default().push(case);
     }
-    // Go through the values in ascending order. Extend the previous group's range if the group
-    // keeps a single outcome, and otherwise begin a new group.
     let mut groups: Vec<(Rule, Vec<&Case>)> = Vec::new();
     for (value, cases) in values {
         match groups.last_mut() {
@@ -165,8 +148,8 @@ fn group_by<'a>(
     groups
 }
 
-/// Returns the text that names a row's failures in the table: `label`, narrowed by the conditions
-/// that select the row's cases. For example, `2 nodes` becomes `2 nodes including pve1`.
+/// Returns `label`, narrowed by the group's rules. For example, `2 nodes` becomes
+/// `2 nodes including pve1`.
 pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<'_>) -> String {
     let mut label = label.to_owned();
     let mut phrases: Vec<String> = Vec::new();

@@ -35,34 +35,29 @@ impl Effect {
     }
 }
 
-/// The kind of a simulated failure. The table lists the kinds in this order.
+/// The table lists the kinds in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FailureKind {
     Node,
-    /// A split of the network into two sides with different numbers of votes.
+    /// A split into two sides with different numbers of votes.
     Uneven(Favored),
-    /// A split of the network into two sides with equal votes.
+    /// A split into two sides with equal votes.
     Halves(Favored),
     Link,
     Device,
 }
 
-/// Which side of a network split, if any, has an advantage in getting the quorum device's vote. The
-/// numbers are indexes into [`Split::sides`], where 0 is the side with more votes, or the favored
-/// one of two halves.
+/// Which side of a split, if any, has an advantage in getting the quorum device's vote. The numbers
+/// are indexes into [`Split::sides`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Favored {
     Neither,
-    /// Only one side of the split reaches the quorum device's server. The value is that side's
-    /// index in `Split::sides`.
+    /// Only this side reaches the quorum device's server.
     Server(usize),
-    /// The quorum device's heuristics (commands that test a node's health) pass on only one side of
-    /// the split. The value is that side's index in `Split::sides`.
+    /// The quorum device's heuristics pass only on this side.
     Heuristics(usize),
 }
 
-/// A simulated split of the network into two sides, prepared for the table of `quorate check`. The
-/// side with more votes, or the half that the quorum device favors, comes first.
 pub(super) struct Split {
     /// The node ids of each side. The side with more votes comes first. If the votes are equal, the
     /// side that the quorum device favors comes first.
@@ -80,7 +75,7 @@ pub fn seconds(milliseconds: u64) -> String {
     }
 }
 
-/// Returns the name of the node `id`, with control characters escaped.
+/// Control characters in the name are escaped.
 pub(crate) fn name(failures: &Failures, id: u32) -> String {
     let node = failures.nodes.iter().find(|node| node.id == id);
     node.map_or(id.to_string(), |node| {
@@ -104,19 +99,17 @@ pub(super) fn names(failures: &Failures, ids: &[u32], conjunction: &str) -> Stri
     }
 }
 
-/// Returns the sum of the votes of the nodes `ids`.
 pub(super) fn votes(failures: &Failures, ids: &[u32]) -> u64 {
     let nodes = failures.nodes.iter().filter(|node| ids.contains(&node.id));
     nodes.map(|node| u64::from(node.votes)).sum()
 }
 
-/// Returns the ids of the nodes that lose power in a case.
+/// Returns the nodes that lose power.
 pub(super) fn lost(case: &Case) -> Vec<u32> {
     let nodes = case.failures.iter().filter_map(SimulatedFailure::node);
     nodes.map(|node| node.0).collect()
 }
 
-/// Returns the two sides of the network split in a case, or `None` if the case has no split.
 pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
     let part = case.failures.iter().find_map(|failure| match failure {
         SimulatedFailure::Split(part) => Some(part.clone()),
@@ -134,7 +127,6 @@ pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
         });
         favored.unwrap_or(Favored::Neither)
     };
-    // Put the side with more votes first, or of equal halves the favored one.
     let order = votes(failures, &part).cmp(&votes(failures, &rest));
     let mut sides = [part, rest];
     if order.is_lt()
@@ -142,7 +134,6 @@ pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
     {
         sides.reverse();
     }
-    // Choose the variant here, and give it the favored side below.
     let kind = if order.is_eq() {
         FailureKind::Halves
     } else {
@@ -152,9 +143,8 @@ pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
     Some(Split { sides, kind })
 }
 
-/// Classifies each failure of the simulated `case` as the loss of a node, a link or the quorum
-/// device, or as a network split. A split gives a single entry, even if one side also loses the
-/// device's server or fails its heuristics.
+/// A split gives a single entry, even if one side also loses the device's server or fails its
+/// heuristics.
 pub(super) fn kinds(failures: &Failures, case: &Case) -> Vec<FailureKind> {
     let kind = |failure: &SimulatedFailure| match failure {
         SimulatedFailure::Node(_) => FailureKind::Node,
@@ -173,9 +163,8 @@ pub(super) fn keeps_first_side(failures: &Failures, case: &Case) -> bool {
     split(failures, case).is_some_and(|split| quorate_sides(&split.sides, case) == [true, false])
 }
 
-/// Returns whether `case` splits the network into halves with equal votes, and a tie-breaker rule
-/// keeps exactly one half quorate. The answer is false if a half wins for another reason: because
-/// only it reaches the quorum device's server, or passes the device's heuristics.
+/// Returns whether `case` is a split into halves, of which a tie-breaker keeps exactly one quorate.
+/// A half that wins by the device's server or heuristics does not count.
 pub(super) fn is_decided_tie(failures: &Failures, case: &Case) -> bool {
     split(failures, case).is_some_and(|Split { sides, kind }| {
         let [first, second] = quorate_sides(&sides, case);
@@ -230,10 +219,9 @@ fn sizes(parts: &[Vec<u32>]) -> String {
     }
 }
 
-/// Returns the ids of the nodes that the report may name in a claim such as "the side with pve1
-/// survives". In a large cluster, one simulated node stands for a group of similar nodes, so only
-/// nodes that are alone in their group qualify. No node qualifies unless all network splits were
-/// simulated.
+/// Returns the nodes that the report may name in a claim such as "the side with pve1 survives". A
+/// simulated node stands for its whole class, so only nodes that are alone in their class qualify.
+/// No node qualifies unless all splits were simulated.
 pub(super) fn nameable_nodes(failures: &Failures) -> Vec<u32> {
     if !failures.has_all_splits {
         return Vec::new();
@@ -242,9 +230,7 @@ pub(super) fn nameable_nodes(failures: &Failures) -> Vec<u32> {
     unique.map(|class| class[0]).collect()
 }
 
-/// Returns the id of a node that keeps quorum in all simulated `cases`, such as the winner of a
-/// tie, so that the report can name it. Only nodes from `nameable_nodes` are considered, since
-/// results for the others are just samples. Returns `None` if no such node exists.
+/// Returns a nameable node that keeps quorum in all `cases`, such as the winner of a tie.
 pub(super) fn always_quorate(failures: &Failures, cases: &[&Case]) -> Option<u32> {
     let is_quorate = |node: &u32| {
         cases

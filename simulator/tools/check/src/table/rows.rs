@@ -17,34 +17,30 @@ use super::outcome::{
 };
 use crate::failures::{Case, Failures, Limit, SimulatedFailure};
 
-/// A row of the table of failures. It stands for simulated cases of one kind that have the same
-/// outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Row {
-    /// The description of the failure, such as `any 1 node`.
+    /// The failure, such as `any 1 node`.
     pub failure: String,
-    /// The description of the nodes that are quorate after the failure, such as `the larger side`.
+    /// The nodes that are quorate afterwards, such as `the larger side`.
     pub quorate: String,
-    /// The description of the nodes that run without quorum after the failure.
+    /// The nodes that run without quorum afterwards.
     pub inquorate: String,
     pub effect: Effect,
-    /// The longest time in which corosync delivers no message, among all cases of the row.
+    /// The longest stall among the row's cases.
     pub stall_ms: Option<u64>,
     /// One of the row's cases, as an example from which `--scenarios` writes a scenario.
     pub case: Case,
 }
 
-/// Collects the rows for the simulated failures of one cluster.
 struct Table<'a> {
     failures: &'a Failures,
-    /// Whether the quorum device's server (corosync-qnetd) runs on a machine outside the cluster.
-    /// corosync.conf then does not say which side of a network split reaches it, so the table's
-    /// rows state their assumption.
+    /// Whether the quorum device's server runs outside the cluster. corosync.conf then does not say
+    /// which side of a split reaches the server, so the rows state their assumption.
     has_remote_server: bool,
     rows: Vec<Row>,
 }
 
-/// Returns the rows of the table of failures. A cluster with a single node has no table.
+/// A cluster with a single node has no table.
 pub(crate) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
     let mut table = Table {
         failures,
@@ -55,8 +51,8 @@ pub(crate) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
     if failures.nodes.len() < 2 {
         return table.rows;
     }
-    // Group the cases by the kinds of their failures, regardless of order. Single failures come
-    // first. The first case has no failure, and a case in which no node runs needs no row.
+    // Single failures come first. The first case has no failure, and a case in which no node runs
+    // needs no row.
     let mut groups: BTreeMap<_, Vec<&Case>> = BTreeMap::new();
     let runs = |case: &&Case| !case.quorate.is_empty() || !case.inquorate.is_empty();
     for case in failures.cases.iter().skip(1).filter(runs) {
@@ -78,7 +74,6 @@ pub(crate) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
 }
 
 impl Table<'_> {
-    /// Returns the words for one kind of failure, such as `1 node` or `uneven split`.
     fn label(&self, kind: FailureKind) -> String {
         let (split, favored) = match kind {
             FailureKind::Node => return "1 node".to_owned(),
@@ -107,9 +102,7 @@ impl Table<'_> {
         }
     }
 
-    /// Adds the table's rows for one combination of failure `kinds`, such as a node and a link.
-    /// `cases` are its simulations. Simultaneous failures and each order of failures get separate
-    /// rows only if the order changes an outcome.
+    /// Adds the rows for one combination of `kinds`, such as a node and a link.
     fn add_kind(&mut self, kinds: &[FailureKind], mut cases: Vec<&Case>) {
         let labels = |table: &Self, kinds: &[FailureKind]| {
             Vec::from_iter(kinds.iter().map(|kind| table.label(*kind)))
@@ -148,15 +141,13 @@ impl Table<'_> {
             let own = outcome(self.failures, case);
             let mut set = case.failures.clone();
             set.sort();
-            // Remember the first outcome for each set of failures, and compare later outcomes with
-            // it.
             *outcomes.entry(set).or_insert(own.clone()) != own
         })
     }
 
-    /// Adds one row to the table for each distinct outcome among the simulated `cases`, which
-    /// `label` names, as in `2 nodes`. A row begins with "any" only if all cases have one outcome,
-    /// and no failure of that kind was left out of the simulation.
+    /// Adds a row for each group into which the decision tree divides `cases`. A row begins with
+    /// "any" only if all cases have one outcome, and no failure of that kind was left out of the
+    /// simulation.
     fn add_rows(&mut self, label: &str, cases: Vec<&Case>) {
         let loses_node = |case: &&Case| case.failures.iter().any(SimulatedFailure::is_node);
         let loses_link = |case: &&Case| case.failures.iter().any(SimulatedFailure::is_link);
@@ -185,9 +176,8 @@ impl Table<'_> {
         }
     }
 
-    /// Adds the rows that show how many nodes may fail, such as `any 3 nodes at once`, which the
-    /// cluster survives, and `the worst 4 nodes at once`, which stop it. Losses of one or two nodes
-    /// are skipped, because they have rows already. `how` is `at once` or `one after another`.
+    /// Adds rows such as `any 3 nodes at once`, which the cluster survives, and
+    /// `the worst 4 nodes at once`, which stop it. Losses of one or two nodes have rows already.
     fn add_limit(&mut self, limit: &Limit, how: &str) {
         let is_new = |case: &&Case| case.failures.len() > 2;
         if let Some(case) = limit.survived.as_ref().filter(is_new) {
@@ -204,9 +194,8 @@ impl Table<'_> {
         }
     }
 
-    /// Adds one row to the table of failures for the simulated `cases`, which have the same
-    /// outcome. `failure` is the row's label. If the cases are even network splits that the same
-    /// node's side always wins, the row names that node.
+    /// `cases` must have the same outcome. If they are splits into halves that the same node's side
+    /// always wins, the row names that node.
     fn add_row(&mut self, failure: String, cases: &[&Case]) {
         let [mut quorate, inquorate] = outcome(self.failures, cases[0]);
         match always_quorate(self.failures, cases) {

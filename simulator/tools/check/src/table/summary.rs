@@ -21,8 +21,8 @@ use super::outcome::{Effect, FailureKind, Favored, keeps_first_side};
 use super::outcome::{always_quorate, kinds, lost, name, names, outcome, seconds, split, votes};
 use crate::failures::{Case, ColdStart, Failures, SimulatedFailure};
 
-/// Whether a sentence of the report is good, bad or uncertain for the cluster. The report marks the
-/// sentence accordingly with `+`, `!` or `?`.
+/// Whether a sentence is good, bad or uncertain for the cluster. The report marks it accordingly
+/// with `+`, `!` or `?`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Sign {
@@ -34,26 +34,22 @@ pub enum Sign {
     Weakness,
     /// The outcome depends on something that corosync.conf does not say.
     Depends,
-    /// Quorate has not simulated the case that the sentence describes.
     NotSimulated,
 }
 
 /// A sentence of the report about a cluster or an edit.
 #[derive(Clone, Debug, Serialize)]
 pub struct Statement {
-    /// Whether the sentence is good, bad or uncertain for the cluster.
     pub sign: Sign,
     pub text: String,
 }
 
-/// Collects the sentences about the simulated failures of one cluster.
 struct Summary<'a> {
     failures: &'a Failures,
     statements: Vec<Statement>,
 }
 
-/// Returns the sentences that summarize which failures a cluster survives. `token` is the sentence
-/// that explains the token timeout, and is included as it is.
+/// `token` is the sentence that explains the token timeout.
 pub(crate) fn summary(
     config: &ClusterConfig,
     failures: &Failures,
@@ -113,8 +109,6 @@ pub(crate) fn summary(
     summary.statements
 }
 
-/// Returns the most severe effect on quorum among simulated failures, from none up to a split
-/// brain, or `None` if `cases` is empty.
 fn worst(cases: &[&Case]) -> Option<Effect> {
     cases.iter().map(|case| Effect::of(case)).max()
 }
@@ -133,10 +127,8 @@ impl<'a> Summary<'a> {
             .collect()
     }
 
-    /// Describes the cluster before any simulated failure: what is down, the votes and the quorum,
-    /// and the nodes or device that do not work.
+    /// Describes the cluster before any simulated failure.
     fn add_overview(&mut self, config: &ClusterConfig) {
-        // Name the parts that `--down` has taken away, because all later figures are without them.
         let Failures { nodes, quorum, .. } = self.failures;
         let down = &self.failures.down;
         if !down.is_empty() {
@@ -146,7 +138,6 @@ impl<'a> Summary<'a> {
                 format!("already down: {down}; every failure below comes on top of that"),
             );
         }
-        // State the numbers of nodes and votes, and the quorum.
         let running = nodes.len() - down.iter().filter(|failure| failure.is_node()).count();
         let device = match self.failures.device_votes {
             0 => String::new(),
@@ -161,8 +152,6 @@ impl<'a> Summary<'a> {
             ),
         );
         self.add_unequal_votes();
-        // Warn about the nodes and the quorum device that the file configures, but that do not
-        // work.
         for node in nodes.iter().filter(|node| !node.joins) {
             let name = name(self.failures, node.id);
             let text = format!(
@@ -179,7 +168,6 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// Says how the votes are distributed, unless all nodes have the same number of votes.
     fn add_unequal_votes(&mut self) {
         let mut by_votes: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
         for node in &self.failures.nodes {
@@ -192,7 +180,6 @@ impl<'a> Summary<'a> {
                 names(self.failures, ids, "and")
             )
         };
-        // With five or more different numbers of votes, state only their range.
         let shares = match Vec::from_iter(by_votes.keys())[..] {
             [] | [_] => None,
             [least, _, _, _, .., most] => Some(format!("a node has {least} to {most} votes")),
@@ -206,8 +193,8 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// Returns a sentence that names the nodes whose loss stops the cluster in `cases`, or `None`
-    /// if no case stops the cluster.
+    /// Returns a sentence that names the nodes whose loss stops the cluster in `cases`, if there
+    /// are any.
     fn fatal(&self, cases: &[&Case]) -> Option<String> {
         let stops = Vec::from_iter(cases.iter().filter(|case| Effect::of(case) == Effect::Stop));
         let nodes = Vec::from_iter(stops.iter().flat_map(|case| lost(case)));
@@ -233,7 +220,6 @@ impl<'a> Summary<'a> {
         self.add(Sign::Weakness, format!("after a reboot of {who}, or a restart of corosync there, the cluster has no quorum without {down}"));
     }
 
-    /// Says which nodes must boot before the cluster has quorum, after all nodes were down.
     fn add_cold_start(&mut self, config: &ClusterConfig, start: &ColdStart) {
         let count = self.failures.classes.concat().len();
         let fewest = names(self.failures, &start.fewest, "and");
@@ -263,7 +249,6 @@ impl<'a> Summary<'a> {
         self.add(Sign::Fact, text);
     }
 
-    /// Says how many nodes may fail, and for how long the loss of a node stalls the cluster.
     fn add_nodes(&mut self) {
         let Some(survives) = &self.failures.survives else {
             return;
@@ -295,8 +280,6 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// Says which side keeps quorum if the network splits, and how that depends on the quorum
-    /// device's server and heuristics.
     fn add_splits(&mut self, config: &ClusterConfig) {
         let failures = self.failures;
         let device = if failures.device_votes > 0 {
@@ -344,7 +327,6 @@ impl<'a> Summary<'a> {
             }
             _ => {}
         }
-        // Warn if the location of the server decides which side of a split keeps quorum.
         let halves = self.select(&[FailureKind::Halves(Favored::Server(0))]);
         let needs_server = |case: &&Case| keeps_first_side(failures, case);
         if halves.iter().any(needs_server) || !keeps_larger(&at_sites) && keeps_larger(&uneven) {
@@ -357,9 +339,7 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// Adds a sentence on what happens if the network splits into two sides with equal votes.
-    /// `halves` are the simulated splits of that kind. If one side survives, the text `premise` is
-    /// appended to say under which condition.
+    /// `premise` is appended if one side survives, to say under which condition.
     fn add_halves(&mut self, halves: &[&Case], premise: &str) {
         let failures = self.failures;
         let Some(first) = halves.first().and_then(|case| split(failures, case)) else {
@@ -389,7 +369,6 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// Says how many links may fail, or which link the cluster cannot do without.
     fn add_links(&mut self) {
         let links = self.select(&[FailureKind::Link]);
         let has_several = self.failures.links.len() > 1;
@@ -412,8 +391,6 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// Says what the cluster survives while the quorum device is lost, and what the simulation
-    /// assumes about the device.
     fn add_device(&mut self, config: &ClusterConfig) {
         let Some(effect) = worst(&self.select(&[FailureKind::Device])) else {
             return;

@@ -17,9 +17,8 @@ use crate::find::directory::{self, Draft, FILES, PAGE, PICTURE, replace_file};
 use crate::find::overview::OVERVIEW_LINK;
 use crate::find_text;
 
-/// Runs the history of `found` with an event log, and draws the timelines from that log. Then moves
-/// the log, the nodes' files and the timelines into the directory of `find`. `campaign` is the
-/// directory of `--finds`, in which the files are prepared.
+/// `campaign` is the directory of `--finds`. The artifacts are prepared there, and then moved into
+/// the directory of `find`.
 pub(super) fn create(
     cx: Context<'_>,
     campaign: &Path,
@@ -50,7 +49,7 @@ pub(super) fn create(
     Ok(())
 }
 
-/// Reads the event log in the directory `draft`, and writes the HTML and SVG timelines beside it.
+/// Draws the timelines from the event log in the directory `draft`.
 fn write_timelines(draft: &Path, found: &FailedRun, replay: &str) -> anyhow::Result<()> {
     let synopsis = &found.synopsis();
     let mut picture = Builder::new(Duration::ZERO..=Duration::MAX);

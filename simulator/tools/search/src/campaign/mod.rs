@@ -1,9 +1,8 @@
 //! Runs a *campaign*: a search with `--finds`, which stores each distinct failure in a directory,
 //! and tries the stored failures first.
 //!
-//! A *find* is one such failure: a subdirectory with the failing scenario, its description
-//! `find.json`, and its timelines. To *shrink* it is to remove the steps that the failure does not
-//! need, and to *confirm* it is to run it on real daemons.
+//! Each find is a subdirectory with the failing scenario, its description `find.json`, and its
+//! timelines. To *confirm* a find is to run it on real daemons.
 //!
 //! `identity` decides which failures are distinct. A find goes through four stages, and its files
 //! show how far it has come. So however a search ends, the next one continues its work.
@@ -42,8 +41,7 @@ use crate::reduce::{self, Likeness};
 use crate::statistics::Replays;
 use crate::stored::Given;
 
-/// The collection of saved failing scenarios (finds) in the directory of `--finds`. A search runs
-/// them again, adds each new distinct failure, and shrinks it.
+/// The finds in the directory of `--finds`.
 #[derive(Debug)]
 pub struct Campaign {
     directory: PathBuf,
@@ -58,8 +56,7 @@ pub struct Campaign {
 }
 
 impl Campaign {
-    /// Reads the finds in a directory, which need not exist. The finds will run with the programs
-    /// and properties that are `given`.
+    /// Reads the finds in a directory, which need not exist.
     ///
     /// # Errors
     ///
@@ -98,16 +95,14 @@ impl Campaign {
         paths
     }
 
-    /// Reruns the failing scenarios that earlier searches have saved. For each that still fails,
-    /// does what an earlier search has left undone: shrinking it, drawing its timelines, and with
-    /// `--confirm` trying it on real daemons.
+    /// Runs the stored finds again. For each find that still fails, does the stages that an earlier
+    /// search has left undone.
     pub(crate) fn try_stored(
         &mut self,
         cx: Context<'_>,
         generator: &Generator,
     ) -> Result<(), SearchError> {
-        // `others` are the runs in which a stored find has shown another failure than its own. They
-        // are added as new failures at the end.
+        // `others` are the runs in which a stored find has shown another failure than its own.
         let others = recheck::recheck(cx, &self.given, &mut self.finds);
         // Store the variants that have failed before returning an error, so that an interrupted
         // search keeps them.
@@ -138,9 +133,8 @@ impl Campaign {
         others.into_iter().try_for_each(|found| self.add(cx, found))
     }
 
-    /// Runs `work` under the time budget for processing saved failures, and returns its result, or
-    /// `None` if the budget runs out. Shortening failing scenarios, repeating them and trying them
-    /// on real daemons all share this budget, which is a part of `--duration`.
+    /// Runs `work` within the share of `--duration` for shrinking, replaying and confirming.
+    /// Returns `None` if that time runs out.
     fn spend<T>(
         &mut self,
         cx: Context<'_>,
@@ -160,8 +154,8 @@ impl Campaign {
         }
     }
 
-    /// Keeps the find at `index` reproducible after its stored seed has stopped failing: replaces
-    /// its scenario by that of `found`, a run with another seed or timing that still fails.
+    /// Keeps a find reproducible after its stored seed has stopped failing: replaces its scenario
+    /// by that of `found`, a variant that still fails.
     fn refresh(
         &mut self,
         cx: Context<'_>,
@@ -190,11 +184,8 @@ impl Campaign {
         Ok(())
     }
 
-    /// Continues the work on the saved failing scenario at `index`, which an earlier search did not
-    /// finish shortening. `found` is the run in which it has just failed again.
-    ///
-    /// If an already shortened scenario shows the same bug, this one is archived in that scenario's
-    /// directory. Otherwise it is shortened now.
+    /// Continues with an unshrunk find, which has just failed again in `found`. If a shrunk find
+    /// shows the same bug, that find supersedes the unshrunk one.
     fn resume(
         &mut self,
         cx: Context<'_>,
@@ -233,8 +224,8 @@ impl Campaign {
         self.shrink(cx, index, found, None)
     }
 
-    /// Saves the failed run `found` in the directory of `--finds`, and shrinks it. If a saved
-    /// failure already shows the same bug, only counts the run for that failure.
+    /// Stores `found` and shrinks it. If a find already shows the same bug, only counts the run for
+    /// that find.
     pub(crate) fn add(&mut self, cx: Context<'_>, found: FailedRun) -> Result<(), SearchError> {
         if let Some(known) = find_of_same_bug(self.finds.iter_mut(), &found) {
             known.runs += 1;
@@ -250,12 +241,10 @@ impl Campaign {
         result
     }
 
-    /// Reduces the failed run `found` to the steps that its failure needs, and saves the result in
-    /// place of the find (saved failing scenario) at `index`. After an interruption, the shortest
-    /// version so far is saved.
+    /// Shrinks `found`, and stores the result in place of the find at `index`. After an
+    /// interruption, the shortest version so far is stored.
     ///
-    /// `written` is a copy of the old find's files, if this search has saved them. They are deleted
-    /// if they still match it, and so were not edited by the user.
+    /// `written` is a copy of the old find's files, if this search has stored them.
     fn shrink(
         &mut self,
         cx: Context<'_>,
@@ -270,7 +259,6 @@ impl Campaign {
         // `replays` is `None` if an error or the time limit has cut the shrinking short.
         let replays = result.as_ref().ok().copied().flatten();
         let longer = self.finds[index].directory.clone();
-        // Withdraw a find that was only a timeout on a busy machine.
         if replays.is_some_and(|it| reduce::is_explained_by_load(&found, it)) {
             cx.observer.notify(Event::Slow {
                 origin: &found.origin,
@@ -294,12 +282,9 @@ impl Campaign {
         result
     }
 
-    /// Clears away `find`, the directory in which a failing scenario was saved before it was
-    /// shortened.
-    ///
-    /// `written` is a copy of its files from when this search saved them. If they are unchanged,
-    /// the directory is deleted. Otherwise it moves to `earlier/` in `successor`, the directory of
-    /// the shortened scenario, or stays if there is none.
+    /// Clears away the directory of a find that was shrunk or withdrawn. It is deleted if its files
+    /// still match `written`, and so were not edited by the user. Otherwise it moves to `earlier/`
+    /// in `successor`, or stays if there is no successor.
     fn retire(
         &self,
         find: &Path,
@@ -313,10 +298,8 @@ impl Campaign {
         successor.map_or(Ok(()), |successor| directory::supersede(find, successor))
     }
 
-    /// Saves the failed run `found` in a new subdirectory of `--finds`, and returns the saved
-    /// entry. `replays` says how reliably the shrunk scenario fails; with `None`, the entry is
-    /// marked as unshrunk. If another search has just saved the same shrunk failure, that directory
-    /// is used instead.
+    /// Stores `found` in a new subdirectory, as an unshrunk find if `replays` is `None`. If another
+    /// search has just stored the same shrunk find, that directory is used instead.
     fn store(
         &self,
         cx: Context<'_>,
@@ -347,8 +330,8 @@ impl Campaign {
         })
     }
 
-    /// Returns whether the directory `path` holds a failure of the same programs as in `found`,
-    /// which a concurrent search has saved since this search began.
+    /// Returns whether `path` holds a find of the same programs as in `found`, which another search
+    /// has stored since this search began.
     fn has_other_search_stored(&self, path: &Path, found: &FailedRun) -> bool {
         let own = found.history.base_scenario();
         let has_same_programs = |find: Find| {
@@ -358,8 +341,7 @@ impl Campaign {
             && Find::open(path).is_ok_and(has_same_programs)
     }
 
-    /// Adds what the saved and shrunk failure at `index` still lacks: its event log and timelines,
-    /// and with `--confirm` the result of trying it on real daemons.
+    /// Draws and confirms a shrunk find, as far as that is still to be done.
     fn complete(
         &mut self,
         cx: Context<'_>,
@@ -392,8 +374,7 @@ impl Campaign {
     }
 }
 
-/// Returns the saved find that shows the same bug as the failed run `found`, so that the bug is not
-/// stored twice. Finds of other programs than those now under test are ignored.
+/// Finds of other programs than those now under test are ignored.
 fn find_of_same_bug<'a>(
     finds: impl Iterator<Item = &'a mut Find>,
     found: &FailedRun,
@@ -402,7 +383,6 @@ fn find_of_same_bug<'a>(
     Identity::of(found).explained_by(own.filter_map(|find| Some((find.identity()?, find))))
 }
 
-/// Returns a function that converts an I/O error to a search error which names the find.
 fn broken(find: &Path) -> impl Fn(io::Error) -> SearchError {
     move |error| SearchError::Broken(anyhow!(error).context(format!("--finds: {}", find.display())))
 }

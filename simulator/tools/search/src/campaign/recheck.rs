@@ -24,23 +24,20 @@ use crate::stored::{Given, Remark};
 use crate::time_limit::TimeLimit;
 use crate::{reduce, retry};
 
-/// The number of new variants (other seeds and timings) that each search still runs of a find after
-/// enough variants have passed for the find to count as fixed.
+/// The number of new variants that each search still runs after a find counts as fixed.
 const FRESH_VARIANTS: usize = 3;
 
-/// A saved failing scenario whose bug may be fixed: it now passes with its original seed, and has
-/// yet to be tried with other seeds and timings.
+/// A find that has passed with its own seed, and whose variants have yet to run.
 struct Candidate<'a> {
     find: &'a mut Find,
     history: History,
-    /// The description of the saved failure. A rerun that matches it shows that the bug is still
-    /// there.
+    /// A run that matches this description shows that the bug is still there.
     expected: Description,
     record: PassRecord,
 }
 
-/// Runs each stored find, and records whether it still fails. Returns the runs that have shown
-/// another failure than their find's.
+/// Sets the status of each find. Returns the runs that have shown another failure than their
+/// find's.
 pub(super) fn recheck(
     cx: Context<'_>,
     given: &Given,
@@ -61,22 +58,19 @@ pub(super) fn recheck(
     Ok(others)
 }
 
-/// Reruns the saved failing scenario `find` with its original seed. If it passes, returns it so
-/// that other seeds can be tried. If it fails or cannot be judged, sets its status and returns
-/// `None`. A run with a different failure than the saved one is added to `others`.
+/// Returns a candidate if `find` passes, and otherwise sets its status. A run with another failure
+/// than the find's is added to `others`.
 fn run_own_seed<'a>(
     cx: Context<'_>,
     given: &Given,
     find: &'a mut Find,
     others: &mut Vec<FailedRun>,
 ) -> Result<Option<Candidate<'a>>, SearchError> {
-    // Records and reports a final status. Such a find needs no runs with other seeds.
     let decide = |find: &mut Find, status| {
         find.status = status;
         cx.observer.notify(Event::Tried(find));
         Ok(None)
     };
-    // Put the present programs and properties into the stored scenario.
     let adopted = match find.stored.adopt_or_keep(given) {
         Ok(adopted) => adopted,
         Err(error) => return decide(find, FindStatus::NotExamined(error.to_string())),
@@ -112,8 +106,6 @@ fn run_own_seed<'a>(
     };
     record.forget();
 
-    // The run has failed. Decide whether that is a command that cannot be executed, another bug, or
-    // the stored bug.
     let status = match found.usage_error() {
         Some(error) if !expected.describes(&found) => FindStatus::NotExamined(error),
         _ if expected.excludes(&found) && !find.is_of_other_programs() => {
@@ -125,8 +117,7 @@ fn run_own_seed<'a>(
     decide(find, status)
 }
 
-/// Tries other seeds and timings for a find that has passed with its own seed, and returns the
-/// find's status. Runs that show another failure than the find's are appended to `others`.
+/// Runs that show another failure than the find's are added to `others`.
 fn run_variants(
     cx: Context<'_>,
     candidate: &Candidate<'_>,
