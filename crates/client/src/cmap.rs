@@ -25,14 +25,13 @@ use zerocopy::IntoBytes;
 /// The most keys that [`Cmap::keys`] reads, so that an endless list cannot block the caller.
 const KEYS_MAX: usize = 1 << 16;
 
-/// The size in bytes of the longest value among corosync's statistics (the keys `stats.*`). That
-/// value is the name of a process. Corosync writes a statistic into its reply whatever buffer size
-/// the request states, so such a request must always state at least this size.
+/// The size in bytes of the longest value in `stats.*`, which is the name of a process. Corosync
+/// writes a statistic into its reply whatever buffer size the request states, so such a request
+/// must always state at least this size.
 const STATISTIC_MAX: usize = 16;
 
-/// The initial value of `Connection::shared_word` on a cmap connection. It means that no process
-/// that shares the connection has asked to select a map (configuration or statistics). The
-/// connection is then known to use the default map, the configuration.
+/// The initial value of `Connection::shared_word`. No process that shares the connection has asked
+/// to select a map, so the connection is known to use `Map::ICMAP`.
 const NEVER_SELECTED: u32 = 0;
 
 /// Defines the enum `Value` and its conversions from a table of cmap's number types. A row
@@ -67,8 +66,7 @@ macro_rules! numbers {
                 number.unwrap_or_else(|| Self::Other(kind, bytes.to_vec()))
             }
 
-            /// Passes the value's `cmap_value_types_t` and its bytes to `write`, in the form in
-            /// which a request stores them under a key.
+            /// Passes the value's `cmap_value_types_t` and its bytes to `write`.
             fn encode<T>(&self, write: impl FnOnce(u8, &[u8]) -> T) -> T {
                 match self {
                     $(Self::$Type(number) => write(value_type::$kind, &number.to_ne_bytes()),)*
@@ -148,7 +146,6 @@ impl From<RawEvent<'_>> for Event {
     }
 }
 
-// Defines a wrapper of `u32` with one constant for each line: see `flags.rs`.
 flags! {
     /// `CMAP_TRACK_*`: selects which changes of keys a subscription by `Cmap::track_add` reports.
     TrackFlags {
@@ -221,8 +218,6 @@ impl Cmap {
     }
 }
 
-// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
-// The aliases name the C functions that these methods replace.
 event_methods! {
     Cmap, Event,
     #[doc(alias = "cmap_dispatch")]
@@ -233,8 +228,6 @@ event_methods! {
     close,
 }
 
-// Defines `CmapBuffer`, a buffer of `EVENT_MAX` bytes, and the methods that wait for an event and
-// decode it there, such as `wait` and `next_event`: see `session.rs`.
 linked_session!(Cmap, Service::Cmap, RawEvent, CmapBuffer[EVENT_MAX]);
 
 impl<L: Link> Cmap<L> {
@@ -253,7 +246,6 @@ impl<L: Link> Cmap<L> {
             return Ok(());
         }
         self.session.require(Feature::MapsAndLogFiles)?;
-        // Any other value records that the connection may no longer use the default map.
         selected.store(!NEVER_SELECTED, Ordering::Relaxed);
         let request = SetCurrentMap::new(map.0);
         self.session
@@ -288,9 +280,9 @@ impl<L: Link> Cmap<L> {
         }
     }
 
-    /// Asks the daemon for the value of a key, and passes the reply to `read` without copying it.
-    /// `room` is the length in bytes of the longest value that the caller accepts. With 0, `read`
-    /// gets only the value's type and length.
+    /// Passes the daemon's reply for a key to `read` without copying it. `room` is the length in
+    /// bytes of the longest value that the caller accepts. With 0, `read` gets only the value's
+    /// type and length.
     ///
     /// # Errors
     ///
@@ -304,8 +296,6 @@ impl<L: Link> Cmap<L> {
         read: impl FnOnce(&GetReply<'_>) -> T,
     ) -> Result<T, Error> {
         let key = validate_key(key.as_ref())?;
-        // Corosync writes a statistic whole, so offer at least `STATISTIC_MAX` bytes for one. The
-        // caller's own limit is applied to the reply below.
         let is_statistic = key.starts_with(b"stats.");
         let least = if is_statistic { STATISTIC_MAX } else { 0 };
         let offered = room.clamp(least, STORED_MAX) as u64;
@@ -440,7 +430,6 @@ impl<L: Link> Cmap<L> {
                     let name = entry.name.get().unwrap_or_default();
                     keys.push(text(name));
                 }
-                // This is how corosync reports the end of the list.
                 Err(Error::Reply(ReplyError::Rejected(CS_ERR_NO_SECTIONS))) => break Ok(keys),
                 Err(error) => break Err(error),
             }

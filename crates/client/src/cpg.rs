@@ -4,10 +4,6 @@
 //! messages and changes of members as events. A message of more than `CPG_ATOMIC_MAX` bytes travels
 //! in *fragments*, which the receiving session reassembles.
 
-// The methods of `Cpg` are divided by task: `join` joins and leaves, `multicast` sends, `query`
-// lists groups and members, `receive` takes events, and `finalize` ends the session. `event`
-// defines the events, `buffer` holds one of them, `fragments` reassembles long messages, and
-// `state` is what a session remembers between calls.
 mod buffer;
 mod event;
 mod finalize;
@@ -105,11 +101,7 @@ impl Cpg {
     }
 
     /// Like [`Self::connect`], but with small buffers. libncssdk joins and leaves a group on such a
-    /// connection, to test whether the cluster's ring delivers messages.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::connect`].
+    /// connection, to test whether the ring delivers messages.
     #[doc(hidden)]
     pub fn connect_probe(options: &Options) -> Result<Self, Error> {
         let limits = quorate_ipc::Options {
@@ -145,8 +137,7 @@ fn validate_group(group: &[u8]) -> Result<&[u8], Error> {
     Ok(group)
 }
 
-/// Builds the `Error` that a request returns when the daemon rejects it with this code, for
-/// failures that the client detects itself.
+/// Reports a failure that the client has detected itself as a rejection by the daemon.
 fn rejected(error: CsError) -> Error {
     ReplyError::Rejected(error).into()
 }

@@ -48,7 +48,7 @@ impl Quorum {
 
 #[doc(hidden)]
 impl Cmap {
-    /// Returns the next queued change of a key. The argument `_more` is ignored.
+    /// Returns the next queued change of a key.
     #[deprecated(note = "use `queued_events`")]
     pub fn next_change(
         &self,
@@ -71,7 +71,6 @@ impl Cpg {
     }
 }
 
-/// Gives each listed session type the deprecated method `poll`, which waits for an event.
 macro_rules! poll {
     ($($Session:ident),*) => {$(
         #[doc(hidden)]

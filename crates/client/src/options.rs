@@ -8,25 +8,20 @@ use std::cell::Cell;
 use std::ffi::{OsStr, OsString};
 use std::time::Duration;
 
-/// The environment variable that names the directory of a simulated node's sockets.
 const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
-/// The environment variable that sets the timeout for the daemon's replies, in milliseconds.
 const TIMEOUT: &str = "QUORATE_TIMEOUT_MS";
 
-/// The environment variable whose value 0 turns busy polling off, so that a wait for a reply never
-/// spins before it blocks.
 const BUSY_POLL: &str = "QUORATE_BUSY_POLL";
 
-/// The limit on a message's size, in bytes, that a client requests when it connects to cmap or cpg,
-/// as corosync's libraries do. Corosync allocates three ring buffers of this size. Smaller ones
-/// would delay bursts of events, because an idle corosync retries a full ring only every 50 ms.
+/// The size in bytes of the largest message that a client requests for cmap and cpg, as corosync's
+/// libraries do. Corosync allocates three ring buffers of this size. Smaller ones would delay
+/// bursts of events, because an idle corosync retries a full ring only every 50 ms.
 pub(crate) const MAX_MSG_SIZE: usize = 1 << 20;
 
-/// The limit on a message's size, in bytes, that a client requests when it connects to cfg, quorum
-/// or votequorum, whose events are small and rare. The limit sets the size of the ring buffers, and
-/// smaller ones connect faster, because corosync clears them. A ring of this size holds the events
-/// of about 500 membership changes of 32 nodes.
+/// The size in bytes of the largest message that a client requests for cfg, quorum and votequorum,
+/// whose events are small and rare. Smaller ring buffers connect faster, because corosync clears
+/// them. A ring of this size holds the events of about 500 membership changes of 32 nodes.
 const SMALL_MSG_SIZE: u32 = 256 << 10;
 
 thread_local! {
@@ -34,7 +29,7 @@ thread_local! {
 }
 
 /// Tells simulated nodes that the connections which this thread opens from now on belong to
-/// libncssdk, the library of Novell's Cluster Services SDK, and not to the program itself.
+/// libncssdk, and not to the program itself.
 #[doc(hidden)]
 pub fn mark_thread_as_ncssdk() {
     IS_THREAD_OF_NCSSDK.set(true);
@@ -115,8 +110,6 @@ impl Options {
         )?)
     }
 
-    /// Returns the settings that `quorate_ipc` needs for a connection to this service: the size of
-    /// the largest message, the timeout and busy polling.
     pub(crate) fn for_connection(&self, service: Service) -> quorate_ipc::Options {
         let max_msg_size = match self.endpoint {
             Endpoint::RunDir(_) if IS_THREAD_OF_NCSSDK.get() => MARKED_MESSAGE_SIZE,

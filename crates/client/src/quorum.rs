@@ -10,15 +10,15 @@ pub use quorate_proto::{NodeId, RingId};
 use quorate_proto::{WordReply, votequorum::NODES_MAX};
 use zerocopy::IntoBytes;
 
-/// `QUORUM_MODEL_V0`: the original version of the quorum service's events, which every daemon has.
+/// `QUORUM_MODEL_V0`, which every daemon has.
 const MODEL_V0: u32 = 0;
 
-/// `QUORUM_MODEL_V1`: the newer version of the quorum service's events, which contain the whole
-/// ring id, and list the nodes that have joined and left.
+/// `QUORUM_MODEL_V1`, whose events contain the whole ring id, and list the nodes that have joined
+/// and left.
 const MODEL_V1: u32 = 1;
 
-/// The size in bytes of the quorum service's largest event. That event has three lists of node ids:
-/// the members, the nodes that have joined, and those that have left.
+/// The size in bytes of the largest event, which lists the members, the nodes that have joined, and
+/// those that have left.
 const EVENT_LEN: usize = 64 + 3 * 4 * NODES_MAX;
 
 /// An event of the quorum service, which a session receives after [`Quorum::track`].
@@ -49,8 +49,6 @@ pub enum Event {
 #[doc(hidden)]
 impl From<RawEvent<'_>> for Event {
     fn from(event: RawEvent<'_>) -> Self {
-        // Copy the borrowed lists of plain numbers into vectors of node ids. The quorum events of
-        // both models (versions of the callback interface) become the same variant.
         match event {
             RawEvent::Quorum {
                 quorate,
@@ -147,8 +145,6 @@ impl Quorum {
     }
 }
 
-// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
-// The aliases name the C functions that these methods replace.
 event_methods! {
     Quorum, Event,
     #[doc(alias = "quorum_dispatch")]
@@ -159,14 +155,12 @@ event_methods! {
     close,
 }
 
-// Defines `QuorumBuffer`, a buffer of `EVENT_LEN` bytes, and the methods that wait for an event and
-// decode it there, such as `wait` and `next_event`: see `session.rs`.
 linked_session!(Quorum, Service::Quorum, RawEvent, QuorumBuffer[EVENT_LEN]);
 
 impl<L: Link> Quorum<L> {
-    /// Selects the model, which is the version of the events that the daemon sends: 0 or 1. This
-    /// must be the first request after [`Self::start`]. Returns whether a quorum provider, such as
-    /// votequorum, is configured; without one, every partition is quorate.
+    /// Selects the model of the events: 0 or 1. This must be the first request after
+    /// [`Self::start`]. Returns whether a quorum provider, such as votequorum, is configured;
+    /// without one, every partition is quorate.
     ///
     /// # Errors
     ///
@@ -215,8 +209,7 @@ impl<L: Link> Quorum<L> {
             .status(TrackStop::new().as_bytes(), reply_id::TRACK_STOP)
     }
 
-    /// Sends a request, and returns the one boolean in its reply. `id` is the id that the reply
-    /// must have.
+    /// Sends a request, and returns the boolean in its reply, which must have this `id`.
     fn flag(&self, request: &[u8], id: i32) -> Result<bool, Error> {
         let reply: WordReply = self.session.call(request, id)?;
         Ok(reply.value.get() != 0)

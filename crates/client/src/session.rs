@@ -20,7 +20,7 @@ use quorate_proto::{ReplyError, check_reply};
 use std::time::Duration;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
-/// Methods of sessions with events, for a type with a field `session`.
+/// Defines the methods that wait for events, for a type with a field `session`.
 macro_rules! waiting_methods {
     () => {
         /// Waits for an event, at most for `limit`. Holds no lock meanwhile.
@@ -163,8 +163,8 @@ pub(crate) fn events<E>(
     })
 }
 
-/// The common part of sessions over any [`Link`], for a type with a field `session`: its buffer for one event,
-/// and the methods that connect and return events.
+/// Defines a session's buffer for one event, and its methods that start to connect and that decode
+/// events in that buffer. The session's type must have a field `session`.
 macro_rules! linked_session {
     ($Session:ident, $service:expr, $Event:ident, $Buffer:ident[$len:expr]) => {
         /// A buffer for one event.
@@ -178,7 +178,8 @@ macro_rules! linked_session {
                 Self(quorate_ipc::client::RecvArray::new())
             }
 
-            /// Decodes a valid event of a known type that is outside of a buffer. Internal to Quorate.
+            /// Decodes a copy of an event that is still queued. Returns `None` if the event is
+            /// malformed, too long or of an unknown type.
             pub fn decode_ahead(bytes: &mut [u8]) -> Option<$Event<'_>> {
                 if bytes.len() > $len {
                     return None;
@@ -196,11 +197,7 @@ macro_rules! linked_session {
         }
 
         impl $Session {
-            /// [`Self::connect`] without blocking.
-            ///
-            /// # Errors
-            ///
-            /// As [`Self::connect`].
+            /// Starts to connect like [`Self::connect`], without blocking.
             #[doc(hidden)]
             pub fn start(
                 options: &$crate::Options,
@@ -212,8 +209,8 @@ macro_rules! linked_session {
             ///
             /// # Errors
             ///
-            /// As [`Self::wait`]; [`Error::Reply`](crate::Error::Reply): the event is malformed, and the session
-            /// has ended. Events that came before the daemon's end are handed out first.
+            /// As [`Self::wait`]; `IpcError::Protocol`: the event is malformed, and the session has
+            /// ended. Events that came before the daemon's end are handed out first.
             #[doc(hidden)]
             pub fn next_event<'a>(
                 &self,
@@ -227,7 +224,7 @@ macro_rules! linked_session {
         }
 
         impl<L: $crate::session::Link> $Session<L> {
-            /// [`Self::next_event`] without blocking.
+            /// Returns the next queued event like [`Self::next_event`], but never blocks.
             ///
             /// # Errors
             ///
@@ -262,13 +259,11 @@ macro_rules! linked_session {
 }
 pub(crate) use linked_session;
 
-/// Converts a list of nodes in one of the daemon's messages from plain numbers to node ids.
 pub(crate) fn nodes(ids: &[u32]) -> Vec<quorate_proto::NodeId> {
     ids.iter().copied().map(Into::into).collect()
 }
 
-/// Converts a text from the daemon. Bytes that are not UTF-8, which corosync.conf may contain, are
-/// replaced.
+/// Replaces bytes that are not UTF-8, which corosync.conf may contain.
 pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
@@ -277,12 +272,12 @@ pub(crate) fn text(bytes: &[u8]) -> String {
 /// such events would block the caller.
 pub(crate) const MAX_SKIPPED: usize = 1 << 10;
 
-/// The result of a non-blocking attempt to take the next event from a session's connection.
+/// The result of a non-blocking attempt to take the next event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Taken<E> {
     /// The next event of a known type.
     Event(E),
-    /// Only events of unknown types were queued, and they were discarded. Such events also make the
+    /// Only events of unknown types were taken, and they were discarded. Such events also make the
     /// descriptor readable.
     Skipped,
     /// No event is queued.
@@ -309,9 +304,8 @@ impl<E> Taken<E> {
 }
 
 impl Taken<()> {
-    /// Turns the result of [`Session::take_known`], which says only whether an event was received,
-    /// into a result that contains the event. `decode` is called to parse the received bytes. If it
-    /// returns `None`, the event counts as skipped.
+    /// Adds the event to a result of [`Session::take_known`]. If `decode` returns `None`, the event
+    /// counts as skipped.
     pub(crate) fn decode<E>(
         self,
         decode: impl FnOnce() -> Result<Option<E>, Error>,
@@ -324,9 +318,7 @@ impl Taken<()> {
     }
 }
 
-/// Carries a session's requests to the daemon, and decides how they wait. A [`Connection`] blocks
-/// until the reply has arrived. A [`Resumable`] fails with `IpcError::Pending` instead, so that a C
-/// library can wait where its thread may be cancelled.
+/// Carries a session's requests to the daemon, and decides how they wait.
 pub trait Link {
     /// Sends a request and receives the reply; returns the reply's length.
     ///
@@ -387,7 +379,6 @@ impl Link for Connection {
     }
 
     fn call_patiently(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
-        // This calls the connection's inherent method of the same name.
         Connection::call_patiently(self, request, reply)
     }
 
@@ -442,8 +433,7 @@ pub struct Resumable<'a> {
 }
 
 impl<'a> Resumable<'a> {
-    /// Creates the link for the next non-blocking attempt at a request. `call` stores the request's
-    /// progress, and must be the same for all attempts.
+    /// `call` stores the request's progress, and must be the same for all attempts.
     #[inline(always)]
     pub fn new(connection: &'a Connection, call: &'a Call) -> Self {
         Self { connection, call }
@@ -481,14 +471,12 @@ impl Link for Resumable<'_> {
     }
 }
 
-/// The part of a session that is the same for all five services: sends requests to the daemon over
-/// a `Link`, and validates the replies and events.
+/// Sends requests over a `Link`, and validates the replies and events.
 #[derive(Debug)]
 pub(crate) struct Session<L = Connection> {
     pub(crate) link: L,
-    /// A cache of which newer requests the daemon supports, because an unknown request crashes an
-    /// old corosync. It is `None` if the session wraps an existing connection. Such a session sends
-    /// every request unchecked, as corosync's C libraries do.
+    /// `None` if the session wraps an existing connection. Such a session sends every request
+    /// unchecked, as corosync's C libraries do.
     features: Option<Box<Features>>,
 }
 
@@ -515,16 +503,15 @@ impl Session {
 }
 
 impl<L: Link> Session<L> {
-    /// Returns whether the daemon is new enough for the requests of a feature. Always true for a
-    /// session that wraps an existing connection, as in the C libraries, because such a session
-    /// does not check.
+    /// Returns whether the daemon has a feature. Always true for a session that wraps an existing
+    /// connection.
     pub(crate) fn has(&self, feature: Feature) -> Result<bool, Error> {
         let features = self.features.as_ref();
         features.map_or(Ok(true), |features| features.has(feature))
     }
 
-    /// Fails with `CS_ERR_NOT_SUPPORTED` if the daemon is too old for the requests of a feature,
-    /// which would crash it.
+    /// Fails with `CS_ERR_NOT_SUPPORTED` if the daemon is too old for a feature, whose requests
+    /// would crash it.
     pub(crate) fn require(&self, feature: Feature) -> Result<(), Error> {
         if self.has(feature)? {
             return Ok(());
@@ -576,9 +563,8 @@ impl<L: Link> Session<L> {
         Ok(reply)
     }
 
-    /// Sends a request, receives the reply into the caller's buffer `room`, and returns it as a
-    /// reference to the struct `R`. Fails unless the reply reports success and has this `id`.
-    /// Unlike [`Self::call`], this does not clear and copy a large reply.
+    /// Sends a request like [`Self::call`], but receives the reply into `room`, so that a large
+    /// reply is not cleared and copied.
     pub(crate) fn call_in<'a, R: FromBytes + KnownLayout + Immutable, const N: usize>(
         &self,
         request: &[u8],
@@ -596,9 +582,8 @@ impl<L: Link> Session<L> {
         }
     }
 
-    /// Sends a request whose reply has a variable length, receives the reply into `reply`, and
-    /// returns its length. Fails unless the reply reports success, and has this `id` and at least
-    /// `least` bytes.
+    /// Sends a request whose reply has a variable length, and returns that length. Fails unless the
+    /// reply reports success, and has this `id` and at least `least` bytes.
     pub(crate) fn call_at_least<R: FromBytes + IntoBytes + Immutable>(
         &self,
         request: &[u8],
@@ -630,13 +615,12 @@ impl<L: Link> Session<L> {
         checked.map_err(|error| self.refused_or_malformed(error))
     }
 
-    /// Sends a request whose reply is only a header with this id, which reports success or an error.
+    /// Sends a request whose reply is only a header with this id.
     pub(crate) fn status(&self, request: &[u8], id: i32) -> Result<(), Error> {
         self.call::<ResponseHeader>(request, id).map(drop)
     }
 
-    /// Sends a request whose reply is only a header like [`Self::status`], but waits beyond the
-    /// timeout once corosync has accepted the request; see [`Link::call_patiently`].
+    /// Sends a request like [`Self::status`], but by [`Link::call_patiently`].
     pub(crate) fn status_patiently(&self, request: &[u8], id: i32) -> Result<(), Error> {
         let mut reply = [0; size_of::<ResponseHeader>()];
         let room = &mut RecvBuf::from(&mut reply[..]);
@@ -644,9 +628,8 @@ impl<L: Link> Session<L> {
         self.check(&reply, len, id, reply.len())
     }
 
-    /// Converts the daemon's rejection of a request, or the defect of its message, to the session's
-    /// error. A malformed reply also closes the connection, because nothing that the daemon sends
-    /// afterwards can be trusted.
+    /// Converts `error` to the session's error. A malformed message also ends the connection,
+    /// because nothing that the daemon sends afterwards can be trusted.
     pub(crate) fn refused_or_malformed(&self, error: ReplyError) -> Error {
         match error {
             ReplyError::Rejected(_) => error.into(),

@@ -24,7 +24,6 @@ use quorate_proto::votequorum::{
 pub use quorate_proto::{NodeId, NodeState, RingId};
 use zerocopy::{FromZeros, IntoBytes};
 
-// Defines a wrapper of `u32` with one constant for each line: see `flags.rs`.
 flags! {
     /// `VOTEQUORUM_INFO_*`: the flags of an [`Info`]. The flags `QDEVICE_*` describe the node that
     /// you have asked about. All others describe the local node.
@@ -88,7 +87,6 @@ pub struct Info {
 #[doc(hidden)]
 impl From<&InfoReply> for Info {
     fn from(reply: &InfoReply) -> Self {
-        // The name ends at its first NUL.
         let name = reply.qdevice_name.split(|byte| *byte == 0).next();
         Self {
             node: reply.nodeid.into(),
@@ -200,8 +198,6 @@ impl VoteQuorum {
     }
 }
 
-// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
-// The aliases name the C functions that these methods replace.
 event_methods! {
     VoteQuorum, Event,
     #[doc(alias = "votequorum_dispatch")]
@@ -212,8 +208,6 @@ event_methods! {
     close,
 }
 
-// Defines `EventBuffer`, a buffer of `EVENT_MAX` bytes, and the methods that wait for an event and
-// decode it there, such as `wait` and `next_event`: see `session.rs`.
 linked_session!(
     VoteQuorum,
     Service::VoteQuorum,
@@ -232,12 +226,8 @@ impl<L: Link> VoteQuorum<L> {
         self.with_info(node.into().0, |reply| reply.into())
     }
 
-    /// Asks for the votes of a node and of its partition like [`Self::info`], but lends the reply
-    /// to `look` instead of copying it.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::info`].
+    /// Asks for a node's votes like [`Self::info`], but lends the reply to `look` instead of
+    /// copying it.
     #[doc(hidden)]
     pub fn with_info<T>(
         &self,
@@ -288,8 +278,8 @@ impl<L: Link> VoteQuorum<L> {
         self.track_start(0, flags.0)
     }
 
-    /// Subscribes to votequorum's events like [`Self::track`]. The daemon also includes `context`,
-    /// a number of the caller's choice, in every [`RawEvent`].
+    /// Subscribes to events like [`Self::track`]. The daemon also includes `context`, a number of
+    /// the caller's choice, in every [`RawEvent`].
     ///
     /// # Errors
     ///
@@ -379,10 +369,6 @@ impl<L: Link> VoteQuorum<L> {
 
     /// Reports the quorum device's vote like [`Self::qdevice_poll`], but sends a C program's
     /// integer `cast_vote` unchanged.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::qdevice_poll`].
     #[doc(hidden)]
     pub fn try_qdevice_poll(&self, name: &[u8], cast_vote: u32, ring: RingId) -> Result<(), Error> {
         let ring = RawRingId {
@@ -405,12 +391,8 @@ impl<L: Link> VoteQuorum<L> {
         self.try_qdevice_master_wins(name.as_ref(), allow.into())
     }
 
-    /// Sets whether the quorum device's vote alone makes a partition quorate, like
-    /// [`Self::qdevice_master_wins`], but sends a C program's integer `allow` unchanged.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::qdevice_master_wins`].
+    /// Sets the mode like [`Self::qdevice_master_wins`], but sends a C program's integer `allow`
+    /// unchanged.
     #[doc(hidden)]
     pub fn try_qdevice_master_wins(&self, name: &[u8], allow: u32) -> Result<(), Error> {
         self.status(MasterWins::new(validate_name(name)?, allow).as_bytes())
@@ -446,12 +428,8 @@ impl<L: Link> VoteQuorum<L> {
         self.with_qdevice_extra_info(node.into().0, <[u8]>::to_vec)
     }
 
-    /// Asks for the bytes that are attached to a node's quorum device like
-    /// [`Self::qdevice_extra_info`], but lends them to `read` instead of copying them.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::qdevice_extra_info`].
+    /// Asks for the bytes like [`Self::qdevice_extra_info`], but lends them to `read` instead of
+    /// copying them.
     #[doc(hidden)]
     pub fn with_qdevice_extra_info<T>(
         &self,

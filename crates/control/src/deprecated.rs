@@ -1,4 +1,4 @@
-//! The deprecated names of types and functions, which keep programs for earlier releases compiling.
+//! Keeps the names of earlier releases working.
 
 use crate::ClusterName;
 

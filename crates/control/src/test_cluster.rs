@@ -2,9 +2,6 @@
 //!
 //! The thread runs the same event loop as `quorate serve`. The test controls the cluster through
 //! its control socket, as any other process would.
-//!
-//! A `TestCluster` starts no programs, so it gives the event loop a program manager, `NoPrograms`,
-//! that discards all requests to start or signal them.
 
 use std::io::{self, Write as _};
 use std::sync::mpsc;
@@ -51,8 +48,7 @@ use quorate_schedule::Pace;
 #[derive(Debug)]
 pub struct TestCluster {
     name: ClusterName,
-    /// The thread that serves the cluster and returns its failures, or `None` once the cluster has
-    /// been stopped.
+    /// The thread that serves the cluster and returns its failures, or `None` after `stop`.
     thread: Option<JoinHandle<Vec<String>>>,
 }
 
@@ -84,8 +80,6 @@ impl TestCluster {
         let thread = Builder::new().name("quorate".to_owned()).spawn(move || {
             match start_server(own_name, &scenario, pace, log) {
                 Ok(mut server) => {
-                    // Tell the event loop which thread and process are the test that controls the
-                    // cluster.
                     server.set_test_thread(test_thread);
                     server.set_owner(Some(std::process::id()));
                     // Sending cannot fail, because the caller is waiting for this message.
@@ -100,7 +94,6 @@ impl TestCluster {
             }
         })?;
         let ended = |_| Err(io::Error::other("the thread of the cluster ended").into());
-        // Wait until the thread reports whether the cluster has started.
         result.recv().unwrap_or_else(ended)?;
         Ok(Self {
             name: name.clone(),
@@ -139,9 +132,8 @@ impl TestCluster {
     }
 }
 
-/// An implementation of `Programs` that starts nothing. The event loop of a cluster uses that trait
-/// to start and stop a scenario's programs. With a `TestCluster`, the test starts its programs
-/// itself, and must also restart them after a node has lost power.
+/// Discards all requests to start or signal programs. The test starts its programs itself, and must
+/// also restart them after a node has lost power.
 struct NoPrograms;
 
 impl Programs for NoPrograms {
@@ -150,7 +142,6 @@ impl Programs for NoPrograms {
     }
 
     fn follow(&mut self, testbed: &mut Testbed<'_>) -> Result<Option<Duration>, DriverError> {
-        // Discard the requests to start or signal programs, and the list of new processes.
         testbed.take_program_actions();
         findings::take_new_processes(testbed);
         findings::take_notices(testbed).into_iter().for_each(print);
@@ -166,8 +157,7 @@ impl Programs for NoPrograms {
     }
 }
 
-/// Runs the cluster's event loop until the cluster is stopped. Prints the cluster's warnings, and
-/// returns the messages of its failures.
+/// Prints the cluster's warnings after it has stopped, and returns the messages of its failures.
 fn serve_until_stopped(mut server: EventLoop<'_>) -> Vec<String> {
     let error = server.run(&mut NoPrograms).err();
     let mut verdict = Verdict::new(server.testbed.state.scenario);
@@ -189,8 +179,6 @@ fn print(message: String) {
     let _ = writeln!(io::stderr(), "quorate: {message}");
 }
 
-/// Starts the simulated nodes of a scenario, and returns the event loop that will serve them and
-/// the control socket.
 fn start_server(
     name: ClusterName,
     scenario: &Scenario,

@@ -13,37 +13,26 @@
 
 use std::time::{Duration, Instant};
 
-/// The longest time that a wait spins before it blocks.
 const MAX_SPIN: Duration = Duration::from_micros(50);
-/// The duration below which a wait for the peer's message counts as quick. Such a wait consists
-/// mostly of blocking and waking up, so spinning is worthwhile.
+/// The duration below which a wait counts as quick. Such a wait consists mostly of blocking and
+/// waking up, so spinning is worthwhile.
 const QUICK_WAIT: Duration = Duration::from_micros(100);
-/// The minimum number of consecutive quick waits (see `QUICK_WAIT`) before the next wait spins.
 const MIN_STREAK: u32 = 4;
-/// The factor by which busy polling backs off after it has spun in vain. A wait spins only after a
-/// number of consecutive quick waits, and each failed spin multiplies that number by this factor,
-/// up to [`MAX_STREAK`]. A successful spin halves the number.
+/// The factor by which a failed spin raises the required streak.
 const BACKOFF: u32 = 4;
-/// The most consecutive quick waits that can be required before a wait spins instead of blocking at
-/// once. Each failed spin raises the required number, up to this limit.
 const MAX_STREAK: u32 = 4096;
 
-/// The number of polls after which a busy-polling thread stops spinning if the clock has not
-/// advanced at all. Time is then virtual, as in a simulation, and the peer answers only when this
-/// thread blocks.
+/// The number of polls after which a spin stops if the clock has not advanced at all. Time is then
+/// virtual, as in a simulation, and the peer answers only when this thread blocks.
 const FROZEN_CLOCK_POLLS: u64 = 32;
 
-/// Decides from the lengths of recent waits whether the next wait for the peer's message spins
-/// before it blocks. Waits do not spin while the peer is idle, or while both sides share a CPU.
 #[derive(Debug)]
 pub(crate) struct BusyPoll {
-    /// The number of consecutive waits that found a result within [`QUICK_WAIT`].
     streak: u32,
-    /// The number of consecutive quick waits (`streak`) after which the next wait spins before it
-    /// blocks.
+    /// The length of the streak after which a wait spins.
     needed: u32,
-    /// The duration of the longest among the recent consecutive quick waits for the peer. A spin
-    /// stops after this time, because blocking would have been no slower.
+    /// The longest wait of the streak. A spin stops after this time, because blocking would have
+    /// been no slower.
     longest: Duration,
 }
 
@@ -61,10 +50,6 @@ impl BusyPoll {
     #[cfg(feature = "server")]
     /// Waits at most `limit` for a result: first by spinning on the non-blocking `poll`, if that is
     /// worthwhile, and then by blocking in `sleep` for the remaining time.
-    ///
-    /// # Errors
-    ///
-    /// Any error of `poll` or `sleep`.
     pub(crate) fn wait<T, E>(
         &mut self,
         limit: Option<Duration>,
@@ -83,13 +68,8 @@ impl BusyPoll {
         Ok(found)
     }
 
-    /// Busy-polls: repeats `poll` until it returns a value, for at most `limit`. Returns `None` if
-    /// the time runs out. After such a failure, more consecutive quick waits are required before
-    /// the next spin. After a success, fewer are required.
-    ///
-    /// # Errors
-    ///
-    /// Any error of `poll`.
+    /// Repeats `poll` until it returns a value, for at most `limit`, and adjusts the required
+    /// streak.
     pub(crate) fn spin<T, E>(
         &mut self,
         limit: Duration,
@@ -113,14 +93,11 @@ impl BusyPoll {
         }
     }
 
-    /// Returns whether enough consecutive waits were quick for the next wait to spin.
     pub(crate) fn is_worthwhile(&self) -> bool {
         self.streak >= self.needed
     }
 
-    /// Records that a wait for the peer has blocked for `time`, and whether it has `found` a
-    /// message. Quick, successful waits are counted, and enough of them in a row make later waits
-    /// spin. Any other wait resets the count.
+    /// Records a wait that has blocked for `time`, and whether it has `found` a message.
     pub(crate) fn record_wait(&mut self, time: Duration, found: bool) {
         if found && time < QUICK_WAIT {
             self.streak += 1;
@@ -130,21 +107,18 @@ impl BusyPoll {
         }
     }
 
-    /// Resets the count of consecutive quick waits, so that the next wait blocks without spinning.
     pub(crate) fn end_streak(&mut self) {
         self.streak = 0;
         self.longest = Duration::ZERO;
     }
 
-    /// Encodes the statistics of recent waits as three integers, for `restore`. They are kept in
-    /// shared memory, so that all threads and forked processes that use a connection decide alike
-    /// whether to spin.
+    /// Encodes the state for shared memory, so that all threads and forked processes that use a
+    /// connection decide alike whether to spin.
     pub(crate) fn save(&self) -> [u32; 3] {
         [self.streak, self.needed, self.longest.subsec_nanos()]
     }
 
-    /// Rebuilds the statistics of recent waits, which decide whether the next wait spins, from the
-    /// integers that [`Self::save`] has returned. All zeros yield the initial state.
+    /// Decodes a result of [`Self::save`]. All zeros yield the initial state.
     pub(crate) fn restore([streak, needed, longest]: [u32; 3]) -> Self {
         Self {
             streak,

@@ -14,7 +14,6 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// The environment variable that names the directory of a simulated node's sockets.
 const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
 /// If this file exists, libqb uses sockets in the file system instead of abstract sockets.
@@ -26,15 +25,10 @@ const FILESYSTEM_DIRS: &[&str] = &["/var/run", "/tmp"];
 /// A library service of the corosync daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Service {
-    /// The configuration map: corosync's key-value store of settings and statistics.
     Cmap,
-    /// Administration of the daemon: link status, reloading the configuration, and shutdown.
     Cfg,
-    /// Closed process groups: ordered multicast among the processes of a cluster.
     Cpg,
-    /// The quorum state and the membership, independent of the quorum provider.
     Quorum,
-    /// The quorum provider that counts votes.
     VoteQuorum,
 }
 
@@ -63,10 +57,10 @@ pub(crate) enum Daemon {
     /// A daemon that the client treats as a node of a simulated cluster. It runs as the program's
     /// own user, or as root with its sockets in `QUORATE_RUN_DIR`.
     Simulated,
-    /// A daemon whose user the client cannot determine. This happens in a rootless container, where
-    /// the kernel reports the same id for the machine's root and for all other users. It also
-    /// happens if a sandbox refuses `getsockopt` on a socket in `QUORATE_RUN_DIR`. The client does
-    /// not map such a daemon's files, but accesses them by system calls.
+    /// A daemon whose user the client cannot determine, and whose files it does not map. This
+    /// happens in a rootless container, where the kernel reports the same id for the machine's root
+    /// and for all other users. It also happens if a sandbox refuses `getsockopt` on a socket in
+    /// `QUORATE_RUN_DIR`.
     UnknownUser,
 }
 
@@ -105,18 +99,15 @@ impl Endpoint {
         }
     }
 
-    /// Returns whether this is the address of the system's corosync.
     pub(crate) fn is_system(&self) -> bool {
         matches!(self, Self::Corosync | Self::Filesystem(_))
     }
 
-    /// Classifies a daemon by its user id and by whether it listens at the address of the system's
-    /// corosync (`is_system`), and rejects a daemon of another user. The check is needed because
-    /// any user can listen on corosync's abstract socket while corosync is down. `uid` is `None` if
-    /// a sandbox refuses `getsockopt`.
+    /// Classifies a daemon by its address and its user, and rejects a daemon of another user. The
+    /// check is needed because any user can listen on corosync's abstract socket while corosync is
+    /// down. `uid` is `None` if a sandbox refuses `getsockopt`.
     pub(crate) fn classify(is_system: bool, uid: Option<u32>) -> Result<Daemon, Error> {
         match (is_system, uid) {
-            // User id 0 is root.
             (true, None | Some(0)) => Ok(Daemon::System),
             (false, None) => Ok(Daemon::UnknownUser),
             // This comes first, because the program itself can have the id of all unmapped users.
@@ -162,7 +153,6 @@ impl Endpoint {
     }
 }
 
-/// Connects a new stream socket to the service's socket file in `dir`.
 fn connect_in(dir: &Path, service: Service) -> Result<OwnedFd, Error> {
     let socket = sys::unix_socket(libc::SOCK_STREAM)?;
     let path = try_concat(&[dir.as_os_str().as_bytes(), b"/", service.name().as_bytes()])?;
@@ -191,8 +181,8 @@ pub(crate) fn try_concat(parts: &[&[u8]]) -> Result<Vec<u8>, Error> {
     Ok(whole)
 }
 
-/// Checks that only the program's user or root can create a socket in `dir`, the directory that
-/// `QUORATE_RUN_DIR` names. Another user could otherwise pose as the daemon.
+/// Checks that only the program's user or root can create a socket in `dir`. Another user could
+/// otherwise pose as the daemon.
 fn check_run_dir(dir: &Path) -> Result<(), Error> {
     let meta = fs::metadata(dir).map_err(|e| Error::system("stat", e))?;
     if !meta.is_dir() {
@@ -201,14 +191,12 @@ fn check_run_dir(dir: &Path) -> Result<(), Error> {
     if !is_trusted_owner(meta.uid()) && !may_be_root(meta.uid()) {
         return Err(Error::Untrusted("QUORATE_RUN_DIR belongs to another user"));
     }
-    // These are the write permissions of the group and of others.
     if meta.mode() & 0o022 != 0 {
         return Err(Error::Untrusted("QUORATE_RUN_DIR can be written by others"));
     }
     Ok(())
 }
 
-/// Returns whether `uid` is root or the program's effective user.
 pub(crate) fn is_trusted_owner(uid: u32) -> bool {
     uid == 0 || uid == sys::effective_uid()
 }

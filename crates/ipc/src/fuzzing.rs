@@ -19,9 +19,9 @@ pub fn ring(data: &[u8]) {
     in_files(data);
 }
 
-/// Reads and appends chunks (messages) while the words of a ring in memory are overwritten, as by a
-/// hostile daemon. The input's first byte sets the ring's size. Each further six bytes are one
-/// action: its kind, an index or a length, and a 32-bit value.
+/// Reads and appends chunks while the words of a ring in memory are overwritten, as by a hostile
+/// daemon. The input's first byte sets the ring's size. Each further six bytes are one action: its
+/// kind, an index or a length, and a 32-bit value.
 fn in_memory(data: &[u8]) {
     let (size, mut steps) = data.split_first().unwrap_or((&0, &[]));
     let memory = Memory::new(4 + usize::from(*size));
@@ -48,7 +48,6 @@ fn in_memory(data: &[u8]) {
                 ) {
                     assert!(len <= at);
                 }
-                // Bytes beyond the buffer are not overwritten.
                 assert!(buffer[capacity..].iter().all(|byte| *byte == 0xEE));
                 buffer.fill(0xEE);
             }
@@ -59,7 +58,6 @@ fn in_memory(data: &[u8]) {
     }
 }
 
-/// Creates an unnamed file of `len` bytes in `/dev/shm`.
 fn file(len: usize) -> File {
     let mut options = OpenOptions::new();
     options.read(true).write(true).custom_flags(libc::O_TMPFILE);
@@ -68,9 +66,9 @@ fn file(len: usize) -> File {
     file
 }
 
-/// Reads and appends chunks (messages) while the ring's files are overwritten and truncated, as by
-/// a hostile daemon. Each six bytes of the input are one action: its kind, an index or a length,
-/// and a 32-bit value. An action truncates a file if the highest bit of its first byte is set.
+/// Reads and appends chunks while the ring's files are overwritten and truncated, as by a hostile
+/// daemon. Each six bytes of the input are one action: its kind, an index or a length, and a 32-bit
+/// value. An action truncates a file if the highest bit of its first byte is set.
 fn in_files(data: &[u8]) {
     const MAX: usize = 200;
     // Create the two files of a valid, empty ring, as a daemon would.
@@ -97,7 +95,6 @@ fn in_files(data: &[u8]) {
             u32::from_ne_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]),
         );
         match kind % 8 {
-            // Change the length of the header file or of the data file.
             _ if kind & 0x80 != 0 => {
                 let cut = if at % 2 == 0 { &header } else { &chunks };
                 let len = u64::from(value % 16384);
@@ -117,7 +114,6 @@ fn in_files(data: &[u8]) {
                 ) {
                     assert!(len <= at);
                 }
-                // The read must not have written beyond the part of the buffer that it was given.
                 assert!(buffer[capacity..].iter().all(|byte| *byte == 0xEE));
                 buffer.fill(0xEE);
             }
@@ -127,7 +123,6 @@ fn in_files(data: &[u8]) {
             }
             _ => drop(produce(&ring, &mut written, &vec![7; at.min(MAX)])),
         }
-        // Whatever the files contain, both indexes must stay inside the ring.
         assert!(read < len / 4 && written < len / 4);
     }
     ring.detach();

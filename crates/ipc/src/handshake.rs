@@ -8,12 +8,10 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 /// The length of each path field of a [`ConnectionResponse`], including the terminating NUL.
 pub const PATH_LEN: usize = 4096;
 
-/// The `connection_type` of a connection whose messages pass through datagram sockets.
 pub const TYPE_SOCKET: u32 = 0;
-/// The `connection_type` of a connection whose messages pass through rings in shared memory.
 pub const TYPE_SHM: u32 = 1;
 
-/// The first message from a client to the daemon (24 bytes).
+/// The first message from a client to the daemon.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct ConnectionRequest {
@@ -27,7 +25,6 @@ pub struct ConnectionRequest {
 }
 
 impl ConnectionRequest {
-    /// Creates a request for a connection that carries messages of up to `max_msg_size` bytes.
     pub const fn new(max_msg_size: u32) -> Self {
         Self {
             header: RequestHeader::new(AUTHENTICATE, size_of::<Self>()),

@@ -11,20 +11,19 @@ pub const AUTHENTICATE: i32 = -1;
 /// The id of a request that asks the daemon to close the connection.
 pub const DISCONNECT: i32 = -3;
 
-/// Header of every request (16 bytes).
+/// The header of every request.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct RequestHeader {
     /// The type of the request, as a number that the service defines.
     pub id: i32,
     pad0: u32,
-    /// Size of the whole message in bytes.
+    /// The size of the whole message in bytes.
     pub size: i32,
     pad1: u32,
 }
 
 impl RequestHeader {
-    /// Creates the header of a request of `size` bytes, including the header.
     pub const fn new(id: i32, size: usize) -> Self {
         Self {
             id,
@@ -35,14 +34,14 @@ impl RequestHeader {
     }
 }
 
-/// Header of every response and every event (24 bytes).
+/// The header of every response and every event.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct ResponseHeader {
     /// The type of the response or event, as a number that the service defines.
     pub id: i32,
     pad0: u32,
-    /// Size of the whole message in bytes.
+    /// The size of the whole message in bytes.
     pub size: i32,
     pad1: u32,
     /// The result as a `cs_error_t`, in which 1 means success. In the handshake, the field is
@@ -52,7 +51,6 @@ pub struct ResponseHeader {
 }
 
 impl ResponseHeader {
-    /// Creates the header of a response or event of `size` bytes, including the header.
     pub const fn new(id: i32, size: usize, error: i32) -> Self {
         Self {
             id,

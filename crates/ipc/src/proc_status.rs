@@ -33,7 +33,7 @@ impl ProcStatus {
         Self(text)
     }
 
-    /// Returns whether the thread may run under a system call filter (seccomp).
+    /// Returns whether the thread may run under a seccomp filter.
     ///
     /// A filter may kill the process for a system call that corosync's own library does not make,
     /// so precautions that need such a call are skipped under a filter. `rt_sigprocmask` is still
@@ -43,7 +43,7 @@ impl ProcStatus {
         self.last_number(b"Seccomp:") != Some(0)
     }
 
-    /// Returns the process id as `getpid` would. A seccomp filter may forbid `getpid` itself.
+    /// Returns the process id as `getpid` would.
     pub(crate) fn process_id(&self) -> Option<u32> {
         // A long list of groups can push the id in the innermost namespace out of the buffer.
         self.last_number(b"NStgid:").or(self.last_number(b"Tgid:"))

@@ -27,26 +27,22 @@ use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::SystemTime;
 
-/// This process's depth in the tree of forks. The process that registered the fork handlers has 1.
+/// The process that has registered the fork handlers has generation 1.
 static GENERATION: AtomicU32 = AtomicU32::new(1);
 /// The number of forks by this process and, before it was forked, by its ancestors.
 static FORKS: AtomicU32 = AtomicU32::new(0);
 
-/// The process ids of this process and of its nearest ancestors, so that a forked child can check
-/// whether they have ended. The index is a process's depth in the tree of forks (its generation),
-/// modulo the array's length. An id is 0 if it is unknown.
+/// The process ids of this process and of its nearest ancestors, indexed by generation modulo the
+/// array's length. An id is 0 if it is unknown.
 static ANCESTORS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 /// For each process in `ANCESTORS`, the kernel's id of the thread that has last called `fork` in
 /// it. While that thread runs, a child knows without reading `/proc` that this ancestor is alive.
 static FORKING_THREADS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 
-/// Whether `watch_forks` has succeeded in registering the `pthread_atfork` handlers that count
-/// forks. It is unset before the first call.
 static HAS_HANDLERS: OnceBool = OnceBool::new();
 
-/// Registers `pthread_atfork` handlers that count forks, so that the library notices when it runs
-/// in a forked child: see [`generation`]. Only the first call registers them. Returns false if
-/// memory is out. `_Fork` and the raw system call run no handlers. Internal to Quorate.
+/// Registers the fork handlers, unless an earlier call has done so. Returns false if memory is out.
+/// `_Fork` and the raw system call run no handlers. Internal to Quorate.
 #[doc(hidden)]
 pub fn watch_forks() -> bool {
     // Runs in the parent, just before it forks.
@@ -80,14 +76,11 @@ pub fn keep_connections_from_children() -> Result<(), Error> {
     close_on_fork::enable_in_this_thread()
 }
 
-/// Returns the slot of `ANCESTORS` that stores the process id of this process or of one of its
-/// ancestors. `generation` selects the process by its depth in the tree of forks.
 fn ancestor(generation: u32) -> &'static AtomicU32 {
     &ANCESTORS[generation as usize % ANCESTORS.len()]
 }
 
-/// Stores `id`, the calling process's id, in the table `ANCESTORS`. Forked descendants inherit the
-/// table, and use the id to find out whether this process has ended.
+/// Records the calling process's id, by which its descendants find out whether it has ended.
 pub(crate) fn record_own_id(id: u32) {
     ancestor(generation()).store(id, Ordering::Relaxed);
 }
@@ -100,8 +93,8 @@ pub fn run_in_children(function: unsafe extern "C" fn(), done: &AtomicBool) {
     }
 }
 
-/// Returns a number that differs between a process and its forked children: the depth in the tree
-/// of forks, or the process id if the fork handlers could not be registered.
+/// Returns a number that differs between a process and its forked children: its generation, or the
+/// process id if the fork handlers could not be registered.
 pub fn generation() -> u32 {
     if watch_forks() {
         GENERATION.load(Ordering::Relaxed)
@@ -110,9 +103,9 @@ pub fn generation() -> u32 {
     }
 }
 
-/// A snapshot of how often the process has forked, and of its depth in the tree of forks. A
-/// connection takes one when it opens. Comparing it with the current values shows whether forked
-/// children share the connection, and whether the caller is such a child.
+/// A snapshot of the fork counters, which a connection takes when it opens. Comparing it with the
+/// current values shows whether forked children share the connection, and whether the caller is
+/// such a child.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Forks {
     forks: u32,
@@ -133,9 +126,6 @@ impl Forks {
         FORKS.load(Ordering::Relaxed) == self.forks && HAS_HANDLERS.get() == Some(true)
     }
 
-    /// Returns the depth in the tree of forks of the process that has created this value. A forked
-    /// child has a different [`generation`], and can thus tell that it has only inherited the
-    /// value.
     pub(crate) fn generation(&self) -> u32 {
         self.generation
     }
@@ -148,10 +138,9 @@ impl Forks {
             .is_some_and(|mut ancestors| ancestors.all(has_ended))
     }
 
-    /// Returns whether the caller must clean up after the process with the id `process`, for
-    /// example leave a group that it has joined by a shared connection. That requires that
-    /// `process` is known to have ended. If it is an ancestor of the caller, all processes between
-    /// the two must have ended too, because they inherit that duty first.
+    /// Returns whether the caller must clean up after `process`. That requires that `process` is
+    /// known to have ended. If it is an ancestor of the caller, all processes between the two must
+    /// have ended too, because they inherit that duty first.
     pub(crate) fn is_heir_of(&self, process: u32) -> bool {
         // The heirs are the ancestors that come after `process` in the chain. There are none if
         // `process` is not in the chain.
@@ -239,7 +228,6 @@ pub fn start_thread(
     signals: Signals,
     code: impl FnOnce() + Send + 'static,
 ) -> io::Result<()> {
-    // Dropping a `Thread` detaches it.
     Thread::start(name, stack, signals, code).map(drop)
 }
 

@@ -34,62 +34,52 @@ use crate::error::Error;
 use crate::semaphore;
 use crate::sys::{self, RecvBuf, copy};
 
-/// The magic number in the header of a chunk (a message in a ring) that is complete and may be
-/// read.
+/// The magic number of a chunk that is complete and may be read.
 pub(crate) const COMMITTED: u32 = 0xA1A1_A1A1;
-/// The magic number in the header of a chunk (a message in a ring) that the producer is still
-/// writing.
+/// The magic number of a chunk that the producer is still writing.
 const ALLOCATED: u32 = 0xA110_CED0;
-/// The magic number in the header of a chunk (a message in a ring) that the consumer has read.
+/// The magic number of a chunk that the consumer has read.
 const CONSUMED: u32 = 0xD0D0_D0D0;
 
-/// The size in bytes of a chunk's header: the payload's length and the magic number.
+/// The size in bytes of a chunk's header.
 pub(crate) const CHUNK_HEADER: usize = 8;
 const CHUNK_HEADER_WORDS: usize = CHUNK_HEADER / 4;
-/// The number of bytes that must be free in a ring buffer, beyond a message's payload, before libqb
-/// writes the message.
+/// The number of bytes that must be free beyond the payload before libqb writes a chunk.
 pub(crate) const CHUNK_MARGIN: usize = 12;
 
-/// The byte offset, in a ring's header file, of the index at which the producer writes next.
+/// The byte offset of the write index in a ring's header file. The following constants are such
+/// offsets too.
 pub(crate) const WRITE_INDEX: usize = 0;
-/// The byte offset, in a ring's header file, of the index at which the consumer reads next.
 pub(crate) const READ_INDEX: usize = 4;
-/// The byte offset, in a ring's header file, of the ring's length in words.
+/// The ring's length in words.
 pub(crate) const WORD_SIZE: usize = 8;
-/// The byte offset, in a ring's header file, of the reference count. The daemon and the client each
-/// add 1 while they use the ring.
+/// The reference count. The daemon and the client each add 1 while they use the ring.
 pub(crate) const REFERENCES: usize = 8204;
-/// The byte offset of glibc's semaphore in a ring's header file. The lower half of the semaphore's
-/// first 64-bit word counts the unread chunks, and the upper half counts the waiters.
+/// glibc's semaphore. The lower half of its first 64-bit word counts the unread chunks, and the
+/// upper half counts the waiters.
 pub(crate) const SEMAPHORE: usize = 8208;
-/// The byte offset, in a ring's header file, of the semaphore's count of unread chunks.
 pub(crate) const COUNT: usize = SEMAPHORE + if cfg!(target_endian = "big") { 4 } else { 0 };
-/// The byte offset, in a ring's header file, of the semaphore's count of waiting threads.
 pub(crate) const WAITERS: usize = SEMAPHORE + if cfg!(target_endian = "big") { 0 } else { 4 };
-/// The byte offset, in the request ring's header file, of the level at which the daemon throttles
-/// requests.
+/// The daemon's level of flow control, in the request ring.
 pub(crate) const FLOW_CONTROL: usize = 8240;
 /// The number of bytes at the start of a ring's header file that contain all fields used here.
 pub(crate) const HEADER_LEN: usize = 8244;
 
-/// Appends and reads the chunks (messages) of a ring that a client shares with its daemon. Hides
-/// whether the ring is mapped or accessed by system calls. Indexes count 32-bit words.
+/// Appends and reads chunks, whether the ring is mapped or accessed by system calls.
 pub(crate) trait SharedRing {
-    /// Returns the capacity of the ring buffer, in 32-bit words.
+    /// Returns the ring's length in words.
     fn size(&self) -> usize;
-    /// Returns whether the ring buffer has room for a message of `len` bytes at the write position
-    /// `at`, which counts 32-bit words.
+    /// Returns whether a payload of `len` bytes fits at the write index `at`.
     fn has_room(&self, at: usize, len: usize) -> Result<bool, Error>;
-    /// Writes a chunk (a message with its header) at index `at`, and increments the semaphore that
-    /// counts unread chunks. Also stores `next` as the shared write index, if that requires no
-    /// system call.
+    /// Writes a chunk at index `at`, and posts the semaphore. Also stores `next` as the shared
+    /// write index, if that requires no system call.
     fn append(&self, at: usize, payload: Parts<'_>, next: usize) -> Result<(), Error>;
     /// Copies the payload of the chunk at index `at` into `room`, truncated if necessary, and
     /// leaves the chunk in the ring. Fails if the chunk is not committed or is longer than `max`
     /// bytes.
     fn read(&self, at: usize, max: usize, room: &mut RecvBuf<'_>) -> Result<Chunk, Error>;
-    /// Frees the chunk (message) at index `at` after it has been read, so that the writer can reuse
-    /// its space. `next` is the index of the following chunk.
+    /// Frees the chunk at index `at` after it has been read. `next` is the index of the following
+    /// chunk.
     fn release(&self, at: usize, next: usize) -> Result<(), Error>;
 }
 
@@ -97,11 +87,10 @@ pub(crate) trait SharedRing {
 /// into the ring, without being joined first.
 pub(crate) type Parts<'a> = &'a [&'a [u8]];
 
-/// The size and the end of a chunk (a message with its header) that was read from a ring.
 pub(crate) struct Chunk {
     /// The payload's full length in bytes, even if the copy was truncated.
     pub(crate) len: usize,
-    /// The position in the ring buffer, in 32-bit words, at which the following message begins.
+    /// The index of the following chunk.
     pub(crate) next: usize,
 }
 
@@ -121,17 +110,13 @@ pub(crate) fn advance(at: usize, by: usize, words: usize) -> usize {
     if next < words { next } else { next - words }
 }
 
-/// Returns the index at which the next message begins in a ring buffer of `words` 32-bit words,
-/// after a message at index `at` with a payload of `len` bytes.
+/// Returns the index that follows a chunk at `at` with a payload of `len` bytes.
 #[inline(always)]
 pub(crate) fn next(at: usize, len: usize, words: usize) -> usize {
     advance(at, chunk_words(len), words)
 }
 
-/// Validates the header of a message in a ring buffer, and returns the message's length in bytes.
-/// `len` and `magic` are the header's two words. Fails unless `magic` marks the message as
-/// completely written, and the message has at most `max` bytes and fits into a ring of `words`
-/// 32-bit words.
+/// Validates the two words of a chunk's header, and returns the payload's length in bytes.
 #[inline(always)]
 pub(crate) fn payload_len(len: u32, magic: u32, max: usize, words: usize) -> Result<usize, Error> {
     if magic != COMMITTED {
@@ -144,8 +129,7 @@ pub(crate) fn payload_len(len: u32, magic: u32, max: usize, words: usize) -> Res
     Ok(len)
 }
 
-/// Takes one chunk (message) out of a ring buffer: copies it from index `at` into `room`, truncated
-/// if necessary, frees its space, and advances `at`.
+/// Takes the chunk at index `at` out of the ring, and advances `at`.
 ///
 /// Must be called once for each decrement of the semaphore. Returns the chunk's length.
 #[cfg(any(test, fuzzing))]
@@ -161,9 +145,8 @@ pub(crate) fn consume(
     Ok(chunk.len)
 }
 
-/// Writes a message into a ring buffer at position `at` and advances `at`, for tests and fuzzing.
-/// Fails if the ring is full. Splits the payload in two, so that tests cover messages in several
-/// parts.
+/// Appends a chunk at index `at`, and advances `at`. Splits the payload in two, so that tests cover
+/// messages in several parts.
 #[cfg(any(test, fuzzing, loom))]
 pub(crate) fn produce(ring: &impl SharedRing, at: &mut usize, payload: &[u8]) -> Result<(), Error> {
     if !ring.has_room(*at, payload.len())? {
@@ -176,9 +159,9 @@ pub(crate) fn produce(ring: &impl SharedRing, at: &mut usize, payload: &[u8]) ->
     Ok(())
 }
 
-/// Returns whether a message of `len` bytes fits into a ring buffer of `words` 32-bit words. `at`
-/// is the writer's position, and `read` is the reader's. Equal positions can mean a full or an
-/// empty ring, so `pending` is then called to tell whether the ring contains an unread message.
+/// Returns whether a payload of `len` bytes fits between the write index `at` and the read index
+/// `read`. Equal indexes can mean a full or an empty ring, so `pending` is then asked whether a
+/// chunk is unread.
 #[inline(always)]
 pub(crate) fn fits(
     len: usize,
@@ -192,7 +175,6 @@ pub(crate) fn fits(
     }
     // The distance from `at` forward to `read`, in words. One word of it stays unused.
     let free = match advance(read, words - at, words) {
-        // The indexes are equal, so the ring is either full or empty.
         0 if pending()? => 0,
         0 => words,
         gap => gap - 1,
@@ -200,20 +182,18 @@ pub(crate) fn fits(
     Ok(free * 4 >= len + CHUNK_MARGIN)
 }
 
-/// Gives direct access to the parts of a ring buffer in this process's memory, as atomics: the two
-/// indexes, the semaphore and the data. Every type with this trait is also a [`SharedRing`], which
-/// reads and writes whole messages.
+/// Gives direct access to a ring in this process's memory. Every type with this trait is also a
+/// [`SharedRing`].
 pub(crate) trait Words {
     fn write_index(&self) -> &AtomicU32;
     fn read_index(&self) -> &AtomicU32;
     fn semaphore(&self) -> &AtomicU64;
     fn words(&self) -> &[AtomicU32];
-    /// Wakes one thread that waits for a message on the ring buffer's semaphore.
+    /// Wakes one thread that waits on the semaphore.
     fn wake(&self);
 }
 
-/// Copies a message into the ring's `words`, after the header of the chunk at index `at`. The
-/// message may wrap around at the end of the ring.
+/// Copies a payload behind the header of the chunk at index `at`. The payload may wrap around.
 #[inline(always)]
 fn store_payload(words: &[AtomicU32], at: usize, payload: Parts<'_>) {
     let ring_bytes = words.len() * 4;
@@ -228,8 +208,8 @@ fn store_payload(words: &[AtomicU32], at: usize, payload: Parts<'_>) {
     }
 }
 
-/// Copies a message that wraps around the end of the ring buffer into `room`, in two pieces. `at`
-/// is the position of the message's header in `words`, and `len` is the payload's length in bytes.
+/// Copies the payload of the chunk at index `at`, which has `len` bytes and wraps around, into
+/// `room`.
 #[cold]
 fn load_around(words: &[AtomicU32], at: usize, len: usize, room: &mut RecvBuf<'_>) {
     let from = advance(at, CHUNK_HEADER_WORDS, words.len());
@@ -238,8 +218,7 @@ fn load_around(words: &[AtomicU32], at: usize, len: usize, room: &mut RecvBuf<'_
     copy::load(words, len - head, room);
 }
 
-/// Returns the two header words of the message at position `at` of a ring buffer: the payload's
-/// length, and the magic number that shows whether the message is complete. The ring may wrap
+/// Returns the length word and the magic number of the chunk at index `at`. The ring may wrap
 /// around between the two.
 #[inline(always)]
 fn header(words: &[AtomicU32], at: usize) -> [&AtomicU32; CHUNK_HEADER_WORDS] {
@@ -264,7 +243,6 @@ impl<T: Words> SharedRing for T {
         let words = self.words();
         let payload_len = parts_len(payload);
         let [len, magic] = header(words, at);
-        // Mark the chunk as being written, fill it, and only then mark it as complete.
         len.store(0, Ordering::Relaxed);
         magic.store(ALLOCATED, Ordering::Release);
         store_payload(words, at, payload);
@@ -287,7 +265,6 @@ impl<T: Words> SharedRing for T {
             // The caller discards the chunk, or will read it again into a larger buffer.
             _ if room.left() == 0 || len > room.longest() => {}
             Some(payload) => copy::load(payload, len, room),
-            // The payload does not lie in one piece before the end of the ring.
             None => load_around(words, at, len, room),
         }
         let next = next(at, len, words.len());

@@ -10,21 +10,19 @@ use quorate_ipc::client::RecvBuf;
 use quorate_proto::cpg::{Event as RawEvent, Message};
 use zerocopy::IntoBytes;
 
-/// A buffer on the heap for one event of a [`Cpg`](super::Cpg) session. It grows to the size of the
-/// largest event that it has received.
+/// A buffer for one event of a [`Cpg`](super::Cpg) session.
 #[derive(Debug, Default)]
 pub struct CpgBuffer {
-    /// The bytes of the last event. They are stored as `u64` to align them to eight bytes.
+    /// The bytes of the last event. They are stored as `u64` for alignment.
     words: Vec<u64>,
     /// The event's length in bytes.
     len: usize,
-    /// The last long message that was reassembled from its fragments, which the decoded event
-    /// borrows.
+    /// The last reassembled message, which the decoded event borrows.
     pub(super) message: Vec<u8>,
 }
 
 impl CpgBuffer {
-    /// Creates an empty buffer, which allocates its memory when it receives an event.
+    /// Creates an empty buffer, without allocating.
     pub const fn new() -> Self {
         Self {
             words: Vec::new(),
@@ -33,16 +31,15 @@ impl CpgBuffer {
         }
     }
 
-    /// Frees the last message that was received in fragments, which can have any size. The buffer
-    /// then holds at most 1 MiB.
+    /// Frees the last reassembled message, which can have any size. The buffer then holds at most 1
+    /// MiB.
     pub fn shrink(&mut self) {
         self.message = Vec::new();
     }
 
-    /// Decodes a copy of a cpg event that is still queued, so that libcpg can deliver many messages
-    /// in a batch. Returns `None` unless the event is a message that was sent whole. Other events
-    /// must be taken one by one, because they can affect the reassembly of long messages from their
-    /// fragments.
+    /// Decodes a copy of an event that is still queued, so that libcpg can deliver many messages in
+    /// a batch. Returns `None` unless the event is a message that was sent whole. Other events must
+    /// be taken one by one, because they can affect the reassembly of long messages.
     #[doc(hidden)]
     pub fn decode_ahead(bytes: &mut [u8]) -> Option<CpgEvent<'_>> {
         // The first `?` rejects a malformed event, and the second an event of an unknown type.
@@ -65,7 +62,6 @@ impl CpgBuffer {
             let room = RecvBuf::from(&mut self.words.as_mut_bytes()[..capacity]);
             match take(room.without_truncation()) {
                 Err(IpcError::TooBig { size, .. }) => self.grow(size)?,
-                // Remember the event's length for `parts`.
                 taken => return taken.inspect(|len| self.len = len.unwrap_or(0).min(capacity)),
             }
         }
@@ -80,10 +76,9 @@ impl CpgBuffer {
         Ok(())
     }
 
-    /// Returns the buffer's two parts: the bytes of the event that was received last, and the
-    /// vector for a long message that is reassembled from fragments. Also writes a NUL behind the
-    /// event, because programs read a message as a string, which usually works with corosync's own
-    /// library.
+    /// Returns the last event and the vector for a reassembled message. Also writes a NUL behind
+    /// the event, because programs read a message as a string, which usually works with corosync's
+    /// own library.
     pub(super) fn parts(&mut self) -> (&mut [u8], &mut Vec<u8>) {
         let (event, rest) = self.words.as_mut_bytes().split_at_mut(self.len);
         if let Some(next) = rest.first_mut() {

@@ -1,6 +1,5 @@
-//! The events that a member of a process group receives, and the processes that they name. An
-//! `Event` owns its data. A `CpgEvent` borrows the receive buffer instead, so that libcpg need not
-//! copy.
+//! The events that a member of a group receives. An `Event` owns its data. A `CpgEvent` borrows the
+//! receive buffer instead, so that libcpg need not copy.
 
 use crate::session::{nodes, text};
 use quorate_proto::NodeId;
@@ -88,8 +87,7 @@ pub enum Event {
 }
 
 impl Event {
-    /// Copies an event out of its receive buffer. Returns `None` for a fragment of an unfinished
-    /// message.
+    /// Returns `None` for a fragment of an unfinished message.
     pub(super) fn new(event: CpgEvent<'_>) -> Option<Self> {
         let reason = |address: &Address| (address.into(), address.reason.get().into());
         Some(match event {
@@ -144,7 +142,6 @@ pub enum CpgEvent<'a> {
         /// The nodes in the new ring.
         nodes: &'a [u32],
     },
-    /// A part of a long message has arrived, and the message is not complete yet. There is nothing
-    /// to deliver.
+    /// A fragment of an unfinished message has arrived. There is nothing to deliver.
     Fragment,
 }

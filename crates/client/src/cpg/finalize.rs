@@ -6,8 +6,8 @@
 //! the child could not join again by another connection.
 //!
 //! After that the connection is *retired*: corosync answers its queries, but sends it no events.
-//! The connection has one word of memory that all processes share, and that word holds the state:
-//! [`NEVER_JOINED`], the id of the process that joined last, or [`RETIRED`].
+//! `Connection::shared_word` holds the state: [`NEVER_JOINED`], the id of the process that joined
+//! last, or [`RETIRED`].
 
 use super::Cpg;
 use crate::Error;
@@ -20,17 +20,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use zerocopy::IntoBytes;
 
-/// Marks a connection by which no process has joined a group yet. This is the initial value of
-/// `Connection::shared_word`, which later holds the id of the process that has joined.
 const NEVER_JOINED: u32 = 0;
-/// The value of `Connection::shared_word` for a connection that can no longer join a group. That
-/// happens when a forked child has joined by the inherited connection, and then finalized the
-/// session. The word normally holds the member's process id. This value is neither a process id,
-/// nor the negative number that `getpid` returns if a sandbox refuses the call.
+/// This value is neither a process id, nor the negative number that `getpid` returns if a sandbox
+/// refuses the call.
 const RETIRED: u32 = 1 << 31;
 
-/// The delay before a request that ends a session is repeated, while the daemon applies flow
-/// control or has not completed the join.
+/// The delay before a request is repeated, while the daemon applies flow control or has not
+/// completed the join.
 const RETRY: Duration = Duration::from_millis(10);
 
 /// Remembers which request [`Cpg::try_finalize`] sends next, so that the function can be called
@@ -38,9 +34,7 @@ const RETRY: Duration = Duration::from_millis(10);
 #[derive(Debug, Default)]
 pub struct CpgFinalizing(Cell<Step>);
 
-/// The request that `Cpg::try_finalize` sends next, to end a cpg session. Forked processes may
-/// share the connection, so the requests depend on which process calls and which is the group's
-/// member. `Start` leads to one of four sequences:
+/// The request that `Cpg::try_finalize` sends next. `Start` leads to one of four sequences:
 ///
 /// ```text
 /// this process may close the connection     AnnounceClose
@@ -52,19 +46,15 @@ pub struct CpgFinalizing(Cell<Step>);
 enum Step {
     #[default]
     Start,
-    /// Send a `Finalize` request, which tells the daemon that the connection is about to close.
-    /// This step is for the process that may close the connection.
+    /// Send `Finalize`, which tells the daemon that the connection is about to close.
     AnnounceClose,
-    /// Send a `Leave` request for the group member with this process id. A forked child must do so,
-    /// because the connection stays open in other processes.
+    /// Send `Leave` for the member with this process id.
     Leave(u32),
-    /// Send a `Finalize` request after a forked child has left its group. Corosync then forgets the
-    /// child's process id and group, although the connection stays open in other processes.
+    /// Send `Finalize`, although the connection stays open in other processes.
     Retire,
-    /// Send a harmless query, whose reply proves that corosync has read all earlier multicasts.
-    /// This step is for a forked child that must not leave the group, because another process has
-    /// joined it. The connection may still close when the child exits, and corosync would then
-    /// discard the messages that it has not read.
+    /// Send a harmless query, whose reply proves that corosync has read all earlier multicasts. The
+    /// connection may close when the child exits, and corosync would then discard the messages that
+    /// it has not read.
     Flush,
     Done,
 }
@@ -87,10 +77,6 @@ impl<L: Link> Cpg<L> {
     /// Ends the session like [`Self::finalize`], but records in `progress` which requests are done,
     /// so that it can be called again after `IpcError::Pending`. `group` is the group that the
     /// session has joined last, or empty.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::finalize`].
     #[doc(hidden)]
     pub fn try_finalize(&self, progress: &CpgFinalizing, group: &[u8]) -> Result<(), Error> {
         let link = &self.session.link;
@@ -106,8 +92,6 @@ impl<L: Link> Cpg<L> {
                 Step::Flush => return self.local_nodeid().map(drop),
                 Step::Done => return Ok(()),
             };
-            // After a success, prepare the link for the next request. Repeat a request for which
-            // the daemon was too busy.
             match next {
                 Ok(next) => {
                     progress.0.set(next);
@@ -123,25 +107,20 @@ impl<L: Link> Cpg<L> {
         }
     }
 
-    /// Returns whether a forked child has joined a group by this connection and then finalized it.
-    /// Such a connection still answers queries, but cannot join a group.
+    /// Returns whether a forked child has joined a group by this connection and then finalized it,
+    /// so that the connection cannot join again.
     #[doc(hidden)]
     pub fn is_retired(&self) -> bool {
         let connection = self.session.link.connection();
         connection.shared_word().load(Ordering::Relaxed) == RETIRED
     }
 
-    /// Stores this process's id in `Connection::shared_word` after a join, so that the processes
-    /// that share the connection know which of them must leave the group.
+    /// Tells the processes that share the connection which of them must leave the group.
     pub(super) fn record_join(&self) {
         let word = self.session.link.connection().shared_word();
         word.store(std::process::id(), Ordering::Relaxed);
     }
 
-    /// Returns the first request with which this process ends the cpg session. A process that may
-    /// close the connection tells the daemon so. A forked child leaves `group` if it is responsible
-    /// for the member. If another process is the member, the child only waits until the daemon has
-    /// read its messages.
     fn first_step(&self, group: &[u8]) -> Step {
         let connection = self.session.link.connection();
         if connection.is_own() {
@@ -177,8 +156,6 @@ impl<L: Link> Cpg<L> {
     }
 }
 
-/// Returns whether a request has failed only for the moment, and should be repeated. That is so if
-/// the daemon accepts no requests now, or has not yet completed this process's join of its group.
 fn is_busy(error: &Error) -> bool {
     match error {
         Error::Reply(_) => matches!(

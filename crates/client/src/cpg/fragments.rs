@@ -9,7 +9,7 @@ use crate::Error;
 use quorate_ipc::Error as IpcError;
 use quorate_proto::cpg::{Address, fragment_kind};
 
-/// The long cpg messages of which a session has received some fragments, but not yet the last.
+/// The messages of which a session has received some fragments, but not yet the last.
 #[derive(Debug, Default)]
 pub struct CpgFragments(Vec<Unfinished>);
 
@@ -17,12 +17,10 @@ pub struct CpgFragments(Vec<Unfinished>);
 /// message.
 type Sender = (u32, u32);
 
-/// The fragments of one sender's long message that have arrived so far, joined in `data`.
 #[derive(Debug)]
 struct Unfinished {
     sender: Sender,
-    /// The length in bytes of the whole message, as its first fragment has announced it. `data`
-    /// never exceeds this length.
+    /// The length in bytes that the first fragment has announced. `data` never exceeds this length.
     total: usize,
     data: Vec<u8>,
 }
@@ -34,8 +32,8 @@ impl CpgFragments {
     }
 
     /// Adds a fragment to its sender's unfinished message, and returns the message if it is
-    /// complete. `total` is the length of the whole message, and `kind` is the fragment's position
-    /// from `fragment_kind`. If memory is out or the lengths do not add up, the message is dropped.
+    /// complete. `total` is the length of the whole message, and `kind` is a `fragment_kind`. If
+    /// memory is out or the lengths do not add up, the message is dropped.
     pub(super) fn add(
         &mut self,
         sender: Sender,
@@ -55,7 +53,6 @@ impl CpgFragments {
             // The message began before this process joined, or it was dropped.
             (_, None) => return Ok(None),
         };
-        // Drop a message that would exceed the length that its first fragment has announced.
         if fragment.len() > message.total - message.data.len() {
             return Ok(None);
         }
@@ -90,8 +87,8 @@ impl CpgFragments {
 }
 
 impl Unfinished {
-    /// Appends a fragment to the message, which must not grow beyond `total`. Allocates at most
-    /// twice the bytes that have arrived.
+    /// Allocates at most twice the bytes that have arrived. The caller ensures that the message
+    /// does not grow beyond `total`.
     fn append(&mut self, fragment: &[u8]) -> Result<(), IpcError> {
         let len = self.data.len() + fragment.len();
         if len > self.data.capacity() {

@@ -25,24 +25,17 @@ const RETRY: Duration = Duration::from_millis(1);
 #[derive(Debug, Default)]
 pub struct CpgJoining(Cell<JoinStep>);
 
-/// The request that `Cpg::try_join` sends next. Usually one `Join` suffices. The daemon answers it
-/// with `CS_ERR_BUSY` while this process is still leaving its previous group. Two queries then
-/// check whether that group still lists the process. If so, `Join` is repeated, and otherwise
-/// `LastJoin` follows.
+/// The request that `Cpg::try_join` sends next. Usually one `Join` suffices.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum JoinStep {
     #[default]
     Join,
-    /// Ask the daemon for the local node's id. This follows a join that has failed with
-    /// `CS_ERR_BUSY`. The id is needed to look for this process among the members of its previous
-    /// group.
+    /// After a busy join, ask for the local node's id, which is needed to look for this process
+    /// among the members of its previous group.
     LocalNode,
-    /// Ask the daemon for the members of the group that this process has left, to see whether the
-    /// process is still among them. The field is the local node's id.
+    /// Ask for the members of the previous group. The field is the local node's id.
     Members(NodeId),
-    /// Send the join request one last time, because this process's previous group no longer lists
-    /// it. If the daemon still answers `CS_ERR_BUSY`, the join fails: by a defect of corosync 3.0.3
-    /// and later, that answer would never change.
+    /// Join one last time, because the previous group no longer lists this process.
     LastJoin,
 }
 
@@ -60,13 +53,8 @@ impl<L: Link> Cpg<L> {
         self.join_with(group.as_ref(), INITIAL_TOTEM_CONFCHG)
     }
 
-    /// Joins a group like [`Self::join`], but lets the caller choose the request's flags. With 1,
-    /// the session also receives an `Event::TotemConfchg` that lists the cluster's current nodes.
-    /// With 0, it does not.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::join`].
+    /// Joins a group like [`Self::join`], with the given flags. With 1, the session also receives
+    /// an `Event::TotemConfchg` that lists the cluster's current nodes. With 0, it does not.
     #[doc(hidden)]
     pub fn join_with(&self, group: &[u8], flags: u32) -> Result<(), Error> {
         self.state.join(self, &CpgJoining::default(), group, flags)
@@ -75,10 +63,6 @@ impl<L: Link> Cpg<L> {
     /// Joins a group like [`Self::join_with`], but records in `progress` which request is next, so
     /// that it can be called again after `IpcError::Pending`. `left` is the group that the
     /// connection has left last, or empty.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::join`].
     #[doc(hidden)]
     pub fn try_join(
         &self,
@@ -92,8 +76,8 @@ impl<L: Link> Cpg<L> {
             return Err(Error::Argument("the group's name is empty"));
         }
         let request = Join::new(validate_group(group)?, self.pid(), flags);
-        // A forked child has finalized a retired connection: see `finalize.rs`. A daemon without
-        // the defect would let such a connection join, and never send it an event.
+        // A daemon without the defect would let a retired connection (see `finalize.rs`) join, and
+        // never send it an event.
         if self.is_retired() {
             return Err(rejected(CsError::CS_ERR_EXIST));
         }

@@ -24,8 +24,7 @@ pub const CPG_ATOMIC_MAX: usize = MAX_MSG_SIZE - 1024;
 /// The interval between attempts to send a fragment that the daemon does not accept.
 const RETRY: Duration = Duration::from_millis(10);
 
-/// The most times that a fragment of a long message is sent again while the daemon does not accept
-/// it. Corosync's library has the same limit.
+/// The most times that a fragment is sent again. Corosync's library has the same limit.
 const MAX_TRIES: u32 = 100;
 
 /// `cpg_guarantee_t`: the order of delivery that a sender requests for a message. Corosync ignores
@@ -48,15 +47,15 @@ impl Guarantee {
 /// `Cpg::multicast_fragments` can be called again after a wait.
 #[derive(Debug, Default)]
 pub struct CpgOutgoing {
-    /// The encoded request for the fragment that is being sent, or empty if it has yet to be built.
+    /// The encoded request for the current fragment, or empty if it has yet to be built.
     request: Vec<u8>,
     /// Bytes of the message that the daemon has accepted.
     sent: usize,
     /// Failed attempts to send the current fragment.
     tries: u32,
-    /// True while the request with the current fragment has passed the check for flow control (the
-    /// daemon's throttling), but has returned `IpcError::Pending`. Resuming the request must skip
-    /// that check, because the fragment may have been sent already and only its reply be missing.
+    /// True if the current fragment has passed the check for flow control, and its request has
+    /// returned `IpcError::Pending`. Resuming the request must skip that check, because the
+    /// fragment may have been sent already and only its reply be missing.
     is_admitted: bool,
 }
 
@@ -130,7 +129,6 @@ impl<L: Link> Cpg<L> {
         // The link takes only a header and one slice, so several parts must be joined first.
         let mut gathered = Vec::new();
         let all = parts.clone();
-        // Without a second part, there is nothing to join.
         let data = match [parts.next(), parts.next()] {
             [first, None] => first.unwrap_or_default(),
             _ => {
@@ -155,7 +153,6 @@ impl<L: Link> Cpg<L> {
         let mut count = 1;
         let mut len = 0;
         for part in parts {
-            // Return `None` if there are more parts than `request` has room for.
             *request.get_mut(count)? = part;
             count += 1;
             len += part.len();
@@ -185,7 +182,6 @@ impl<L: Link> Cpg<L> {
         };
         loop {
             let len = (total - message.sent).min(CPG_ATOMIC_MAX);
-            // Build the fragment's request once, and keep it for repeated attempts.
             if message.request.is_empty() {
                 let kind = match message.sent {
                     0 => fragment_kind::FIRST,
@@ -223,9 +219,8 @@ impl<L: Link> Cpg<L> {
         }
     }
 
-    /// Sends the current fragment of a long message, which is encoded in `message.request`, and
-    /// takes the daemon's reply. After `IpcError::Pending`, the next call resumes the same request.
-    /// Fails without sending if the daemon throttles requests (flow control).
+    /// Sends `message.request` and takes the daemon's reply. After `IpcError::Pending`, the next
+    /// call resumes the same request.
     fn send_fragment(&self, message: &mut CpgOutgoing) -> Result<(), Error> {
         if !message.is_admitted {
             self.session.link.connection().check_flow_control()?;
@@ -239,10 +234,8 @@ impl<L: Link> Cpg<L> {
 }
 
 impl CpgOutgoing {
-    /// Returns whether the current fragment of a long message should be sent again after `error`.
-    /// That is so after flow control or `CS_ERR_TRY_AGAIN`, up to `MAX_TRIES` times. A first
-    /// fragment is not repeated after `CS_ERR_TRY_AGAIN`, because the program loses nothing by
-    /// starting again.
+    /// A first fragment is not repeated after `CS_ERR_TRY_AGAIN`, because the program loses nothing
+    /// by starting again.
     fn may_retry(&self, error: &Error) -> bool {
         let is_stopped = matches!(error, Error::Ipc(IpcError::FlowControl));
         let is_rejected = is_rejection(error, CsError::CS_ERR_TRY_AGAIN);
@@ -268,7 +261,6 @@ fn gather<'p>(
         .map_err(|_| IpcError::NoMemory)?;
     request.resize(fixed, 0);
     for part in parts {
-        // Cut off what lies before the offset, and what exceeds the length.
         let skipped = skip.min(part.len());
         let part = &part[skipped..];
         let part = &part[..part.len().min(len)];

@@ -66,7 +66,6 @@ impl<L: Link> Cpg<L> {
                     let endless = ReplyError::Malformed("a list of groups has no end");
                     return Err(self.session.refused_or_malformed(endless));
                 }
-                // This is how corosync reports the end of the list.
                 Err(error) if error.code() == CsError::CS_ERR_NO_SECTIONS => break Ok(found),
                 Err(error) => break Err(error),
             }
@@ -77,10 +76,6 @@ impl<L: Link> Cpg<L> {
 
     /// Asks for a group's members like [`Self::members`], but lends them to `read` instead of
     /// copying them.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::members`].
     #[doc(hidden)]
     pub fn with_members<T>(
         &self,
@@ -101,10 +96,6 @@ impl<L: Link> Cpg<L> {
     /// Starts an iteration over a snapshot of the groups or members, and returns the daemon's handle
     /// for it. `kind` is one of [`quorate_proto::cpg::iter_kind`]. `group` is empty unless that kind
     /// asks for the members of one group.
-    ///
-    /// # Errors
-    ///
-    /// As any request: see [`Error`].
     #[doc(hidden)]
     pub fn iteration_start(&self, kind: u32, group: &[u8]) -> Result<u64, Error> {
         let request = IterInit::new(validate_group(group)?, kind);
@@ -112,8 +103,8 @@ impl<L: Link> Cpg<L> {
         Ok(reply.handle)
     }
 
-    /// Returns the next group or member of the iteration whose handle `iteration_start` has
-    /// returned. After reporting its end, the iteration starts again.
+    /// Returns the next group or member of an iteration. After reporting its end, the iteration
+    /// starts again.
     ///
     /// # Errors
     ///
@@ -124,12 +115,7 @@ impl<L: Link> Cpg<L> {
         self.session.call(request.as_bytes(), reply_id::ITER_NEXT)
     }
 
-    /// Ends the iteration whose handle `iteration_start` has returned, so that the daemon frees its
-    /// snapshot of the groups.
-    ///
-    /// # Errors
-    ///
-    /// As any request: see [`Error`].
+    /// Ends an iteration, so that the daemon frees its snapshot.
     #[doc(hidden)]
     pub fn iteration_end(&self, iteration: u64) -> Result<(), Error> {
         let request = IterFinalize::new(iteration);

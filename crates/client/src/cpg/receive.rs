@@ -13,21 +13,20 @@ use quorate_ipc::client::{RecvArray, RecvBuf};
 use quorate_proto::ReplyError;
 use quorate_proto::cpg::{Event as RawEvent, Message};
 
-/// The size in bytes of the buffer on the stack into which small cpg events are received. That is
-/// enough for a message of 8 KiB, or for a membership change of a group with a hundred members.
+/// This many bytes are enough for a message of 8 KiB, or for a membership change of a group with a
+/// hundred members.
 const SMALL: usize = 8 * 1024 + 256;
 
-/// A buffer for a cpg event of up to about 8 KiB, which lets `Cpg::try_next_small_event` receive
-/// most events without memory on the heap.
+/// A buffer on the stack for an event of up to about 8 KiB.
 #[derive(Debug, Default)]
 pub struct CpgSmallBuffer(RecvArray<SMALL>);
 
 impl Cpg {
-    /// Returns the next queued event; skips events of unknown types.
+    /// Returns the next queued event.
     ///
     /// # Errors
     ///
-    /// As [`Self::wait`]; [`Error::Reply`]: the event is malformed, and the session has ended.
+    /// As [`Self::wait`]; `IpcError::Protocol`: the event is malformed, and the session has ended.
     #[doc(hidden)]
     pub fn next_event<'a>(&self, buffer: &'a mut CpgBuffer) -> Result<Option<CpgEvent<'a>>, Error> {
         let taken = self.state.with_fragments(|fragments| {
@@ -40,7 +39,7 @@ impl Cpg {
         let mut buffer = CpgBuffer::new();
         for _ in 0..MAX_SKIPPED {
             match self.next_event(&mut buffer)?.map(Event::new) {
-                // The event was a fragment of an unfinished message, so take the next event.
+                // The event was a fragment of an unfinished message.
                 Some(None) => {}
                 event => return Ok(event.flatten()),
             }
@@ -48,12 +47,9 @@ impl Cpg {
         Ok(None)
     }
 
-    // Defines `wait`, `has_event`, `descriptors` and the like: see `session.rs`.
     waiting_methods!();
 }
 
-// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
-// The aliases name the C functions that these methods replace.
 event_methods! {
     Cpg, Event,
     #[doc(alias = "cpg_dispatch")]
@@ -70,7 +66,6 @@ event_methods! {
 
 impl<L: Link> Cpg<L> {
     /// Takes the next queued event into `buffer` like [`Cpg::next_event`], but never blocks.
-    /// `fragments` holds the long messages of which the connection has received only a part.
     ///
     /// # Errors
     ///
@@ -86,9 +81,7 @@ impl<L: Link> Cpg<L> {
         })
     }
 
-    /// Receives the session's next event into `buffer` and decodes it, skipping events of unknown
-    /// types. `take` fetches one event from the connection. A fragment of a long message is stored
-    /// in `fragments`, and the last fragment puts the whole message into `buffer`.
+    /// `take` fetches one event from the connection.
     fn next<'a>(
         &self,
         buffer: &'a mut CpgBuffer,
@@ -97,12 +90,10 @@ impl<L: Link> Cpg<L> {
     ) -> Result<Taken<CpgEvent<'a>>, Error> {
         let take = |buffer: &mut CpgBuffer| buffer.receive(&take);
         let session = &self.session;
-        // `parts().0` is the event that `take` has just written.
         let taken = session.take_known(buffer, take, |it| it.parts().0, is_known)?;
         let (event, message) = buffer.parts();
         taken.decode(|| {
             decode(event, fragments, |whole| {
-                // This fragment has completed a message, which the result borrows from `buffer`.
                 *message = whole;
                 Some(message)
             })
@@ -112,10 +103,6 @@ impl<L: Link> Cpg<L> {
     /// Takes the next queued event like [`Self::try_next_event`], but receives a small event into
     /// `buffer` without allocating. For a larger event or a reassembled message it calls `large`,
     /// which returns a buffer, or `None` if memory has run out.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::try_next_event`].
     #[doc(hidden)]
     pub fn try_next_small_event<'a>(
         &self,
@@ -172,8 +159,7 @@ fn is_known(event: &mut [u8]) -> Result<bool, ReplyError> {
     Ok(RawEvent::decode(event)?.is_some())
 }
 
-/// Decodes the bytes of a cpg event, or returns `None` if its type is unknown. The fragments of
-/// long messages are collected in `fragments`. After a message's last fragment, `keep` gets the
+/// Returns `None` if the event's type is unknown. After a message's last fragment, `keep` gets the
 /// whole message. It must store the message where the result can borrow it, or return `None` if
 /// memory has run out.
 fn decode<'a>(
@@ -201,7 +187,6 @@ fn decode<'a>(
                 joined,
             })
         }
-        // A fragment is stored. The last one yields the whole message, as if it were sent at once.
         Some(RawEvent::PartialDeliver {
             group,
             total,

@@ -11,8 +11,7 @@ use quorate_proto::cpg::GroupName;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// What a cpg session remembers between calls: the group that it has joined, and the long messages
-/// of which only some fragments have arrived. The methods never abort for lack of memory.
+/// The state of a cpg session. The methods never abort for lack of memory.
 #[derive(Debug, Default)]
 pub struct CpgState {
     fragments: ForkSafeMutex<CpgFragments>,
@@ -21,8 +20,7 @@ pub struct CpgState {
 }
 
 impl CpgState {
-    /// Joins `group` by [`Cpg::try_join`], which is given `progress` and `flags`, and remembers the
-    /// group's name for leaving it.
+    /// Joins `group` by [`Cpg::try_join`], and remembers the group's name for leaving it.
     ///
     /// # Errors
     ///
@@ -63,9 +61,8 @@ impl CpgState {
         self.with_group(|joined| cpg.try_finalize(progress, joined.unwrap_or_default()))
     }
 
-    /// Calls `take_event` with the fragments that have arrived so far of the session's long
-    /// messages, so that it can add another. A mutex is held for the whole call, so that concurrent
-    /// threads store the fragments in order.
+    /// Lends the unfinished messages to `take_event`. A mutex is held for the whole call, so that
+    /// concurrent threads store the fragments in order.
     pub fn with_fragments<T>(&self, take_event: impl FnOnce(&mut CpgFragments) -> T) -> T {
         match self.fragments.lock() {
             Some(mut fragments) => take_event(&mut fragments),
@@ -85,8 +82,8 @@ impl CpgState {
 #[derive(Debug, Default)]
 pub(super) struct ForkSafeMutex<T> {
     mutex: Mutex<T>,
-    /// The [`process::generation`] (the depth in the tree of forks) of the process that has used
-    /// the mutex last, or 0 before its first use.
+    /// The [`process::generation`] of the process that has used the mutex last, or 0 before its
+    /// first use.
     generation: AtomicU32,
 }
 

@@ -13,20 +13,18 @@ use std::sync::atomic::{AtomicU8, Ordering};
 pub(crate) enum Feature {
     /// The requests that select a map of cmap and that reopen the log files, since corosync 3.0.0.
     MapsAndLogFiles,
-    /// The request that selects model 1 of the quorum service's events, which list the nodes that
-    /// have joined and left, since corosync 3.1.0.
+    /// The request that selects `QUORUM_MODEL_V1`, since corosync 3.1.0.
     QuorumModel1,
     /// The cfg requests that ask for the state of a node's links, and that subscribe to shutdown
     /// events. Corosync has them since 3.1.1. But versions 3.1.1 and 3.1.2 are treated as lacking
     /// them, because their cmap keys look the same as those of 3.1.0.
     NodeStatusAndTracking,
-    /// The requests that set and get the bytes attached to a quorum device (its extra information).
-    /// No release of corosync has them yet.
+    /// The requests that set and get a quorum device's extra information. No release of corosync
+    /// has them yet.
     ExtraInfo,
 }
 
 impl Feature {
-    /// Returns whether the daemon that `cmap` is connected to has the feature, judged by its keys.
     fn is_in(self, cmap: &Cmap) -> Result<bool, Error> {
         // Corosync has a counter `runtime.services.SERVICE.N.tx` for each type of message between
         // nodes, so a counter shows that the daemon knows the type.
@@ -51,7 +49,7 @@ impl Feature {
     }
 }
 
-/// Caches which features a session's daemon has. A feature is looked up when it is first required.
+/// Caches which features a session's daemon has.
 #[derive(Debug)]
 pub(crate) struct Features {
     options: Options,
@@ -70,9 +68,8 @@ impl Features {
         }
     }
 
-    /// Returns whether the daemon has a feature. The first call for each feature connects to cmap.
+    /// The first call for each feature connects to cmap.
     pub(crate) fn has(&self, feature: Feature) -> Result<bool, Error> {
-        // The feature's position in its enum selects its bit.
         let bit = 1 << feature as u8;
         let is_known = |features: &AtomicU8| features.load(Ordering::Relaxed) & bit != 0;
         if is_known(&self.present) || is_known(&self.absent) {

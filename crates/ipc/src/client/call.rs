@@ -36,16 +36,17 @@ use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-/// How long a call blocks at first, before it checks that the daemon still runs. The checks are
-/// needed because the daemon's death does not wake the waiters of a semaphore.
+/// How long a call blocks at first, unless the wait is brief, before it checks that the daemon
+/// still runs. The checks are needed because the daemon's death does not wake the waiters of a
+/// semaphore.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The limit up to which the interval between checks of the connection doubles during a long wait.
-/// Frequent checks by a thousand clients would starve the daemon.
+/// The limit up to which the interval between checks doubles. Frequent checks by a thousand clients
+/// would starve the daemon.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_millis(160);
 
-/// How long a caller gets to take its reply once that has arrived. After this time, another call
-/// that wants to send on the connection moves the reply to the `KeptReplies`.
+/// How long a caller gets to take its reply once that has arrived, before another call moves it to
+/// the kept replies.
 const REPLY_GRACE: Duration = Duration::from_millis(10);
 
 /// The delay before a send is repeated that has failed because the kernel had no memory for the
@@ -56,41 +57,34 @@ pub(super) const OOM_RETRY_DELAY: Duration = Duration::from_millis(5);
 /// ago. For less frequent requests, spinning costs more CPU time than it saves.
 const MAX_SPIN_GAP: Duration = Duration::from_millis(1);
 
-/// The progress of a request between two attempts of a non-blocking function such as
-/// [`Connection::advance`]. A `Call` has no destructor, so that a thread can be cancelled between
-/// two attempts.
+/// The progress of a request between two steps. A `Call` has no destructor, so that a thread can be
+/// cancelled there.
 #[derive(Debug)]
 pub struct Call {
-    /// True until the first attempt to send the request. That attempt computes `deadline` from the
-    /// connection's timeout.
+    /// True until the first step, which computes `deadline`.
     is_new: Cell<bool>,
     deadline: Cell<Option<Instant>>,
-    /// How long the call blocks next, before it checks again that the connection still works. The
-    /// time doubles with each wait, up to `MAX_CHECK_INTERVAL`.
+    /// How long the call blocks next, before it checks the connection again.
     interval: Cell<Duration>,
-    /// The request's number among the connection's requests, or `None` until the request is sent.
     ticket: Cell<Option<u32>>,
     /// Whether the call is registered with the transport as a waiter, so that the daemon's next
     /// reply wakes it.
     waits: Cell<bool>,
-    /// When this call began to block for its reply. The length of that wait is recorded, to decide
-    /// whether later waits spin instead of blocking.
+    /// When this call began to block for its reply. The length of that wait decides whether later
+    /// waits spin.
     blocked: Cell<Option<Instant>>,
-    /// Whether this call is to spin for its reply before it blocks. [`Connection::advance`] spins
-    /// once after the flag is set, without holding the connection's lock.
+    /// Whether this call has decided to spin, which it does at most once per request.
+    /// [`Connection::advance`] spins after the flag is set, without holding the lock.
     spins: Cell<bool>,
-    /// Whether this call had to wait before it could send, because an earlier request on the
-    /// connection was unanswered. More calls may then be waiting behind it, and it must wake the
-    /// next when it has its own reply.
+    /// Whether this call had to wait for its turn. More calls may then be waiting behind it, and it
+    /// must wake the next when it has its own reply.
     contended: Cell<bool>,
-    /// The number of another call's request whose reply has arrived but was not taken, which keeps
-    /// this call from sending. The other call gets [`REPLY_GRACE`] to take its reply. If the same
-    /// reply is still there afterwards, this call sets it aside.
+    /// The ticket of another call whose reply has been given [`REPLY_GRACE`]. If that reply is
+    /// still there afterwards, this call moves it to the kept replies.
     unread_ticket: Cell<Option<u32>>,
 }
 
 impl Call {
-    /// Creates the state of a request that was not sent yet.
     pub const fn new() -> Self {
         Self {
             is_new: Cell::new(true),
@@ -105,8 +99,8 @@ impl Call {
         }
     }
 
-    /// Starts the request's timeout: sets its deadline to `timeout` from now. Only the first call
-    /// has an effect, so a non-blocking function can call this each time that it is repeated.
+    /// Sets the deadline to `timeout` from now. Only the first use has an effect, so every step can
+    /// call this function.
     #[inline(always)]
     pub(super) fn start(&self, timeout: Option<Duration>) {
         if self.is_new.replace(false) {
@@ -116,7 +110,6 @@ impl Call {
         }
     }
 
-    /// Removes the call's deadline, so that it waits until its reply arrives or the daemon ends.
     pub(super) fn remove_timeout(&self) {
         self.deadline.set(None);
     }
@@ -139,14 +132,12 @@ impl Call {
         }
     }
 
-    /// Returns the request's number, or `None` if the request was not sent yet.
     pub(super) fn ticket(&self) -> Option<u32> {
         self.ticket.get()
     }
 
-    /// Records that a request without a reply, such as a multicast, has been sent. Repeating the
-    /// non-blocking send then does not send it twice. `ticket` returns `Some(0)` afterwards, which
-    /// is not a request number.
+    /// Records that a request without a reply has been sent, so that the next step does not send it
+    /// again. `ticket` then returns `Some(0)`, which is not a request's number.
     pub(super) fn sent_without_reply(&self) {
         self.ticket.set(Some(0));
     }
@@ -165,14 +156,11 @@ impl Call {
         Error::Pending(Pause::new(until, limit))
     }
 
-    /// Returns whether the call has decided to busy-poll for its reply, which it does at most once
-    /// per request.
     pub(super) fn spins(&self) -> bool {
         self.spins.get()
     }
 
-    /// Returns the `Error::Pending` that makes the caller wait for the condition `until`, like
-    /// [`Self::pause`]. The wait's time limit doubles each time, up to [`MAX_CHECK_INTERVAL`].
+    /// Acts like [`Self::pause`], with a time limit that doubles each time.
     fn pause_with_backoff(&self, until: Until) -> Error {
         let interval = self.interval.get();
         self.interval.set((interval * 2).min(MAX_CHECK_INTERVAL));
@@ -186,8 +174,7 @@ impl Default for Call {
     }
 }
 
-/// A call while it holds the connection's lock, which it needs to send its request or take a reply.
-/// Dropping the value releases the lock.
+/// A call while it holds the connection's lock. Dropping the value releases the lock.
 pub(super) struct CallStep<'a, T> {
     pub(super) conn: &'a Connection,
     pub(super) transport: &'a T,
@@ -196,7 +183,6 @@ pub(super) struct CallStep<'a, T> {
 }
 
 impl<T: Transport> CallStep<'_, T> {
-    /// Sends a request, once the replies to all earlier requests have been taken.
     #[inline(always)]
     pub(super) fn request(&mut self, request: &[u8]) -> Result<(), Error> {
         if self.state.awaits_reply() {
@@ -206,8 +192,7 @@ impl<T: Transport> CallStep<'_, T> {
             self.wait_for_turn()?;
         }
         self.send(&[request], true)?;
-        // If this call had to wait, more calls may be waiting behind it. Only one call is woken at
-        // a time, so this call must wake the next.
+        // Only one call is woken at a time, so a call that had to wait must wake the next.
         set(&self.state.contended, self.call.contended.get().into());
         let thread = process::this_thread();
         self.state.caller.store(thread, Ordering::Relaxed);
@@ -215,10 +200,9 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Copies the reply to request number `ticket` into `reply`, and returns its length.
-    /// `announced` is the result of sending the daemon the notification byte for that request. If
-    /// that has failed, its error is returned instead. After a timeout, records that nobody waits
-    /// for the reply any more, so that the next call discards it.
+    /// Takes the reply for `ticket`, and returns its length. `announced` is the result of sending
+    /// the request's notification byte, and its error is returned instead. After a timeout, records
+    /// that nobody waits for the reply any more, so that the next call discards it.
     #[inline(always)]
     pub(super) fn reply(
         &mut self,
@@ -234,8 +218,8 @@ impl<T: Transport> CallStep<'_, T> {
         answered
     }
 
-    /// Passes a request to the transport. Fails with [`Error::Pending`] if the socket is full, and
-    /// marks the connection as broken after an error that is not temporary.
+    /// Fails with [`Error::Pending`] if the socket is full, and marks the connection as broken
+    /// after an error that is not temporary.
     #[inline(always)]
     pub(super) fn send(&self, request: Parts<'_>, has_reply: bool) -> Result<(), Error> {
         let setup = self.conn.setup.as_fd();
@@ -244,15 +228,13 @@ impl<T: Transport> CallStep<'_, T> {
             // The datagram exceeds the socket's buffer, and nothing was sent.
             Err(error) if error.errno() == Some(libc::EMSGSIZE) => Err(error),
             Err(error) => Err(self.conn.mark_broken(error)),
-            // `true` means that the request was sent, and `false` that the socket is full.
             Ok(true) => Ok(()),
             Ok(false) => Err(self.conn.pause_for_room(self.transport, self.call)),
         }
     }
 
-    /// Takes the reply to the request with the number `ticket`, and returns its length. The reply
-    /// comes from the transport, or from the `KeptReplies` if another call has moved it there.
-    /// Fails with `Error::Pending` if it has not arrived yet.
+    /// Takes the reply from the transport or from the kept replies. Fails with `Error::Pending` if
+    /// it has not arrived yet.
     #[inline(always)]
     fn receive(&mut self, ticket: u32, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         // If this call's reply is the next to be taken, no other call has moved it.
@@ -271,9 +253,8 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Lets the next request onto the connection after a reply was taken: wakes one thread that
-    /// waits to send. Also unregisters this call as a waiter for a reply. `found` is false if the
-    /// taken reply belongs to another call.
+    /// Wakes one call that waits for its turn, after a reply was taken. `found` is false if that
+    /// reply belongs to another call.
     #[inline(always)]
     fn end_turn(&self, found: bool) {
         if self.call.waits.get() {
@@ -285,9 +266,8 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Ends this call's wait for a reply, so that the daemon need not wake it any more. Records how
-    /// long it has blocked, which decides whether later waits spin. `found` says whether the call's
-    /// own reply has arrived.
+    /// Unregisters this call as a waiter, and records how long it has blocked. `found` says whether
+    /// the call's own reply has arrived.
     #[cold]
     fn stop_waiting(&self, found: bool) {
         self.transport.end_wait();
@@ -298,12 +278,11 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Prepares the wait for a reply that was missing when the call looked for it. Fails with
-    /// [`Error::Pending`], which makes the caller spin or block and then try again. If the reply
-    /// has arrived meanwhile, takes it and returns its length instead.
+    /// Prepares the wait for a missing reply. Fails with [`Error::Pending`], which makes the caller
+    /// spin or block and then try again. If the reply has arrived meanwhile, takes it and returns
+    /// its length instead.
     #[inline(never)]
     fn wait_or_receive(&mut self, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
-        // Before the call's first wait, decide whether to spin or to block.
         if T::HAS_RINGS && self.conn.busy_poll && !self.call.waits.get() && !self.call.spins.get() {
             let is_rare = self.record_wait_start();
             let spins = self.state.reply_poll.change(|busy_poll| {
@@ -334,9 +313,8 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Stores the current time as the start of the connection's latest wait for a reply. Returns
-    /// whether the previous wait began more than `MAX_SPIN_GAP` ago. For such infrequent requests,
-    /// spinning would cost more CPU time than it saves.
+    /// Records the start of a wait for a reply, and returns whether the previous wait began more
+    /// than `MAX_SPIN_GAP` ago.
     fn record_wait_start(&self) -> bool {
         // The microseconds wrap around after 71 minutes, hence the wrapping subtraction.
         let now = self.conn.start.elapsed().as_micros() as u32;
@@ -360,7 +338,6 @@ impl<T: Transport> CallStep<'_, T> {
         let until = self.transport.start_wait();
         match until.map_err(|error| self.conn.mark_broken(error))? {
             None => Ok(None),
-            // There is no reply, and none can come any more.
             Some(_) if has_ended => {
                 self.transport.end_wait();
                 Err(self.conn.mark_broken(Error::Disconnected))
@@ -378,9 +355,8 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Checks that this call may send its request, which requires that the replies to all earlier
-    /// requests have been taken. Until then, fails with `Error::Pending`. If an earlier caller has
-    /// given up, was killed or is slow, this call takes that caller's reply out of the way.
+    /// Fails with `Error::Pending` until this call's turn has come. If an earlier caller has given
+    /// up, was killed or is slow, takes that caller's reply out of the way.
     #[cold]
     fn wait_for_turn(&mut self) -> Result<(), Error> {
         while self.state.awaits_reply() {
@@ -390,14 +366,12 @@ impl<T: Transport> CallStep<'_, T> {
             let is_abandoned = caller == 0 || caller == process::this_thread();
             let has_reply = self.transport.has_reply();
             if has_reply.map_err(|error| self.conn.mark_broken(error))? {
-                // Replies arrive in order, so this is the number of the request that was answered.
+                // Replies arrive in order, so this is the ticket of the request that was answered.
                 let ticket = get(&self.state.received).wrapping_add(1);
-                // Move the earlier reply away if its caller has left, or has had time to take it.
                 if is_abandoned || self.call.unread_ticket.get() == Some(ticket) {
                     self.keep_reply(ticket, caller != 0)?;
                     continue;
                 }
-                // Give the earlier caller some time to take its own reply.
                 self.call.unread_ticket.set(Some(ticket));
                 let until = Until::changed(&self.state.received, get(&self.state.received));
                 return Err(self.call.pause(until, REPLY_GRACE));
@@ -422,9 +396,8 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Dequeues the reply to another thread's request, so that this call can send its own. With
-    /// `for_caller`, stores the reply in the `KeptReplies` under its request's number `ticket`,
-    /// because that thread may still come for it. Otherwise the reply is discarded.
+    /// Dequeues the reply to an earlier call. With `for_caller`, moves it to the kept replies, and
+    /// otherwise discards it.
     fn keep_reply(&mut self, ticket: u32, for_caller: bool) -> Result<(), Error> {
         let (transport, conn) = (self.transport, self.conn);
         let broken = |error| conn.mark_broken(error);
@@ -436,7 +409,6 @@ impl<T: Transport> CallStep<'_, T> {
             let inserted = state.kept.insert(ticket, len, buffer, copy);
             inserted.map_err(broken)?;
         }
-        // Dequeue the reply without copying it again.
         let taken = transport.receive(state, &mut RecvBuf::none());
         if taken.map_err(broken)?.is_some() {
             self.end_turn(false);
@@ -444,9 +416,7 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Takes the reply to request number `ticket` from the `KeptReplies`, where another call has
-    /// put it because this call was slow. Fails with [`Error::TimedOut`] if the reply was evicted
-    /// for lack of space.
+    /// Fails with [`Error::TimedOut`] if the reply was evicted for lack of space.
     #[cold]
     fn take_kept_reply(&mut self, ticket: u32, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         self.call.waits.set(false);

@@ -10,22 +10,19 @@ use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::handshake::{ConnectionResponse, TYPE_SHM, TYPE_SOCKET};
 
-/// The transport that a connection uses. An enum instead of a trait object lets the compiler inline
-/// the transport's methods.
+/// An enum instead of a trait object lets the compiler inline the transport's methods.
 #[derive(Debug)]
 pub(super) enum Channel {
     /// Rings in mapped files, which is the usual case.
     Mmap(Rings<MmapRing>),
-    /// Ring buffers whose files are read and written by system calls instead of being mapped. This
-    /// is for a daemon whose user is unknown: it might truncate a mapped file, which would crash
-    /// the client with SIGBUS.
+    /// Rings that are accessed by system calls, for a daemon whose user is unknown: see
+    /// `file_ring.rs`.
     File(Rings<FileRing>),
     /// Datagram sockets, for a corosync that is configured to use them.
     Datagrams(Datagrams),
 }
 
 impl Channel {
-    /// Opens the files or sockets that the daemon's response to the handshake names.
     pub(super) fn attach(
         response: &ConnectionResponse,
         daemon: Daemon,

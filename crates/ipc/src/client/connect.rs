@@ -21,9 +21,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use zerocopy::{FromZeros, IntoBytes};
 
-/// Returns the size in bytes of the messages that a connection must be able to carry for this
-/// service to work. The limit that the daemon grants in the handshake must not be lower, unless the
-/// client has asked for less.
+/// Returns the size in bytes of the messages that the service needs. The daemon must not grant
+/// less, unless the client has asked for less.
 fn min_msg_size(service: Service) -> u32 {
     match service {
         // Every member must be able to receive the largest multicast.
@@ -39,19 +38,15 @@ pub struct Connecting {
     /// The stream socket, or `None` after the daemon's response has been received.
     setup: Option<OwnedFd>,
     service: Service,
-    /// Whether the client has connected to the machine's own corosync, rather than to a simulated
-    /// node.
+    /// Whether the endpoint is that of the system's corosync, rather than of a simulated node.
     is_system: bool,
     options: Options,
-    /// Tracks the timeout for the daemon's response to the connection request. Only the deadline of
-    /// this `Call` is used.
+    /// Only the deadline of this `Call` is used.
     call: Call,
-    /// The daemon's response as far as it has arrived. The 12 KiB are on the heap, because the
-    /// thread's stack may be small.
+    /// The response's 12 KiB are on the heap, because the thread's stack may be small.
     response: Box<ConnectionResponse>,
     /// The number of bytes of `response` that have arrived.
     received: usize,
-    /// The user id of the daemon, if known.
     uid: Option<u32>,
     /// Whether a seccomp filter may restrict this thread's system calls.
     is_filtered: bool,
@@ -128,7 +123,6 @@ impl Connecting {
         let daemon = Endpoint::classify(self.is_system, self.uid)?;
         // Only the handshake needed the credentials of the daemon.
         let _ = sys::set_option(setup.as_fd(), libc::SO_PASSCRED, 0);
-        // The daemon must have accepted the client, and granted a usable message size.
         let response = &*self.response;
         check_header(&response.header)?;
         if response.max_msg_size < self.options.max_msg_size.min(min_msg_size(self.service)) {
@@ -141,7 +135,6 @@ impl Connecting {
         } else {
             Removal::AtOnce
         };
-        // Map the state that forked children share, and open the rings or datagram sockets.
         Ok(Connection {
             state: ForkShared::new(kept_replies::buffer_len(max_msg_size))?,
             channel: Channel::attach(response, daemon, removal)?,
@@ -153,7 +146,6 @@ impl Connecting {
             start: Instant::now(),
             forks: Forks::now(),
             reports_refusals: !self.is_system && self.options.max_msg_size != MARKED_MESSAGE_SIZE,
-            // No process has sent a request without a reply yet.
             sender: 0.into(),
             closed: AtomicBool::new(false),
             broken: AtomicBool::new(false),
@@ -168,7 +160,6 @@ impl Connecting {
         while self.received < size_of::<ConnectionResponse>() {
             let rest = &mut self.response.as_mut_bytes()[self.received..];
             let (received, credentials) = sys::recv_with_credentials(socket, rest)?;
-            // Keep the first user id that became known.
             self.uid = self.uid.or(credentials.map(|daemon| daemon.uid));
             match received {
                 Transfer::Done(0) => return Err(Error::Disconnected),
@@ -194,7 +185,6 @@ impl Connection {
     }
 }
 
-/// Fails if the response to the handshake is malformed or refuses the connection.
 fn check_header(header: &ResponseHeader) -> Result<(), Error> {
     if header.id != AUTHENTICATE {
         return Err(Error::Protocol("the connection response has a wrong id"));

@@ -45,15 +45,16 @@ pub(super) fn open(field: &[u8], suffix: &str, daemon: Daemon) -> Result<(File, 
 /// them itself, which it cannot do after a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Removal {
-    /// The client unlinks each of the connection's shared-memory files right after opening it. No
-    /// other process can then open and truncate the file, and no crash leaves the file behind.
+    /// Each file is unlinked right after it was opened. No other process can then open and truncate
+    /// the file, and no crash leaves the file behind.
     AtOnce,
-    /// The client unlinks the files when the connection closes. This is used under a seccomp
-    /// filter, which may allow only what corosync's own libraries do.
+    /// The files are unlinked when the connection closes, and those of rings only if the daemon has
+    /// ended. This is used under a seccomp filter, which may allow only what corosync's own
+    /// libraries do.
     AtClose,
 }
 
-/// Removes a connection's files and directory from /dev/shm. Failures to remove them are ignored.
+/// Removes a connection's files and directory, and ignores failures.
 #[derive(Debug)]
 pub(super) struct Cleanup {
     removal: Removal,
@@ -68,9 +69,8 @@ impl Cleanup {
         }
     }
 
-    /// Remembers the path of one of the connection's shared-memory files, so that the file is
-    /// removed when the connection closes. With `Removal::AtOnce`, also unlinks the file now.
-    /// `file` and `path` are the results of [`open`].
+    /// Remembers a result of [`open`] for the later removal. With `Removal::AtOnce`, unlinks the
+    /// file now.
     pub(super) fn add(&mut self, file: &File, path: PathBuf) -> Result<(), Error> {
         if self.removal == Removal::AtOnce && sys::is_at(file, &path) {
             let _ = fs::remove_file(&path);
@@ -80,8 +80,7 @@ impl Cleanup {
         Ok(())
     }
 
-    /// Removes those files of a connection's rings that are not unlinked yet, and then their
-    /// directory. Uses `unlinkat` as libqb does, because a seccomp filter may allow nothing else.
+    /// Uses `unlinkat` as libqb does, because a seccomp filter may allow nothing else.
     pub(super) fn remove_rings(&self) {
         // A daemon that stops cleanly leaves no files, and a seccomp filter may not expect
         // `unlinkat` in that case.
@@ -97,8 +96,7 @@ impl Cleanup {
         }
     }
 
-    /// Removes the one shared file of a datagram connection, and its directory. Uses `unlink` and
-    /// `rmdir` as libqb does, because a seccomp filter may allow nothing else.
+    /// Uses `unlink` and `rmdir` as libqb does, because a seccomp filter may allow nothing else.
     pub(super) fn remove_control_file(&self) {
         for file in self.named_files() {
             let _ = fs::remove_file(file);

@@ -10,14 +10,11 @@ use crate::sys::{self, FixedMapping};
 use std::fs::File;
 use std::sync::atomic::Ordering;
 
-/// The size in bytes of a datagram connection's control file, which has two 32-bit words each for
-/// requests, responses and events.
 const LEN: usize = 24;
-/// The byte offset, in the control file, of the level at which the daemon throttles requests.
+/// The byte offset of the requests' level of flow control.
 pub(super) const FLOW_CONTROL: usize = 4;
 
-/// Selects one of the control file's counters of messages in flight. The value is the counter's
-/// byte offset in the file.
+/// A counter of messages in flight. The value is its byte offset.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Counter {
     Requests = 0,
@@ -25,8 +22,8 @@ pub(super) enum Counter {
     Events = 16,
 }
 
-/// The open control file of a datagram connection. Only the file of the system's corosync is
-/// mapped, because other daemons might truncate the file. A simulated node never uses datagrams.
+/// Only the file of the system's corosync is mapped, because other daemons might truncate the file.
+/// A simulated node never uses datagrams.
 #[derive(Debug)]
 pub(super) enum ControlFile {
     Mapped(FixedMapping<LEN>),
@@ -34,7 +31,6 @@ pub(super) enum ControlFile {
 }
 
 impl ControlFile {
-    /// Checks that the file that the daemon has named has the size of a control file.
     pub(super) fn check(file: &File) -> Result<(), Error> {
         if sys::fstat(file).is_ok_and(|file| file.st_size != LEN as i64) {
             return Err(Error::Protocol("the control file has a wrong size"));
@@ -42,8 +38,6 @@ impl ControlFile {
         Ok(())
     }
 
-    /// Sets up access to the shared file that counts a datagram connection's messages. The file of
-    /// the system's corosync is mapped, and that of any other daemon is accessed by system calls.
     /// The file must have passed [`Self::check`].
     pub(super) fn attach(file: File, daemon: Daemon) -> Result<Self, Error> {
         match daemon {
@@ -55,8 +49,7 @@ impl ControlFile {
         }
     }
 
-    /// Reads the 32-bit word at a byte offset of the control file: `FLOW_CONTROL`, or a `Counter`
-    /// of messages in flight.
+    /// Reads the word at a byte offset: `FLOW_CONTROL` or a `Counter`.
     pub(super) fn get(&self, offset: usize) -> Result<u32, Error> {
         match self {
             Self::Mapped(words) => Ok(words.u32_at(offset).load(Ordering::Relaxed)),
@@ -64,8 +57,7 @@ impl ControlFile {
         }
     }
 
-    /// Adds `delta` to a counter of messages in flight: 1 after sending a message, and -1 after
-    /// receiving a message.
+    /// `delta` is 1 after sending a message, and -1 after receiving a message.
     pub(super) fn count(&self, counter: Counter, delta: i8) -> Result<(), Error> {
         match self {
             Self::Mapped(words) => {

@@ -18,12 +18,10 @@ use std::ffi::CStr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
-/// The two datagram sockets of a connection, and the control file that counts their messages.
 #[derive(Debug)]
 pub(super) struct Datagrams {
     /// The socket that sends requests and receives replies.
     calls: OwnedFd,
-    /// The socket that receives events.
     events: OwnedFd,
     control: ControlFile,
     cleanup: Cleanup,
@@ -54,8 +52,8 @@ impl Datagrams {
         })
     }
 
-    /// Receives a datagram into at most `max_len` bytes of `buf`, and decrements `counter` in the
-    /// control file. Returns the datagram's full length, or `None` if no datagram is queued.
+    /// Receives a datagram into at most `max_len` bytes of `buf`, and decrements `counter`. Returns
+    /// the datagram's full length, or `None` if no datagram is queued.
     fn take(
         &self,
         socket: &OwnedFd,
@@ -105,7 +103,6 @@ impl Transport for Datagrams {
         }
         match sys::send_datagram(self.calls.as_fd(), request)? {
             Transfer::Done(_) => {
-                // Count the request only if it expects a reply.
                 add(&state.sent, has_reply.into());
                 self.control.count(Counter::Requests, 1)?;
                 Ok(true)
@@ -179,8 +176,7 @@ impl Transport for Datagrams {
         self.clean_up();
     }
 
-    /// Removes the control file. With datagram sockets, that is the client's job even if the daemon
-    /// lives.
+    /// With datagram sockets, the client removes the control file even if the daemon lives.
     fn clean_up(&self) {
         self.cleanup.remove_control_file();
     }

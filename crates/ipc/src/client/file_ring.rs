@@ -16,14 +16,13 @@ use std::fs::File;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-/// How many bytes at the start of a chunk (a message in a ring) are written with one system call,
-/// or read before the chunk's length is known. Most chunks are shorter, and every ring is longer.
+/// How many bytes at the start of a chunk are written with one system call, or read before the
+/// chunk's length is known. Most chunks are shorter, and every ring is longer.
 const HEAD_LEN: usize = 512;
-/// The length in bytes of the part of a ring's header that contains the words of a [`RingStatus`],
-/// so that one system call reads them all.
+/// The length in bytes of the part of the header that contains a [`RingStatus`], which one system
+/// call reads.
 const STATUS_LEN: usize = FLOW_CONTROL + 4 - REFERENCES;
 
-/// A ring whose header file and data file are read and written with `pread` and `pwrite`.
 #[derive(Debug)]
 pub(crate) struct FileRing {
     header: Header,
@@ -79,12 +78,9 @@ impl Ring for FileRing {
         })
     }
 
-    /// Prepares to wait for the daemon's next message. Returns the futex condition to wait for, or
-    /// `None` if a message is already in the ring buffer.
-    ///
-    /// The client registers as a waiter of the ring's semaphore once, and stays registered until
-    /// the connection ends. It waits most of the time, and needless wake-ups by the daemon cost
-    /// less than registering for each wait.
+    /// The client registers as a waiter once, and stays registered until the connection ends. It
+    /// waits most of the time, and needless wake-ups by the daemon cost less than registering for
+    /// each wait.
     fn start_wait(&self) -> Result<Option<Until>, Error> {
         if !self.waits.swap(true, Ordering::Relaxed) {
             self.header.add(WAITERS, 1)?;
@@ -98,19 +94,16 @@ impl Ring for FileRing {
     /// Does nothing, because the client's one registration as a waiter must stay.
     fn forget_waiters(&self) {}
 
-    /// Would tell whether a process that was killed while sending had made its request visible to
-    /// the daemon, by incrementing the semaphore. Always fails, because a ring that is accessed by
-    /// system calls keeps no record of that. The semaphore's value does not show it, because the
-    /// daemon decrements that at some later time.
+    /// Always fails, because such a ring keeps no record of its posts. The semaphore's value does
+    /// not show a post, because the daemon decrements that value at some later time.
     fn is_posted(&self, _: u32) -> Result<bool, Error> {
         Err(Error::Protocol(
             "a process was killed while it sent a request",
         ))
     }
 
-    /// Decrements the ring buffer's count of unread messages (its semaphore) if that is positive,
-    /// and returns whether it was. The check and the decrement are two system calls. They cannot
-    /// race, because only the client decrements, one thread at a time.
+    /// The check and the decrement are two system calls. They cannot race, because only the client
+    /// decrements, one thread at a time.
     fn try_wait(&self) -> Result<bool, Error> {
         let has_chunk = self.has_chunk()?;
         if has_chunk {
@@ -134,7 +127,6 @@ impl SharedRing for FileRing {
     }
 
     fn has_room(&self, at: usize, len: usize) -> Result<bool, Error> {
-        // Try the cached read index first, and fetch the daemon's only if the ring seems full.
         let pending = || Ok(self.header.get_untorn(COUNT)? > 0);
         let fits_before = |read| fits(len, at, read, self.size(), pending);
         if fits_before(self.read.load(Ordering::Relaxed))? {
@@ -146,12 +138,9 @@ impl SharedRing for FileRing {
         Ok(has_room)
     }
 
-    /// Writes a message into the ring buffer at position `at`, and increments the semaphore that
-    /// counts unread messages. Does not update the shared write index, because in libqb only the
-    /// writer reads that.
+    /// Does not update the shared write index, because in libqb only the writer reads that.
     fn append(&self, at: usize, payload: Parts<'_>, _: usize) -> Result<(), Error> {
         let mut start = [0; HEAD_LEN];
-        // The chunk's header consists of the payload's length and the magic number.
         start[..4].copy_from_slice(&(parts_len(payload) as u32).to_ne_bytes());
         start[4..CHUNK_HEADER].copy_from_slice(&COMMITTED.to_ne_bytes());
         let mut len = CHUNK_HEADER;
@@ -172,7 +161,6 @@ impl SharedRing for FileRing {
     fn read(&self, at: usize, max: usize, buf: &mut RecvBuf<'_>) -> Result<Chunk, Error> {
         let mut start = [0; HEAD_LEN];
         self.data.read(at, &mut start)?;
-        // The header's two words are at the byte offsets 0 and 4.
         let [len, magic] = [0, 4]
             .map(|i| u32::from_ne_bytes([start[i], start[i + 1], start[i + 2], start[i + 3]]));
         let len = payload_len(len, magic, max, self.size())?;
@@ -189,9 +177,8 @@ impl SharedRing for FileRing {
         Ok(Chunk { len, next })
     }
 
-    /// Returns the space of a message that has been read to the ring's writer, by only setting the
-    /// shared read index to `next`. The message need not be marked as consumed, because the writer
-    /// overwrites its header without reading it.
+    /// The chunk need not be marked as consumed, because the writer overwrites its header without
+    /// reading it.
     fn release(&self, _: usize, next: usize) -> Result<(), Error> {
         self.header.set(READ_INDEX, next as u32)
     }

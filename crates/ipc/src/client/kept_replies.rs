@@ -1,38 +1,32 @@
 //! Stores replies that their callers have not taken in time, so that later calls can proceed.
 //!
 //! A caller that does not take its reply may be gone, or may only be waiting for a CPU. A later
-//! call cannot tell which, so it moves the reply here, under the *ticket* (the number) of the
-//! request. A reply whose caller is gone stays until its space is needed.
+//! call cannot tell which, so it moves the reply here, under the ticket of its request. A reply
+//! whose caller is gone stays until its space is needed.
 
 use super::relaxed::{get, set};
 use std::ops::Range;
 use std::sync::atomic::{AtomicU32, Ordering, compiler_fence};
 use zerocopy::FromZeros;
 
-/// The most replies that a connection keeps at a time for callers that are slow to take them.
 const CAPACITY: usize = 256;
 
-/// Returns the size in bytes of the buffer in which a connection keeps replies for callers that are
-/// slow to take them. The buffer's pages take no memory until they are used or locked.
+/// Returns the size in bytes of the buffer for kept replies. The buffer's pages take no memory
+/// until they are used or locked.
 pub(super) fn buffer_len(max_msg_size: usize) -> usize {
     max_msg_size.max(128 << 10)
 }
 
-/// A table of the daemon's replies that were set aside, because the threads that had asked for them
-/// were slow and another thread needed the connection. Each entry says where a reply's bytes are in
-/// a separate buffer. All methods require the connection's lock.
+/// A table that says where each kept reply is in a separate buffer. All methods require the
+/// connection's lock.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(super) struct KeptReplies([Slot; CAPACITY]);
 
-/// The position in the connection's buffer of one reply that was set aside for a slow caller.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 struct Slot {
-    /// The number of the request that the reply answers.
     ticket: AtomicU32,
-    /// The byte offset at which this reply starts in the connection's buffer of replies that were
-    /// set aside.
     start: AtomicU32,
     /// The reply's length in bytes, or 0 if the slot is free.
     len: AtomicU32,
@@ -46,9 +40,9 @@ impl Slot {
 }
 
 impl KeptReplies {
-    /// Keeps a reply of `len` bytes under `ticket`, the number of its request. `write` copies the
-    /// reply into the part of `buffer` that it is given. Evicts the oldest replies to make space. A
-    /// reply that is longer than the whole buffer is not kept.
+    /// Keeps a reply of `len` bytes under `ticket`. `write` copies the reply into the part of
+    /// `buffer` that it is given. Evicts the oldest replies to make space. A reply that is longer
+    /// than the whole buffer is not kept.
     pub(super) fn insert<E>(
         &self,
         ticket: u32,
@@ -72,8 +66,8 @@ impl KeptReplies {
                 set(&slot.len, len as u32);
                 return Ok(());
             }
-            // No slot is free, or no gap is large enough.
-            // Evict the oldest reply and try again. If none is left, the new one can never fit.
+            // No slot is free, or no gap is large enough. If no reply is left to evict, the new
+            // reply can never fit.
             let age = |slot: &&Slot| ticket.wrapping_sub(get(&slot.ticket));
             match self.used().max_by_key(age) {
                 Some(oldest) => set(&oldest.len, 0),
@@ -82,9 +76,8 @@ impl KeptReplies {
         }
     }
 
-    /// Looks up the reply that was set aside for request number `ticket`, and removes it from the
-    /// table. Returns its byte range in the connection's buffer of such replies, or `None` if it is
-    /// not there. The bytes stay valid until the next [`Self::insert`].
+    /// Removes a reply from the table, and returns its byte range in the buffer. The bytes stay
+    /// valid until the next [`Self::insert`].
     pub(super) fn remove(&self, ticket: u32) -> Option<Range<usize>> {
         let slot = self.used().find(|slot| get(&slot.ticket) == ticket)?;
         let range = slot.range();
@@ -96,9 +89,8 @@ impl KeptReplies {
         self.0.iter().filter(|slot| get(&slot.len) != 0)
     }
 
-    /// Finds room for another reply in the buffer of replies that were set aside. Returns the
-    /// lowest offset at which `len` bytes overlap no stored reply. The caller must check that they
-    /// do not extend beyond the end of the buffer.
+    /// Returns the lowest offset at which `len` bytes overlap no kept reply. The caller must check
+    /// that they do not extend beyond the end of the buffer.
     fn first_gap(&self, len: usize) -> usize {
         let mut start = 0;
         loop {

@@ -84,19 +84,14 @@ pub struct Options {
 /// Threads and forked children can share a connection: calls are processed one at a time, and each
 /// event is returned once.
 ///
-/// Every blocking function has a non-blocking form: [`Self::advance`] fails with [`Error::Pending`]
-/// when it must wait, and is called again after the wait. A call holds no lock or memory between
-/// two such steps, so a thread can leave the call there by exit, cancellation or `longjmp`.
+/// Every blocking function has a non-blocking form, such as [`Self::advance`]. A thread can leave a
+/// call between two steps by exit, cancellation or `longjmp`.
 #[derive(Debug)]
 pub struct Connection {
-    /// The stream socket of the handshake. With rings, it also carries the notification bytes: one
-    /// byte for each request or event, which wakes the receiver's `poll`.
+    /// The stream socket of the handshake, which also carries the notification bytes.
     setup: OwnedFd,
-    /// The rings or datagram sockets that carry the messages.
     channel: Channel,
-    /// The kind of daemon at the other end, which decides how far the client trusts it.
     daemon: Daemon,
-    /// The counters and indexes that this process shares with its forked children, and their lock.
     state: ForkShared<SharedState>,
     /// The size in bytes of the largest message, as the daemon has granted it.
     max_msg_size: usize,
@@ -104,16 +99,14 @@ pub struct Connection {
     busy_poll: bool,
     /// When the connection was made. Times in the shared state count from this moment.
     start: Instant,
-    /// A snapshot of the process's fork counters from when it connected. It shows later whether the
-    /// process has forked since, so that other processes share the connection.
+    /// The fork counters from when the connection was made.
     forks: Forks,
-    /// Whether to report multicasts that flow control refuses, so that a simulated node can log
-    /// them. Set only for a program's own connections to such a node, not for libncssdk's.
+    /// Whether to tell a simulated node of multicasts that flow control refuses, so that the node
+    /// can log them. The multicasts of libncssdk are not reported.
     reports_refusals: bool,
-    /// Identifies the process that has last sent a request without a reply, such as a multicast, by
-    /// its depth in the tree of forks ([`process::generation`]). It is 0 if there was no such
-    /// request. When that process drops the connection, it waits for the daemon to read the
-    /// request. A forked child inherits a copy of this value.
+    /// The [`process::generation`] of the process that has last sent a request without a reply, or
+    /// 0 if there was no such request. When that process drops the connection, it waits for the
+    /// daemon to read the request. A forked child inherits a copy of this value.
     sender: AtomicU32,
     /// Whether this process has called [`Self::close`].
     closed: AtomicBool,
@@ -164,20 +157,14 @@ impl Connection {
         self.call_into(request, &mut reply.into())
     }
 
-    /// Sends a request and waits for its reply like [`Self::call`], but only borrows the receive
-    /// buffer.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::call`].
+    /// Sends a request like [`Self::call`], but only borrows the receive buffer.
     pub fn call_into(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         let call = Call::new();
         complete(|| self.advance(&call, request, reply))
     }
 
-    /// Sends a request and takes its reply like [`Self::call`], but only as far as is possible
-    /// without blocking, and records the progress in `call`. Returns the reply's length. Must be
-    /// given the same request each time.
+    /// Runs one step of [`Self::call`], and records the progress in `call`. Must be given the same
+    /// request each time.
     ///
     /// # Errors
     ///
@@ -220,13 +207,7 @@ impl Connection {
         complete(|| self.advance_patiently(&call, request, reply))
     }
 
-    /// Sends a request and takes its reply as far as is possible without blocking, like `advance`.
-    /// Unlike `advance`, it stops timing out once disconnecting could no longer cancel the request
-    /// in corosync. This is the non-blocking form of [`Self::call_patiently`].
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::advance`].
+    /// Runs one step of [`Self::call_patiently`], like `advance`.
     pub fn advance_patiently(
         &self,
         call: &Call,
@@ -236,7 +217,6 @@ impl Connection {
         let result = self.advance(call, request, reply);
         let is_overdue = matches!(result, Err(Error::TimedOut)) && call.ticket().is_some();
         let is_corosync = self.daemon == Daemon::System;
-        // Keep waiting if corosync would execute the request even after a disconnect.
         if is_overdue && is_corosync && with_transport!(&self.channel, t => t.is_irrevocable())? {
             call.remove_timeout();
             return self.advance(call, request, reply);
@@ -244,9 +224,8 @@ impl Connection {
         result
     }
 
-    /// Sends a request and tries to take its reply, without blocking. Writes the request unless
-    /// `call` shows that an earlier attempt has done so, wakes the daemon, and looks for the reply.
-    /// Releases the connection's lock between these three parts.
+    /// Writes the request unless an earlier step has done so, wakes the daemon, and looks for the
+    /// reply. Releases the lock between these three parts.
     #[inline(always)]
     fn step(&self, call: &Call, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         with_transport!(&self.channel, transport => {
@@ -266,8 +245,7 @@ impl Connection {
         })
     }
 
-    /// Busy-polls until the daemon's reply has arrived, at most for some microseconds, to save the
-    /// cost of blocking. Does not take the reply.
+    /// Spins until the reply has arrived, at most for some microseconds. Does not take the reply.
     #[cold]
     fn spin_for_reply(&self) {
         let poll =
@@ -298,16 +276,14 @@ impl Connection {
     pub fn check_flow_control(&self) -> Result<(), Error> {
         self.check_usable()?;
         let level = with_transport!(&self.channel, t => t.flow_control());
-        // Level 0 means that flow control is off.
         if level.map_err(|error| self.mark_broken(error))? == 0 {
             return Ok(());
         }
         Err(self.flow_control_error())
     }
 
-    /// Returns the error for a request that the daemon does not accept now: `FlowControl` if the
-    /// daemon runs, and `Disconnected` if it has ended. A dead daemon never resumes reading
-    /// requests, so the program must not be told to try again.
+    /// Returns `FlowControl`, or `Disconnected` if the daemon has ended. A dead daemon never
+    /// resumes reading requests, so the program must not be told to try again.
     #[cold]
     fn flow_control_error(&self) -> Error {
         match self.has_daemon_ended() {
@@ -316,7 +292,6 @@ impl Connection {
         }
     }
 
-    /// Returns whether the stream socket has hung up, without waiting.
     fn has_daemon_ended(&self) -> Result<bool, Error> {
         let [setup] = sys::wait_ready([(self.setup.as_fd(), sys::END)], Some(Duration::ZERO))?;
         Ok(setup.hung_up)
@@ -333,9 +308,8 @@ impl Connection {
         sys::is_writable(fd)
     }
 
-    /// Sends a request that has no reply like [`Self::send_only`], but only as far as is possible
-    /// without blocking, and records the progress in `call`. Must be given the same request each
-    /// time.
+    /// Runs one step of [`Self::send_only`], and records the progress in `call`. Must be given the
+    /// same request each time.
     ///
     /// # Errors
     ///
@@ -344,8 +318,8 @@ impl Connection {
         self.advance_send_parts(call, &request)
     }
 
-    /// Sends a request that has no reply like [`Self::advance_send`], but from up to [`MAX_PARTS`]
-    /// slices, which saves the caller from joining them. Internal to Quorate.
+    /// Sends a request like [`Self::advance_send`], but from up to [`MAX_PARTS`] slices, which
+    /// saves the caller from joining them. Internal to Quorate.
     #[doc(hidden)]
     pub fn advance_send_parts(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
         let sent = self.try_send(call, request);
@@ -355,9 +329,6 @@ impl Connection {
         sent
     }
 
-    /// Sends a request that has no reply, such as a multicast, and wakes the daemon. Never blocks.
-    /// `call` remembers that the request was written, so that an attempt after `Error::Pending`
-    /// does not write it twice.
     #[inline]
     fn try_send(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
         check_size(parts_len(request), self.max_msg_size)?;
@@ -366,7 +337,6 @@ impl Connection {
             if call.ticket().is_none() {
                 let state = self.lock(call)?;
                 self.check_usable()?;
-                // Unlike a call, this request is refused at every level of flow control.
                 if transport.flow_control().map_err(|error| self.mark_broken(error))? != 0 {
                     return Err(self.flow_control_error());
                 }
@@ -458,8 +428,7 @@ impl Connection {
     }
 
     /// Returns whether shared memory shows a queued event. Makes no system call, so it can miss an
-    /// event. The daemon also sends a notification byte on the socket for each event, and the event
-    /// can be taken only once that byte has arrived.
+    /// event. The event can be taken only once its notification byte has arrived.
     pub fn has_event(&self) -> bool {
         with_transport!(&self.channel, t => t.has_event())
     }
@@ -505,12 +474,11 @@ impl Connection {
         Ok(Wait::Nothing)
     }
 
-    /// Wakes the daemon: sends one byte on the socket for each request in the ring buffer that has
-    /// had none yet.
+    /// Sends the notification bytes that are due.
     ///
-    /// A process that has not forked does this without the connection's lock. The woken daemon
-    /// preempts a client on the same CPU, and other threads would then wait for the lock. Processes
-    /// that share the connection do need the lock: see [`Transport::notify`] in `shm.rs`.
+    /// A process that has not forked does this without the lock. The woken daemon preempts a client
+    /// on the same CPU, and other threads would then wait for the lock. Processes that share the
+    /// connection do need the lock: see [`Transport::notify`] in `shm.rs`.
     #[inline(always)]
     fn announce<T: Transport>(&self, transport: &T, call: &Call) -> Result<(), Error> {
         let is_shared = !self.forks.is_unforked();
@@ -519,8 +487,7 @@ impl Connection {
         self.notify(transport, call)
     }
 
-    /// Wakes the daemon by one byte on the stream socket for each request that has had none. If the
-    /// socket is full, fails with `Error::Pending` or with the error that ends the call.
+    /// If the socket is full, fails with `Error::Pending` or with the error that ends the call.
     #[inline(always)]
     fn notify<T: Transport>(&self, transport: &T, call: &Call) -> Result<(), Error> {
         match transport.notify(self.state.get(), self.setup.as_fd()) {
@@ -530,10 +497,10 @@ impl Connection {
         }
     }
 
-    /// Decides how a call goes on after the byte that wakes the daemon could not be sent, for lack
-    /// of memory or because the socket's buffer cannot be enlarged. Returns `Error::Pending` to
-    /// retry after a wait, or the error that ends the call. If the call ends and the daemon may be
-    /// blocked on that byte, also shuts down the socket, because only that unblocks the daemon.
+    /// Decides how a call goes on after its notification byte could not be sent, for lack of memory
+    /// or because the socket's buffer cannot be enlarged. Returns `Error::Pending` to retry after a
+    /// wait, or the error that ends the call. If the call ends and the daemon may be blocked on
+    /// that byte, also shuts down the socket, because only that unblocks the daemon.
     #[cold]
     fn pause_for_notify<T: Transport>(&self, transport: &T, call: &Call) -> Error {
         let error = self.pause_for_room(transport, call);
@@ -603,9 +570,9 @@ impl Connection {
         }
     }
 
-    /// Returns whether closing the connection now would lose a request without a reply, such as a
-    /// multicast, that the running daemon has not read yet. It is true only in the process that has
-    /// sent such a request, or in the child that has taken over from it by `daemon(3)`.
+    /// Returns whether closing the connection now would lose a request without a reply that the
+    /// running daemon has not read yet. It is true only in the process that has sent such a
+    /// request, or in the child that has taken over from it by `daemon(3)`.
     fn has_unread_messages(&self) -> Result<bool, Error> {
         self.check_usable()?;
         let has_messages = with_transport!(&self.channel, transport => {
@@ -624,7 +591,6 @@ impl Connection {
         self.mark_broken(Error::Protocol(why))
     }
 
-    /// Fails if the connection is closed or broken.
     fn check_usable(&self) -> Result<(), Error> {
         if self.closed.load(Ordering::Acquire) {
             return Err(Error::Closed);
@@ -635,8 +601,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Checks that events may be read. Unlike [`Self::check_usable`], this succeeds after the
-    /// daemon has ended, because queued events are still delivered.
+    /// Unlike [`Self::check_usable`], this succeeds after the daemon has ended, because queued
+    /// events are still delivered.
     fn check_readable(&self) -> Result<(), Error> {
         let died = self.daemon_gone.load(Ordering::Acquire);
         match self.check_usable() {
@@ -645,10 +611,9 @@ impl Connection {
         }
     }
 
-    /// Marks the connection as unusable after `error`, so that later calls fail. If this process
-    /// owns the connection, also shuts down the socket, which wakes the threads that poll it.
-    /// Returns the error to report: `error`, or [`Error::Closed`] if this process has closed the
-    /// connection.
+    /// Makes later calls fail. If this process owns the connection, also shuts down the socket,
+    /// which wakes the threads that poll it. Returns the error to report: `error`, or
+    /// [`Error::Closed`] if this process has closed the connection.
     #[cold]
     fn mark_broken(&self, error: Error) -> Error {
         if matches!(error, Error::Closed) || self.closed.load(Ordering::Acquire) {
@@ -696,8 +661,7 @@ fn check_size(size: usize, limit: usize) -> Result<(), Error> {
     Ok(())
 }
 
-/// Turns a non-blocking function into a blocking one: repeats `step`, and waits in between, until
-/// it returns anything but [`Error::Pending`].
+/// Turns a non-blocking function into a blocking one, by waiting after each [`Error::Pending`].
 fn complete<T>(mut step: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
     loop {
         match step() {
@@ -714,7 +678,6 @@ impl Drop for Connection {
         let mut start = None;
         // The sleeps are counted too, because a test's manual clock stands still meanwhile.
         for _ in 0..LINGER.as_millis() {
-            // The clock is first read when there turns out to be an unread message.
             if !self.has_unread_messages().unwrap_or(false)
                 || start.get_or_insert_with(Instant::now).elapsed() > LINGER
             {
@@ -759,7 +722,6 @@ mod tests {
         }
     }
 
-    /// Runs `serve` in a thread, on a server in a new directory.
     fn start_server(test: &str, serve: fn(Server)) -> Directory {
         let name = format!("ipc-test-{test}-{}", std::process::id());
         let directory = Directory(Path::new("/dev/shm").join(name));

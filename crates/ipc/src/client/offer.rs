@@ -27,9 +27,8 @@ use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::sys::lock::ForkShared;
 
-/// The right to deliver events that were copied from a connection's queue. Before a thread delivers
-/// the next copy, it calls `claim`, which ensures that no other thread or process delivers the same
-/// event. An offer may outlive its connection. Internal to Quorate.
+/// The right to claim events that were copied from a connection's ring. An offer may outlive its
+/// connection. Internal to Quorate.
 #[derive(Debug)]
 pub struct Offer {
     state: ForkShared<SharedState>,
@@ -37,37 +36,35 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// The most queued events that `Connection::offer_events` copies out of the ring at once.
+    /// The most events in one offer.
     pub const MAX_EVENTS: usize = shm::MAX_NOTIFY_BYTES - 1;
 
-    /// Claims the next copied event, so that only the caller delivers it, and returns its index
-    /// among the copies. Returns `None` if all are claimed, or the offer was withdrawn. The thread
-    /// may be cancelled or call `longjmp` at any instruction of this function.
+    /// Claims the next event, and returns its index among the copies. Returns `None` if all are
+    /// claimed, or the offer was withdrawn. The thread may be cancelled or call `longjmp` at any
+    /// instruction of this function.
     #[inline(always)]
     pub fn claim(&self) -> Option<usize> {
         claims::claim(&self.state.get().claims, self.number)
     }
 
-    /// Returns whether this offer still has a copied event that `claim` can return. It has none
-    /// after all were claimed, or after the offer was withdrawn.
+    /// Returns whether `claim` can still succeed.
     pub fn is_open(&self) -> bool {
         claims::is_open(&self.state.get().claims, self.number)
     }
 }
 
 impl Connection {
-    /// Returns whether several events are queued in a mapped ring buffer, so that
-    /// [`Self::offer_events`] can probably copy some of them.
+    /// Returns whether several events are queued in a mapped ring, so that [`Self::offer_events`]
+    /// can probably copy some of them.
     #[doc(hidden)]
     #[inline(always)]
     pub fn has_backlog(&self) -> bool {
         matches!(self.channel, Channel::Mmap(_)) && self.state.get().announced_events() > 1
     }
 
-    /// Copies queued events into `buf`, and returns the `Offer` by which the caller can claim the
-    /// copies one by one without the lock. Passes each copy to `accept`, and stops at the first
-    /// event that does not fit or that `accept` rejects. Each copy starts at a multiple of eight
-    /// bytes in `buf`. Returns `None` if no event is offered.
+    /// Copies queued events into `buf`, and offers them. Passes each copy to `accept`, and stops at
+    /// the first event that does not fit or that `accept` rejects. Each copy starts at a multiple
+    /// of eight bytes in `buf`. Returns `None` if no event is offered.
     ///
     /// A damaged event is not offered, so that the call which takes that event reports the error.
     #[doc(hidden)]
@@ -90,16 +87,16 @@ impl Connection {
         Some(Offer { state, number })
     }
 
-    /// Returns whether the daemon may be a node of a simulated cluster. Such a node counts an event
-    /// as unread until it is removed from the ring buffer. So a caller that delivers copies of
-    /// queued events must call [`Self::remove_claimed_events`] for each.
+    /// Returns whether the daemon may be a simulated node. Such a node counts an event as unread
+    /// until it is removed from the ring, so the caller must call [`Self::remove_claimed_events`]
+    /// after each claim.
     #[doc(hidden)]
     pub fn is_simulated(&self) -> bool {
         self.daemon == Daemon::Simulated
     }
 
-    /// Removes the events from the ring buffer that threads have claimed from an [`Offer`] of
-    /// copies. The daemon then sees that they were read. The other copies can still be claimed.
+    /// Removes the claimed events from the ring, so that the daemon sees that they were read. The
+    /// rest of the [`Offer`] can still be claimed.
     #[doc(hidden)]
     pub fn remove_claimed_events(&self) -> Result<(), Error> {
         let Channel::Mmap(rings) = &self.channel else {
@@ -108,8 +105,7 @@ impl Connection {
         rings.remove_claimed(&*self.lock(&Call::new())?)
     }
 
-    /// Withdraws the current [`Offer`] of copied events, so that `Offer::claim` returns no more of
-    /// them. The events that no thread has claimed stay queued on the connection.
+    /// Makes further claims of the current [`Offer`] fail. The unclaimed events stay queued.
     #[doc(hidden)]
     pub fn withdraw_offer(&self) {
         claims::withdraw(&self.state.get().claims);

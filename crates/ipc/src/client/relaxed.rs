@@ -13,8 +13,7 @@ pub(super) fn set(word: &AtomicU32, value: u32) {
     word.store(value, Ordering::Relaxed);
 }
 
-/// Adds `value` to a counter of a connection's shared state, and wraps around on overflow. The load
-/// and the store are separate, so the caller must hold the connection's lock.
+/// The load and the store are separate, so the caller must hold the connection's lock.
 #[inline(always)]
 pub(super) fn add(word: &AtomicU32, value: u32) {
     set(word, get(word).wrapping_add(value));

@@ -23,16 +23,15 @@ use crate::busy_poll::BusyPoll;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering, compiler_fence};
 use zerocopy::FromZeros;
 
-/// The indexes and counters of a connection, in memory that is shared with forked children. All
-/// fields are zero in a new connection.
+/// All fields are zero in a new connection.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(crate) struct SharedState {
-    /// The number of the daemon's replies that were taken from the connection. Only one request may
-    /// be unanswered at a time, so a thread with a further request waits on this word as a futex.
+    /// The number of replies that were taken. A call that waits for its turn uses this word as a
+    /// futex.
     pub(super) received: AtomicU32,
-    /// 1 if a thread may be waiting to send a request, because an earlier request's reply has not
-    /// been taken yet; otherwise 0. Whoever takes that reply must then wake the waiting thread.
+    /// 1 if a call may be waiting for its turn, and otherwise 0. Whoever takes the outstanding
+    /// reply must then wake that call.
     pub(super) contended: AtomicU32,
     /// The number of sent requests that expect a reply.
     pub(super) sent: AtomicU32,
@@ -45,55 +44,37 @@ pub(crate) struct SharedState {
     pub(super) reply_index: AtomicU32,
     /// The index, in words, of the next event in the event ring.
     pub(super) event_index: AtomicU32,
-    /// The number of requests, with or without a reply, that were written to the ring buffer for
-    /// requests. Each of them has incremented (posted) the ring's semaphore once.
+    /// The number of requests, with or without a reply, that were written to the ring. Each of them
+    /// has posted the ring's semaphore once.
     pub(super) posts: AtomicU32,
-    /// The number of requests for which the client has sent the daemon a notification byte on the
-    /// socket, or is about to. The daemon expects one such byte per request. Changed without the
-    /// lock.
-    pub(super) announced: AtomicU32,
-    /// The number of the daemon's notification bytes (one for each event) that were peeked at and
-    /// are still in the socket.
-    pub(super) peeked_bytes: AtomicU32,
-    /// The number of notification bytes that are still in the socket although their events were
-    /// already taken. The daemon sends one byte per event, and the client removes the bytes in
-    /// batches. These bytes are part of `peeked_bytes`.
-    pub(super) used_bytes: AtomicU32,
-    /// The number of events removed from the ring.
-    pub(super) removed_events: AtomicU32,
-    /// The value that `removed_events` had when the client last copied a batch of queued events (an
-    /// [`super::Offer`]) for delivery without the lock. `removed_events` minus this value tells how
-    /// many of the batch's events have been removed from the ring buffer since.
-    pub(super) removed_before_offer: AtomicU32,
-    /// Two packed counters that ensure that each event is delivered once: how many queued events
-    /// were copied out of the ring buffer as a batch, and how many of these copies threads have
-    /// taken. The word also holds the batch's serial number: see [`crate::claims`]. Changed without
+    /// The number of requests whose notification byte was sent, or is about to be. Changed without
     /// the lock.
+    pub(super) announced: AtomicU32,
+    /// The number of the daemon's notification bytes that were peeked at and are still in the
+    /// socket.
+    pub(super) peeked_bytes: AtomicU32,
+    /// The number of `peeked_bytes` whose events were already taken.
+    pub(super) used_bytes: AtomicU32,
+    pub(super) removed_events: AtomicU32,
+    /// The value of `removed_events` when the last [`super::Offer`] was made. The difference tells
+    /// how many of the offer's events have left the ring.
+    pub(super) removed_before_offer: AtomicU32,
+    /// The word of [`crate::claims`]. Changed without the lock.
     pub(super) claims: AtomicU64,
-    /// The kind of change to a ring buffer that is in progress, as the number of a [`RingOp`], or 0
-    /// for none. If a process is killed during the change, the next holder of the lock finishes or
-    /// undoes it.
+    /// The recorded [`RingOp`].
     operation: AtomicU32,
-    /// The value that `write_index`, `reply_index` or `event_index` gets when the current change of
-    /// a ring buffer (`operation`) is complete. It is stored in advance, so that another process
-    /// can complete the change if this one is killed.
+    /// The value that `write_index`, `reply_index` or `event_index` gets when `operation` is
+    /// committed.
     next_index: AtomicU32,
-    /// The values that the message counters get when the current change of a ring buffer
-    /// (`operation`) is complete. These are `posts` and `sent` for a request, `received` for a
-    /// reply, and `removed_events` for an event. They are stored in advance, so that another
-    /// process can complete the change if this one is killed.
+    /// The values that the counters get when `operation` is committed: `posts` and `sent` for a
+    /// request, `received` for a reply, and `removed_events` for an event.
     counters: [AtomicU32; 2],
-    /// Records how quickly the daemon has replied lately. After enough quick replies, the next wait
-    /// for a reply spins before it blocks.
+    /// Decides whether the next wait for a reply spins.
     pub(super) reply_poll: SharedBusyPoll,
     /// When a call last had to wait for its reply, in microseconds since the connection was made.
     pub(super) last_wait: AtomicU32,
-    /// A value that the code of a service shares among forked processes, such as which of them has
-    /// joined a cpg group. This crate only hands it out, by [`super::Connection::shared_word`].
+    /// See [`super::Connection::shared_word`].
     pub(super) service_word: AtomicU32,
-    /// Lists the replies that were set aside because the threads that had asked for them were slow
-    /// to take them. A later call has moved them out of the ring buffer, in order to send its own
-    /// request.
     pub(super) kept: KeptReplies,
 }
 
@@ -104,8 +85,6 @@ pub(crate) struct SharedState {
 pub(super) struct SharedBusyPoll([AtomicU32; 3]);
 
 impl SharedBusyPoll {
-    /// Lets `update` change the shared record of recent waits, which decides whether the next wait
-    /// spins. Loads it as a [`BusyPoll`], stores it back afterwards, and returns `update`'s result.
     pub(super) fn change<T>(&self, update: impl FnOnce(&mut BusyPoll) -> T) -> T {
         let mut busy_poll = BusyPoll::restore(self.0.each_ref().map(get));
         let result = update(&mut busy_poll);
@@ -119,11 +98,10 @@ impl SharedBusyPoll {
 /// An operation on a ring that needs recovery if its process is killed halfway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RingOp {
-    /// No operation is in progress.
     None = 0,
-    /// A request that has no reply, such as a multicast, is being written to the request ring.
+    /// A request without a reply is being written.
     Send = 1,
-    /// A request that expects a reply is being written to the request ring.
+    /// A request that expects a reply is being written.
     Call = 2,
     /// A reply is being removed from the response ring.
     Reply = 3,
@@ -132,14 +110,11 @@ pub(super) enum RingOp {
 }
 
 impl SharedState {
-    /// Records an operation before the caller changes a ring, so that another process can finish or
-    /// undo it if this process is killed. `next` is the ring's index after the operation. Call
-    /// `commit` after the change.
+    /// Records an operation before the caller changes a ring. `next` is the ring's index after the
+    /// operation.
     #[inline(always)]
     pub(super) fn begin(&self, operation: RingOp, next: usize) {
         set(&self.next_index, next as u32);
-        // A request changes `posts` and `sent`, the latter only if it expects a reply. Taking a
-        // message changes one counter, and leaves the second element unused.
         let counters = match operation {
             RingOp::None => [0; 2],
             RingOp::Send | RingOp::Call => [
@@ -158,15 +133,12 @@ impl SharedState {
         compiler_fence(Ordering::SeqCst);
     }
 
-    /// Completes a change of a ring buffer that `begin` has recorded: stores the ring's new index
-    /// and the new message counts, and clears the record. Call this after the ring was changed.
-    /// Calling it twice is harmless, so recovery can repeat a commit during which a process was
-    /// killed.
+    /// Stores the values that `begin` has recorded, after the ring was changed. Calling it twice is
+    /// harmless, so recovery can repeat a commit during which a process was killed.
     #[inline(always)]
     pub(super) fn commit(&self, operation: RingOp) {
         compiler_fence(Ordering::SeqCst);
         let next = get(&self.next_index);
-        // These are the new values of the counters, in the order in which `begin` stores them.
         let [first, second] = self.counters.each_ref().map(get);
         match operation {
             RingOp::None => {}
@@ -189,8 +161,7 @@ impl SharedState {
         set(&self.operation, RingOp::None as u32);
     }
 
-    /// Returns whether an operation on a ring has begun and was neither committed nor undone. A new
-    /// holder of the lock must then recover from it.
+    /// Returns whether an operation has begun and was neither committed nor undone.
     #[inline(always)]
     pub(super) fn is_interrupted(&self) -> bool {
         get(&self.operation) != RingOp::None as u32
@@ -206,22 +177,21 @@ impl SharedState {
         (recorded.unwrap_or(RingOp::None), next)
     }
 
-    /// Returns how many requests had been written to the ring buffer when a process began to append
-    /// another and was killed. Recovery compares the number with the ring's semaphore, to tell
-    /// whether the daemon can see that last request.
+    /// Returns the value of `posts` before the interrupted request. Recovery compares it with the
+    /// ring's semaphore, to tell whether the daemon can see that request.
     pub(super) fn posts_before(&self) -> u32 {
         // For a request, `begin` has stored `posts + 1` in the first counter.
         get(&self.counters[0]).wrapping_sub(1)
     }
 
-    /// Forgets the change of a ring buffer that a killed process had recorded by `begin`, and keeps
-    /// the old indexes and counters. The caller must have found that the change never took effect.
+    /// Clears the record, and keeps the old indexes and counters. The caller must have found that
+    /// the operation never took effect.
     pub(super) fn undo(&self) {
         set(&self.operation, RingOp::None as u32);
     }
 
-    /// Returns two counts of requests: those for which the client has sent the daemon a wake-up
-    /// byte, and those that still need one. The daemon expects one byte on the socket per request.
+    /// Returns the number of announced requests, and the number of requests that still need their
+    /// notification byte.
     #[inline(always)]
     pub(super) fn unannounced(&self) -> (u32, u32) {
         let announced = self.announced.load(Ordering::Acquire);
@@ -229,10 +199,9 @@ impl SharedState {
         (announced, posts.wrapping_sub(announced))
     }
 
-    /// Counts the notification bytes of `count` more requests as sent to the daemon, so that no
-    /// other thread sends them too. Sends nothing itself. `announced` is the previous count, as
-    /// `unannounced` has returned it. Returns false, and changes nothing, if another thread has
-    /// changed the count since.
+    /// Counts `count` more notification bytes as sent, so that no other thread sends them too.
+    /// Sends nothing itself. `announced` is the count that `unannounced` has returned. Returns
+    /// false, and changes nothing, if another thread has changed the count since.
     #[inline(always)]
     pub(super) fn announce(&self, announced: u32, count: u32) -> bool {
         let next = announced.wrapping_add(count);
@@ -241,15 +210,12 @@ impl SharedState {
             .is_ok()
     }
 
-    /// Returns how many events the client may take from the ring buffer without looking at the
-    /// socket again. The daemon sends a notification byte on the socket for each event, and the
-    /// client takes an event only after it has seen that byte.
+    /// Returns how many events the client may take without looking at the socket again.
     #[inline(always)]
     pub(super) fn announced_events(&self) -> u32 {
         get(&self.peeked_bytes).saturating_sub(get(&self.used_bytes))
     }
 
-    /// Returns whether a request was sent whose reply has not been taken yet.
     #[inline(always)]
     pub(super) fn awaits_reply(&self) -> bool {
         get(&self.sent) != get(&self.received)

@@ -49,24 +49,21 @@ use std::time::Duration;
 
 /// A ring's reference count while both the daemon and the client use the ring.
 const CONNECTED: u32 = 2;
-/// The maximum number of notification bytes that one system call sends, peeks at or receives. Such
-/// a byte tells the peer's `poll` that one more message is in a ring.
+/// The maximum number of notification bytes that one system call sends, peeks at or receives.
 pub(super) const MAX_NOTIFY_BYTES: usize = 64;
 /// The number of unread requests from which the client checks that the socket is writable before it
-/// sends another. Each request also puts a notification byte into the socket, and below this number
-/// that byte is expected to fit. A socket of the default size holds 278 single bytes on x86-64, and
-/// corosync reads up to 50 requests before it takes their bytes. [`send_notifications`] enlarges a
-/// smaller socket.
+/// sends another. Below this number, the request's notification byte is expected to fit. A socket
+/// of the default size holds 278 single bytes on x86-64, and corosync reads up to 50 requests
+/// before it takes their bytes. [`send_notifications`] enlarges a smaller socket.
 const MAX_BACKLOG: u32 = 224;
 
 /// The client's end of a ring, which consists of a header file and a data file. The header contains
-/// a semaphore that counts the unread chunks (messages).
+/// a semaphore that counts the unread chunks.
 pub(crate) trait Ring: SharedRing + Sized {
     /// Whether the ring is mapped, so that reading its indexes requires no system call.
     const IS_MAPPED: bool;
 
-    /// Opens a ring that carries messages of up to `max_msg_size` bytes, and increments the ring's
-    /// reference count.
+    /// Opens a ring, and increments its reference count.
     fn attach(header: File, data: File, max_msg_size: usize, daemon: Daemon)
     -> Result<Self, Error>;
 
@@ -74,8 +71,6 @@ pub(crate) trait Ring: SharedRing + Sized {
     /// processes may still use the ring.
     fn detach(&self);
 
-    /// Reads from the ring buffer's header whether the daemon can accept a request: the reference
-    /// count, the level of flow control, and the number of unread requests.
     fn status(&self) -> Result<RingStatus, Error>;
 
     /// Decrements the semaphore if it is positive, like `sem_trywait`, and returns whether it was.
@@ -84,7 +79,6 @@ pub(crate) trait Ring: SharedRing + Sized {
     /// Returns the semaphore's value, which is the number of unread chunks.
     fn count(&self) -> Result<u32, Error>;
 
-    /// Returns whether the ring contains an unread chunk, according to the semaphore.
     #[inline(always)]
     fn has_chunk(&self) -> Result<bool, Error> {
         Ok(self.count()? > 0)
@@ -94,16 +88,14 @@ pub(crate) trait Ring: SharedRing + Sized {
     /// semaphore is already positive.
     fn start_wait(&self) -> Result<Option<Until>, Error>;
 
-    /// Unregisters the waiter that [`Self::start_wait`] has registered.
     fn end_wait(&self);
 
     /// Resets the semaphore's count of waiters, which includes threads that were cancelled or
     /// killed before they could call [`Self::end_wait`].
     fn forget_waiters(&self);
 
-    /// Returns whether the daemon can see a request that a process was writing when it was killed.
-    /// That is so if the process had incremented (posted) the ring buffer's semaphore. `posts` is
-    /// the number of requests that were written before that one.
+    /// Returns whether a process that was killed while it wrote a request had posted the semaphore,
+    /// so that the daemon can see the request. `posts` is the number of earlier requests.
     fn is_posted(&self, posts: u32) -> Result<bool, Error>;
 
     /// Wakes all threads that wait for the ring's semaphore, without adding a chunk.
@@ -112,8 +104,7 @@ pub(crate) trait Ring: SharedRing + Sized {
 
 /// The words in the request ring's header that tell whether the daemon can accept a request.
 pub(crate) struct RingStatus {
-    /// The number of users of the request ring buffer. It is 2 while both the client and the daemon
-    /// use the ring, and any other value means that the connection has ended.
+    /// Any value but `CONNECTED` means that the connection has ended.
     pub(super) references: u32,
     /// The daemon's level of flow control, or 0 if flow control is off.
     pub(super) flow_control: u32,
@@ -121,8 +112,8 @@ pub(crate) struct RingStatus {
     pub(super) backlog: u32,
 }
 
-/// Checks that a ring buffer has the size that the handshake implies. `words` is the size that the
-/// ring's header file states, in 32-bit words. `data_len` is the expected size in bytes.
+/// `words` is the size that the ring's header states, in 32-bit words. `data_len` is the size in
+/// bytes that the handshake implies.
 pub(super) fn check_ring_size(words: u32, data_len: usize) -> Result<(), Error> {
     if words as usize == data_len / 4 {
         Ok(())
@@ -131,20 +122,18 @@ pub(super) fn check_ring_size(words: u32, data_len: usize) -> Result<(), Error> 
     }
 }
 
-/// The transport of a shared-memory connection: one ring each for requests, replies and events.
 #[derive(Debug)]
 pub(super) struct Rings<R> {
     request: R,
     pub(super) response: R,
     event: R,
     max_msg_size: usize,
-    /// The fork counters when the rings were opened, which show whether other processes share them.
+    /// The fork counters from when the rings were opened.
     forks: Forks,
     cleanup: Cleanup,
 }
 
 impl<R: Ring> Rings<R> {
-    /// Opens the three rings that the daemon's response to the handshake names.
     pub(super) fn attach(
         response: &ConnectionResponse,
         daemon: Daemon,
@@ -169,8 +158,8 @@ impl<R: Ring> Rings<R> {
         })
     }
 
-    /// Copies the daemon's next event into `event`, removes it from the ring buffer, and returns
-    /// its length. The caller must have checked that the ring contains an event.
+    /// Takes the next event, and returns its length. The caller must have checked that the ring
+    /// contains an event.
     #[inline(always)]
     fn take(&self, state: &SharedState, event: &mut RecvBuf<'_>) -> Result<usize, Error> {
         let at = get(&state.event_index) as usize;
@@ -179,7 +168,6 @@ impl<R: Ring> Rings<R> {
         // Fail before the ring changes, so that an event that is too long stays queued.
         check_size(chunk.len, longest)?;
         state.begin(RingOp::Event, chunk.next);
-        // Despite its name, this never waits: it decrements the count of unread events.
         self.event.try_wait()?;
         self.event.release(at, chunk.next)?;
         state.commit(RingOp::Event);
@@ -187,12 +175,8 @@ impl<R: Ring> Rings<R> {
         Ok(chunk.len)
     }
 
-    /// Copies several queued events from the ring buffer into `buf`, so that threads can deliver
-    /// the copies without the lock. Returns the offer's serial number, which a thread needs to
-    /// claim a copy, or `None` if no event was copied. See [`super::Connection::offer_events`].
-    ///
-    /// Only events whose notification byte was seen on the socket are copied, and the last of them
-    /// is left out. Copying stops at an event that does not fit or that `accept` rejects.
+    /// Copies announced events into `buf`, and offers them: see
+    /// [`super::Connection::offer_events`].
     pub(super) fn offer<'a>(
         &self,
         state: &SharedState,
@@ -230,9 +214,8 @@ impl<R: Ring> Rings<R> {
         Some(claims::offer(&state.claims, count))
     }
 
-    /// Ends the batch of events that `offer` has copied: threads can take no more copies, and the
-    /// events that they have taken are removed from the ring buffer. The ring then starts with the
-    /// first event that no thread has taken.
+    /// Withdraws the offer and removes its claimed events, so that the ring starts with the first
+    /// event that no thread has taken.
     #[inline(always)]
     fn end_offer(&self, state: &SharedState) -> Result<(), Error> {
         if !claims::is_settled(&state.claims) {
@@ -243,8 +226,7 @@ impl<R: Ring> Rings<R> {
         Ok(())
     }
 
-    /// Removes the events from the ring buffer that threads have claimed from the last
-    /// [offer](Self::offer) of copies, so that they are not delivered twice. If the process is
+    /// Removes the events that were claimed from the last [offer](Self::offer). If the process is
     /// killed meanwhile, the next call of this function continues the work.
     #[inline(always)]
     pub(super) fn remove_claimed(&self, state: &SharedState) -> Result<(), Error> {
@@ -257,9 +239,8 @@ impl<R: Ring> Rings<R> {
     }
 
     /// Returns whether a killed process had decremented the semaphore for the message that it was
-    /// taking from position `at` of a ring buffer. Recovery must not decrement it twice. The
-    /// semaphore counts the unread messages, so the function compares it with the messages in the
-    /// ring. After a decrement, the semaphore is lower than their number, or the ring is empty.
+    /// taking from index `at`. Recovery must not decrement it twice. After a decrement, the
+    /// semaphore is lower than the number of messages in the ring, or the ring is empty.
     fn was_decremented(&self, ring: &R, at: usize) -> Result<bool, Error> {
         // Retry after a mismatch, because the daemon posts just after it has written a chunk.
         for _ in 0..10 {
@@ -285,9 +266,8 @@ impl<R: Ring> Rings<R> {
     }
 }
 
-/// Returns whether the daemon has signalled an event that the client has not taken yet, or `None`
-/// if the daemon has closed the socket. The daemon signals each event by one byte on the socket.
-/// The bytes of untaken events are only peeked at, so that the socket stays readable.
+/// Returns whether the notification byte of an untaken event has arrived, or `None` if the daemon
+/// has closed the socket.
 fn peek_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<Option<bool>, Error> {
     if state.announced_events() > 0 {
         return Ok(Some(true));
@@ -305,8 +285,8 @@ fn peek_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<Opt
     }
 }
 
-/// Reads and discards the daemon's notification bytes (one per event) that [`peek_notifications`]
-/// has seen, so that they no longer keep the socket readable.
+/// Discards the bytes that [`peek_notifications`] has seen, so that they no longer keep the socket
+/// readable.
 fn remove_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<(), Error> {
     let count = (get(&state.peeked_bytes) as usize).min(MAX_NOTIFY_BYTES);
     // Clear the counters first, because the process may be killed: an extra byte in the socket is
@@ -323,8 +303,7 @@ fn remove_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<(
     }
 }
 
-/// Wakes the daemon by `count` notification bytes, one for each new request in the ring. If the
-/// socket is full, enlarges its buffer and tries once more.
+/// If the socket is full, enlarges its buffer and tries once more.
 #[inline(always)]
 fn send_notifications(socket: BorrowedFd<'_>, count: usize) -> Result<Transfer, Error> {
     let bytes = &[0; MAX_NOTIFY_BYTES][..count];
@@ -398,7 +377,6 @@ impl<R: Ring> Transport for Rings<R> {
         // wait. After a fork, the thread counts them afterwards, because its process could be
         // killed in between.
         let counts_first = self.forks.is_unforked();
-        // Repeat as long as at least one request lacks its byte.
         while let (announced, due @ 1..) = state.unannounced() {
             let due = due.min(MAX_NOTIFY_BYTES as u32);
             // `announce` reserves the bytes for this thread, and fails if another was faster.
@@ -493,7 +471,6 @@ impl<R: Ring> Transport for Rings<R> {
         R::IS_MAPPED && self.event.has_chunk().unwrap_or(true)
     }
 
-    /// Returns whether an event can be taken, after `poll` has reported `ready` for the socket.
     /// Also removes notification bytes that have no event, which would keep the socket readable
     /// forever.
     fn find_event(

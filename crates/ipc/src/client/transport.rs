@@ -7,14 +7,14 @@ use crate::ring::Parts;
 use crate::sys::{Ready, RecvBuf, Until};
 use std::os::fd::BorrowedFd;
 
-/// The level of flow control at which the daemon accepts no requests. The daemon publishes its
-/// level in shared memory to throttle the client, and 0 means no throttling.
+/// The level of flow control at which the daemon accepts no requests.
 pub(super) const FLOW_STOP: u32 = 1;
 
-/// Carries a connection's messages without blocking, through rings or datagram sockets.
+/// Carries a connection's messages without blocking.
 ///
 /// `setup` is the connection's stream socket. Functions that take `state` require the connection's
-/// lock, except that a process that has not forked may call [`Self::notify`] without the lock.
+/// lock, except that a process that has not forked may call [`Self::notify`] and `can_block_daemon`
+/// without the lock.
 pub(super) trait Transport {
     /// Whether messages pass through shared memory, where a reply often arrives within
     /// microseconds.
@@ -26,12 +26,11 @@ pub(super) trait Transport {
     /// Returns the descriptor that is writable when a request can be sent.
     fn send_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a>;
 
-    /// Returns the level at which the daemon throttles requests, or 0 if flow control is off.
+    /// Returns the daemon's level of flow control, or 0 if flow control is off.
     fn flow_control(&self) -> Result<u32, Error>;
 
-    /// Sends a request to the daemon without blocking. If the request expects a reply
-    /// (`has_reply`), also increments `state.sent`. Returns false, and sends nothing, if the socket
-    /// is full. Call `notify` next, to wake the daemon.
+    /// Sends a request, and increments `state.sent` if it `has_reply`. Returns false, and sends
+    /// nothing, if the socket is full. Call `notify` next, to wake the daemon.
     fn send(
         &self,
         state: &SharedState,
@@ -40,9 +39,7 @@ pub(super) trait Transport {
         has_reply: bool,
     ) -> Result<bool, Error>;
 
-    /// Wakes the daemon so that it reads new requests: sends one byte on the stream socket `setup`
-    /// for each request that has had none yet. Datagrams need no such byte. Returns false if the
-    /// socket is full.
+    /// Sends the notification bytes that are due. Returns false if the socket is full.
     fn notify(&self, state: &SharedState, setup: BorrowedFd<'_>) -> Result<bool, Error>;
 
     /// Returns whether the daemon may be stuck waiting for a notification byte that
@@ -52,9 +49,9 @@ pub(super) trait Transport {
         false
     }
 
-    /// Returns whether it is too late to cancel the last request by disconnecting. With ring
-    /// buffers, it is too late once corosync has read the request. With datagrams it always is,
-    /// because corosync reads queued datagrams before it notices that their sender has left.
+    /// Returns whether it is too late to cancel the last request by disconnecting. With rings, it
+    /// is too late once corosync has read the request. With datagrams it always is, because
+    /// corosync reads queued datagrams before it notices that their sender has left.
     fn is_irrevocable(&self) -> Result<bool, Error> {
         Ok(!Self::HAS_RINGS || self.unread_requests()? == 0)
     }
@@ -73,11 +70,10 @@ pub(super) trait Transport {
     /// the reply's length.
     fn receive(&self, state: &SharedState, buf: &mut RecvBuf<'_>) -> Result<Option<usize>, Error>;
 
-    /// Prepares to wait for the daemon's next reply, but does not block. Returns the condition to
-    /// wait for, such as a futex change or a readable socket, or `None` if the reply has arrived.
+    /// Prepares to wait for the next reply. Returns the condition to wait for, or `None` if the
+    /// reply has arrived.
     fn start_wait(&self) -> Result<Option<Until>, Error>;
 
-    /// Ends the wait for a reply that [`Self::start_wait`] has prepared.
     fn end_wait(&self) {}
 
     /// Takes the next event if one is queued, and returns the event's length.
@@ -91,8 +87,8 @@ pub(super) trait Transport {
     /// Returns whether an event is known to be queued, without a system call or the lock.
     fn has_event(&self) -> bool;
 
-    /// Returns whether an event from the daemon is queued and can be taken. Call this after `poll`
-    /// on the connection's descriptors, with its result in `ready`.
+    /// Returns whether an event can be taken, after `poll` has reported `ready` for the
+    /// connection's descriptors.
     fn find_event(
         &self,
         state: &SharedState,
@@ -105,8 +101,8 @@ pub(super) trait Transport {
         Ok(())
     }
 
-    /// Closes the transport, and wakes the threads that wait for a reply. No other process may
-    /// still be using the connection.
+    /// Closes the transport, and wakes the threads that wait for a reply. This affects all
+    /// processes that share the connection, so only its owner may call this function.
     fn close(&self);
 
     /// Removes the connection's files from `/dev/shm` after the daemon has ended.
