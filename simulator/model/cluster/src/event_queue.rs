@@ -13,68 +13,49 @@ use quorate_scenario::log::{LogEvent, Record};
 
 use crate::node::Node;
 
-/// Something that the simulated cluster has scheduled for a virtual time, such as the expiry of a
-/// timer or the forming of a ring.
-///
 /// An event is never cancelled. Instead, many events carry a [unique
 /// number](EventQueue::new_number), and their handler ignores an event whose number it no longer
 /// expects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Event {
-    /// Message delivery on the ring with this key takes its next step. Either the token goes once
-    /// around the ring so that the members send, or the messages from its last trip arrive.
+    /// The ring with this key runs a round, or the messages of its last round arrive.
     Rotate(u64),
-    /// The next ring of a group of connected nodes is due to form.
+    /// The next ring of a group is due to form.
     Form { group: usize },
     /// knet marks a link down or up.
     Link,
-    /// A ring that the simulation copies from a real cluster is due to form. The number is the
-    /// ring's key in the cluster's `Recording`.
+    /// A recorded ring is due to form. The number is the ring's key in the `Recording`.
     Recorded(u64),
-    /// A timer of a node's votequorum expires. Each start of the timer gets a new number, so that
-    /// the event is ignored if the timer has since been restarted or cancelled.
+    /// A timer of a node's votequorum expires. Each start of the timer gets a new number.
     Timer(Node, Timer, u64),
-    /// A timer expires that a service such as cfg has started on a node. The number is the timer's
-    /// id, as `Cluster::start_timer` returned it. votequorum's timers use `Timer` instead.
+    /// A timer from `Cluster::start_timer` expires.
     ServiceTimer(Node, u64),
-    /// A node's clean stop is complete, and its corosync exits. The number identifies the stop, so
-    /// that the event is ignored if the node has been killed meanwhile.
+    /// A node's clean stop is complete, and its corosync exits.
     Stop(Node, u64),
-    /// A node's simulated quorum device tells votequorum its vote. The number identifies the poll,
-    /// so that the event is ignored if another poll has been scheduled since.
+    /// A node's quorum device polls votequorum.
     Poll(Node, u64),
     /// The connection between a node's quorum device and `corosync-qnetd` must be examined, because
     /// one end's timeout may have expired, or the device's next attempt to connect is due.
     Heartbeat(Node),
-    /// The programs' postponed `votequorum_qdevice_register` requests are tried again. They have to
-    /// wait until the simulator's own quorum devices have unregistered on all nodes.
+    /// The programs' postponed `votequorum_qdevice_register` requests are tried again.
     Register,
-    /// An empty event that gives the cluster's caller control at this time, for example to release
-    /// a request that a fault has delayed. The cluster does not count as idle until it has run.
+    /// An empty event from `Cluster::wake_at`, which keeps the cluster from being idle.
     Wakeup,
-    /// An empty event that gives the cluster's caller control for periodic work, such as updating
-    /// the statistics that a cmap client tracks. Unlike `Wakeup`, it does not keep the cluster from
-    /// being idle.
+    /// An empty event from `Cluster::tick_at`, which does not keep the cluster from being idle.
     Tick,
 }
 
-/// The virtual clock and the scheduled events of a cluster, with its random generator and its log.
 #[derive(Clone, Debug)]
 pub(crate) struct EventQueue {
     now: Duration,
-    /// The scheduled events, keyed by their time and a serial number, so that simultaneous events
-    /// run in the order in which they were scheduled.
+    /// The key is the time and a serial number, so that simultaneous events run in the order in
+    /// which they were scheduled.
     pending: BTreeMap<(Duration, u64), Event>,
-    /// The number of events that have ever been scheduled, which provides the serial numbers.
     scheduled: u64,
-    /// The counter from which [`Self::new_number`] takes unique numbers for rings, timers and
-    /// clients. It holds the number that was handed out last.
     last_number: u64,
     /// The generator for random delays, and for the choices of the membership protocol.
     pub(crate) rng: Rng,
-    /// Whether message delays and the detection of failures vary at random, as on a real cluster,
-    /// instead of taking the simplest course. See
-    /// [`Cluster::set_ring_races`](crate::Cluster::set_ring_races).
+    /// See [`Cluster::set_ring_races`](crate::Cluster::set_ring_races).
     pub(crate) has_ring_races: bool,
     pub(crate) log: Vec<Record>,
     /// Whether a service logs each notification that it sends to a client. This is off if
@@ -115,7 +96,6 @@ impl EventQueue {
         self.schedule_at(self.now + delay, event);
     }
 
-    /// Returns the time of the earliest scheduled event.
     pub(crate) fn next_at(&self) -> Option<Duration> {
         self.pending.first_key_value().map(|((at, _), _)| *at)
     }
@@ -133,8 +113,7 @@ impl EventQueue {
         self.now = self.now.max(time);
     }
 
-    /// Adds a record with the present time to the log. `node` is `None` for an event of the whole
-    /// cluster.
+    /// `node` is `None` for an event of the whole cluster.
     pub(crate) fn record(&mut self, node: impl Into<Option<Node>>, event: LogEvent) {
         let (at, node) = (self.now, node.into().map(Node::id));
         self.log.push(Record { at, node, event });

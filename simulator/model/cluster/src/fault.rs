@@ -11,15 +11,11 @@ use quorate_ipc::Service;
 use quorate_random::Rng;
 use quorate_scenario::fault::{Action, Call, CallFilter, Fault};
 
-/// The faults that a scenario injects into programs' calls of corosync, which make chosen calls
-/// fail, wait or vanish. It tracks which faults are active and how many matching calls each has
-/// seen, to decide which call is affected.
 #[derive(Clone, Debug)]
 pub struct Faults {
     /// Each fault, with the number of matching calls since it was last switched on.
     list: Vec<(Fault, u64)>,
-    /// The indices in `list` of the faults that have affected at least one call of a program. They
-    /// show which faults never took effect.
+    /// The indices in `list` of the faults that have applied to at least one call.
     pub(crate) used: BTreeSet<usize>,
     /// The generator for faults that apply with a probability. It is separate from the cluster's
     /// generators, so that a fault does not change the cluster's other random choices.
@@ -40,8 +36,6 @@ impl Faults {
         }
     }
 
-    /// Activates (`on`) or deactivates all faults with this name, and restarts their counts of
-    /// matching calls.
     pub(crate) fn switch(&mut self, name: &str, on: bool) {
         self.changes += 1;
         for (fault, count) in &mut self.list {
@@ -51,9 +45,8 @@ impl Faults {
         }
     }
 
-    /// Counts a program's call for every active fault that matches it, and decides whether a fault
-    /// applies. Returns the index and the action of the first fault that applies, which the caller
-    /// must carry out.
+    /// Counts a call for every matching fault that is on. Returns the index and the action of the
+    /// first fault that applies.
     pub fn apply(&mut self, call: &Call) -> Option<(usize, Action)> {
         let mut applied = None;
         for (number, (fault, count)) in self.list.iter_mut().enumerate() {
@@ -76,26 +69,21 @@ impl Faults {
         applied
     }
 
-    /// Returns the faults that have not applied to any call so far.
     pub fn unused(&self) -> impl Iterator<Item = &Fault> {
         let unused = (0..self.list.len()).filter(|number| !self.used.contains(number));
         unused.map(|number| &self.list[number].0)
     }
 
-    /// Returns a copy of all faults, in which the field `on` shows whether each is active at
-    /// present.
     pub(crate) fn list(&self) -> Vec<Fault> {
         self.list.iter().map(|(fault, _)| fault.clone()).collect()
     }
 
-    /// Returns whether a fault is active, which it no longer is once a step of the scenario has
-    /// switched it off. `number` is the fault's index, as [`apply`](Self::apply) returns it.
+    /// `number` is the fault's index, as [`apply`](Self::apply) returns it.
     pub fn is_on(&self, number: usize) -> bool {
         self.list[number].0.on
     }
 
-    /// Returns whether an active fault holds back the events that `service` sends to its clients on
-    /// `node`.
+    /// Returns whether a fault holds back the events that `service` sends to its clients on `node`.
     pub fn holds_events(&self, node: NodeId, service: Service) -> bool {
         self.list.iter().any(|(fault, _)| {
             fault.on && fault.action == Action::HoldEvents && fault.concerns(node, service)

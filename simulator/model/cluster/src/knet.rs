@@ -37,12 +37,9 @@ const TICK: Duration = Duration::from_millis(200);
 /// The time from the start of corosync to knet's first ping, as measured on real nodes.
 const STARTUP: Duration = Duration::from_millis(600);
 
-/// The facts about a running node from which the model of knet computes when the node's links go
-/// down and come up.
 #[derive(Clone, Copy)]
 pub(crate) struct RunningNode<'a> {
     pub(crate) state: DaemonState,
-    /// A number that is equal for the nodes between which packets pass.
     pub(crate) side: usize,
     pub(crate) config: &'a ClusterConfig,
     /// Bit N is set if the node's link N works.
@@ -51,33 +48,27 @@ pub(crate) struct RunningNode<'a> {
 
 type RunningNodes<'a> = BTreeMap<Node, RunningNode<'a>>;
 
-/// What the model of knet remembers of a running node from one change of the network to the next:
-/// whom it reached, when it lost a peer, and when it sends pings. The times at which its links go
-/// down and come up follow from that.
+/// What the model remembers of a running node from one change of the network to the next.
 #[derive(Clone, Copy, Debug)]
 struct Pinger {
-    /// The number of the set of nodes with which this node exchanges packets, or `None` while the
-    /// node answers no pings.
+    /// `None` while the node is paused, and so answers no pings.
     side: Option<usize>,
     is_paused: bool,
     started_at: Duration,
-    /// The virtual time at which this node's latest network outage began: it lost contact with
-    /// another node, or was paused. knet's ping timeouts are computed from it.
+    /// When this node last lost contact with another node, or was paused.
     lost_at: Duration,
-    /// The time of one ping that knet on this node has sent, which fixes when all others are sent:
-    /// whole ping intervals before and after. It is set when the node resumes from a pause. Until
-    /// then it is `None`, and the simulation's seed chooses when the node pings.
+    /// The time of one of this node's pings, which fixes the times of all others. It is set when
+    /// the node resumes from a pause. Until then, the seed chooses when the node pings.
     pinged_at: Option<Duration>,
 }
 
 /// A period in which no packets pass between two nodes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Outage {
-    /// The time at which packets stopped passing.
     pub(crate) lost_at: Duration,
-    /// The virtual time at which a network outage ends for knet: pings sent from then on get an
-    /// answer. If the outage was a pause of the other node, this lies before the end of the pause,
-    /// because that node then answers the pings that have waited in its socket.
+    /// The time from which pings get an answer. If the outage was a pause of the other node, this
+    /// lies before the end of the pause, because that node then answers the pings that have waited
+    /// in its socket.
     pub(crate) answered_from: Duration,
     /// When the link went down in an earlier outage, if known. For some seconds after that time,
     /// knet multiplies the link's ping timeout (backoff), and so notices this outage later.
@@ -92,7 +83,6 @@ pub(crate) struct Downtime {
 }
 
 impl Downtime {
-    /// Returns the intersection of two links' downtimes: from the later `down` to the earlier `up`.
     fn overlap(self, other: Self) -> Self {
         Self {
             down: self.down.max(other.down),
@@ -100,8 +90,6 @@ impl Downtime {
         }
     }
 
-    /// Returns the shortest period that contains both periods: from the earlier `down` to the later
-    /// `up`.
     fn span(self, other: Self) -> Self {
         Self {
             down: self.down.min(other.down),
@@ -119,9 +107,8 @@ struct Hold {
     until: Duration,
 }
 
-/// The moment at which separated sets of nodes can exchange packets again, and its cause: a node
-/// has started, a node has resumed from a pause, or the network has healed. The model computes from
-/// it when knet marks the links between them up.
+/// The moment at which packets pass again between former sides, and its cause. If no node has
+/// started or resumed, the network has healed.
 #[derive(Clone, Copy)]
 struct SideMerge {
     now: Duration,
@@ -129,45 +116,34 @@ struct SideMerge {
     has_node_resumed: bool,
 }
 
-/// A key that groups nodes by whom they were connected to during a network outage. When the outage
-/// ends, nodes with the same key still have links to each other. They wait together until knet has
-/// brought up their links to the other nodes.
+/// Where a node comes from when sides merge. Nodes with the same origin still have links to each
+/// other, and are held together.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Origin {
     Side(usize),
-    /// This node forms a group of its own, because it had links to no other node. It has just
-    /// started, or has resumed from a pause.
+    /// The node has just started or resumed, and so has links to no other node.
     Alone(Node),
 }
 
-/// The model of knet for a whole cluster, which decides when links notice a change of the network.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Knet {
     seed: u64,
-    /// Whether links go down and come up at the very moment at which the network fails or recovers.
-    /// Otherwise they do so only when knet's pings have noticed the change.
+    /// Whether links follow the network at once, without waiting for pings.
     pub(crate) is_instant: bool,
-    /// Whether the parts of a healed network may reconnect at different times, each as soon as knet
-    /// has marked its own links up. If false, all parts reconnect together, when the slowest is
-    /// ready. `Cluster::set_ring_races` sets this.
+    /// Whether the parts of a healed network may reconnect at different times. If false, all parts
+    /// reconnect together, when the slowest is ready.
     pub(crate) has_ring_races: bool,
     pingers: BTreeMap<Node, Pinger>,
-    /// The present and future periods in which some nodes exchange no data with the others, because
-    /// they wait for knet's links. An ended period is kept for as long as knet lengthens the ping
-    /// timeout of links that have recently been down.
     holds: Vec<Hold>,
-    /// The virtual times at which knet will mark some link down or up, and for which no event has
-    /// been scheduled yet. The cluster fetches them with `take_changes`, and schedules those
-    /// events.
+    /// The times at which some link will change, and for which the cluster has not scheduled an
+    /// event yet.
     changes: Vec<Duration>,
-    /// The virtual time by which knet will have marked all links down or up to match the network.
-    /// It may lie in the future, and the cluster does not count as idle before it.
+    /// The time by which all links will match the network. The cluster does not count as idle
+    /// before it.
     last_change: Duration,
 }
 
 impl RunningNode<'_> {
-    /// Returns the number of the set of nodes with which this node exchanges packets, or `None` if
-    /// the node is paused and so answers no pings.
     fn answering_side(&self) -> Option<usize> {
         self.state.is_reachable().then_some(self.side)
     }
@@ -181,28 +157,21 @@ impl Knet {
         }
     }
 
-    /// Returns whether all links have caught up with the network, so that no link is going to
-    /// change.
     pub(crate) fn is_steady(&self, now: Duration) -> bool {
         now >= self.last_change
     }
 
     /// Returns whether knet has marked a link down or up within the last second, or is about to. A
-    /// scenario's step does not count as late then, because it may have had to wait for that link.
+    /// step does not count as late then, because it may have had to wait for that link.
     pub(crate) fn has_just_changed(&self, now: Duration) -> bool {
         !self.last_change.is_zero() && now <= self.last_change + Duration::from_secs(1)
     }
 
-    /// Removes and returns the times at which links will change, for which the caller must schedule
-    /// events.
     pub(crate) fn take_changes(&mut self) -> Vec<Duration> {
         std::mem::take(&mut self.changes)
     }
 
-    /// Returns which waits for knet's links to come up affect `node` at `now`, as indices into
-    /// `holds`. The list is normally empty.
-    ///
-    /// Such a wait cuts a set of nodes off from the rest although packets pass. So two nodes can
+    /// Returns the indices of the holds that apply to `node` at `now`. Two nodes of a side can
     /// exchange data only if their lists are equal.
     pub(crate) fn holds_of(&self, node: Node, now: Duration) -> Vec<usize> {
         let applies =
@@ -212,9 +181,7 @@ impl Knet {
             .collect()
     }
 
-    /// Updates the links after a change of the network, or of the set of running nodes. Nodes
-    /// between which packets have begun to pass are kept apart until pings have brought their links
-    /// up.
+    /// Updates the links after a change of the network, or of the set of running nodes.
     pub(crate) fn update(&mut self, now: Duration, nodes: &RunningNodes<'_>) {
         if self.is_instant {
             return;
@@ -232,9 +199,8 @@ impl Knet {
             .collect();
     }
 
-    /// Finds the *sides*, the sets of nodes between which packets pass, that have merged since the
-    /// last update. Returns the former sides of each merged side: `[[{1, 2}, {3}]]` if node 3 has
-    /// rejoined nodes 1 and 2.
+    /// Returns the former sides of each side that has merged since the last update:
+    /// `[[{1, 2}, {3}]]` if node 3 has rejoined nodes 1 and 2.
     fn merging_sides(&self, nodes: &RunningNodes<'_>) -> Vec<Vec<BTreeSet<Node>>> {
         let mut sides: BTreeMap<usize, BTreeMap<Origin, BTreeSet<Node>>> = BTreeMap::new();
         for (&node, running) in nodes {
@@ -253,8 +219,7 @@ impl Knet {
         merging.map(|parts| parts.into_values().collect()).collect()
     }
 
-    /// Returns the numbers of the sets of connected nodes (sides) that have fallen apart since the
-    /// last update, so that their nodes have lost a peer.
+    /// Returns the sides that have fallen apart since the last update.
     fn split_sides(&self, nodes: &RunningNodes<'_>) -> BTreeSet<usize> {
         let mut destinations: BTreeMap<usize, BTreeSet<Option<usize>>> = BTreeMap::new();
         for (node, pinger) in &self.pingers {
@@ -267,9 +232,6 @@ impl Knet {
         destinations.into_keys().collect()
     }
 
-    /// Returns the updated record of a node's knet pings after a change of the network. It says
-    /// whom the node reaches, when it last lost a peer, and when it sends pings. `split` has the
-    /// numbers of the sets of connected nodes that have just fallen apart.
     fn next_pinger(
         &self,
         now: Duration,
@@ -307,9 +269,6 @@ impl Knet {
         pinger
     }
 
-    /// Delays the reconnection of separated sets of nodes (`parts`) after a network outage has
-    /// ended. Packets pass again, but each set stays cut off until knet's pings have brought its
-    /// links up.
     fn hold_parts(&mut self, now: Duration, parts: &[BTreeSet<Node>], nodes: &RunningNodes<'_>) {
         let pingers = || parts.iter().flatten().map(|node| self.pingers.get(node));
         // Nodes that start together are the beginning of a test, which need not wait for links.
@@ -328,7 +287,6 @@ impl Knet {
         );
         let last = holds.iter().map(|hold| hold.until).max().unwrap_or(now);
         for mut hold in holds {
-            // Only with ring races do some parts merge before the others.
             if !self.has_ring_races {
                 hold.until = last;
             }
@@ -336,9 +294,8 @@ impl Knet {
         }
     }
 
-    /// Computes how long the nodes in `part` stay cut off from the others after a network outage
-    /// has ended (`merge`), because knet has yet to mark their links up. Returns `None` if the
-    /// outage was too short for any of them to notice.
+    /// Returns the hold for one former side, or `None` if the outage was too short for any of its
+    /// nodes to notice.
     fn hold_for(
         &self,
         part: &BTreeSet<Node>,
@@ -373,10 +330,8 @@ impl Knet {
         })
     }
 
-    /// Computes when a node has lost its last link and when it gets the first one back, for a
-    /// network outage that has just ended (`merge`). Returns `None` if the outage was so short that
-    /// knet kept one of the node's working links up. `backoff_from` is when the links went down in
-    /// an earlier outage, which lengthens their ping timeout for some seconds.
+    /// Computes when a node has lost its last link and when it gets the first one back. Returns
+    /// `None` if the outage was so short that knet kept one of the node's working links up.
     fn node_downtime(
         &self,
         node: Node,
@@ -384,7 +339,6 @@ impl Knet {
         merge: SideMerge,
         backoff_from: Option<Duration>,
     ) -> Option<Downtime> {
-        // The numbers of the links whose bits are set in the mask.
         let links = (0..8).filter(|link| running.working_links & (1 << link) != 0);
         let of_links: Option<Vec<_>> = links
             .map(|link| self.link_downtime(node, running.config.pings(link)?, merge, backoff_from))
@@ -392,10 +346,7 @@ impl Knet {
         of_links?.into_iter().reduce(Downtime::overlap)
     }
 
-    /// Computes when knet marks one link of a node down and up again, for a network outage that has
-    /// just ended (`merge`). Returns `None` if the outage was too short to notice. `pings` are the
-    /// link's ping settings. `backoff_from` is when the link went down in an earlier outage, which
-    /// lengthens its ping timeout for some seconds.
+    /// Returns `None` if the outage was too short to notice.
     fn link_downtime(
         &self,
         node: Node,
@@ -471,8 +422,6 @@ impl Knet {
         }
     }
 
-    /// Notes that some link goes down or comes up at `time`, so that the cluster schedules an event
-    /// for then and does not count as idle before.
     fn change_at(&mut self, time: Duration) {
         if !self.is_instant {
             self.changes.push(time);
@@ -480,9 +429,8 @@ impl Knet {
         }
     }
 
-    /// Computes when knet on `node` marks a link down and up again because of an `outage`, given
-    /// the link's ping settings. Returns `None` if the outage is too short for the pings to time
-    /// out.
+    /// Computes when knet on `node` marks a link down and up again. Returns `None` if the outage is
+    /// too short for the pings to time out.
     pub(crate) fn downtime(&self, node: Node, pings: Pings, outage: Outage) -> Option<Downtime> {
         if self.is_instant {
             return Some(Downtime {
@@ -502,8 +450,7 @@ impl Knet {
         let last_pong = self
             .next_ping(node, pings, outage.lost_at)
             .saturating_sub(ticks(pings.interval));
-        // For some seconds after a link has gone down, knet multiplies the link's timeout by a
-        // factor that falls by one each second.
+        // The factor of the backoff falls by one each second.
         let timeout = |at: Duration| {
             let rest = outage.backoff_from.map_or(Duration::ZERO, |from| {
                 (from + KNET_BACKOFF).saturating_sub(at)
@@ -521,8 +468,8 @@ impl Knet {
     fn next_ping(&self, node: Node, pings: Pings, time: Duration) -> Duration {
         let interval = ticks(pings.interval);
         let known = self.pingers.get(&node).and_then(|pinger| pinger.pinged_at);
-        // `phase` is the time of any one ping, and the others are whole intervals away from it.
-        // Unless it is known, it is derived from the seed and the node's id, and so never changes.
+        // `phase` is the time of any one ping. Unless it is known, it is derived from the seed and
+        // the node's id, and so never changes.
         let phase = known
             .unwrap_or_else(|| Rng::new(self.seed ^ u64::from(node.id().0) << 32).below(interval));
         let wait = (phase.as_micros() as i128 - time.as_micros() as i128)
@@ -536,8 +483,7 @@ fn time_to_come_up(pings: Pings) -> Duration {
     ticks(pings.interval) * pings.pongs
 }
 
-/// Rounds a time up to a multiple of 200 ms, because knet examines its timers only at that
-/// interval.
+/// Rounds a time up to a whole number of ticks, and to at least one.
 fn ticks(time: Duration) -> Duration {
     TICK * (time.as_micros().div_ceil(TICK.as_micros()) as u32).max(1)
 }

@@ -12,7 +12,6 @@ fn lossy(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Returns the log's text for a message between the votequorum services of a ring.
 pub(crate) fn message(message: &Message) -> String {
     match message {
         Message::NodeInfo {
@@ -46,7 +45,6 @@ pub(crate) fn message(message: &Message) -> String {
     }
 }
 
-/// Returns the log's text for a client's request to votequorum.
 pub(crate) fn request(request: &Request) -> String {
     match request {
         Request::GetInfo { node } => format!("getinfo {node}"),
@@ -72,7 +70,6 @@ pub(crate) fn request(request: &Request) -> String {
     }
 }
 
-/// Returns the log's text for a reply of votequorum.
 pub(crate) fn reply(reply: &Reply) -> String {
     match reply {
         Reply::Status(status) | Reply::Info(Err(status)) | Reply::ExtraInfo(Err(status)) => {
@@ -129,7 +126,7 @@ pub fn notification(event: &Event<'_>) -> String {
 pub(crate) enum ParsedNotification {
     /// The node has entered the ring with this sequence number and these members.
     NodeList { seq: u64, members: Vec<u32> },
-    /// The node has decided on quorum. `nodes` contains the id and the state of each known node.
+    /// `nodes` contains the id and the state of each known node.
     Quorum {
         quorate: bool,
         nodes: Vec<(u32, u32)>,
@@ -145,8 +142,7 @@ pub(crate) fn ring_number(ring: &str) -> Option<u64> {
     u64::from_str_radix(ring.split_once('.')?.1, 16).ok()
 }
 
-/// Parses the text that [`notification`] writes for a notification of votequorum, such as
-/// `nodelist 1.10: 1 2 3`, `quorum 1: 2/1 3/2` or `expected 4`. Returns `None` for any other text.
+/// Parses the text that [`notification`] writes. Returns `None` for any other text.
 pub(crate) fn parse_notification(text: &str) -> Option<ParsedNotification> {
     if let Some(votes) = text.strip_prefix("expected ") {
         return votes.parse().ok().map(ParsedNotification::ExpectedVotes);

@@ -43,34 +43,25 @@ use crate::services::RunningConfig;
 struct Endpoint {
     state: DaemonState,
     partition: usize,
-    /// The number of the node's *island*. A scenario's `cut` operations drop the packets between
-    /// nodes on different islands, and none within an island.
     island: usize,
-    /// A number that is equal for the nodes between which packets pass, even if knet has not yet
-    /// marked their links up. Each such set of nodes is called a side.
     side: usize,
-    /// A number that is equal for the nodes that can form a ring together: packets pass between
-    /// them, and knet has marked their links up. Each such set of nodes is called a group.
     group: usize,
     config: Arc<ClusterConfig>,
-    /// Bit N is set if the node's configuration has link N.
+    /// The links in the node's configuration.
     links: u8,
-    /// Bit N is set if the operation `link_down` has taken the node's link N down.
+    /// The links that the operation `link_down` has taken down.
     cut_links: u8,
     /// The nodes to which this node has configured links.
     known: Arc<BTreeSet<NodeId>>,
 }
 
 impl Endpoint {
-    /// Returns a mask in which bit N is set if the node has link N, and the scenario has not taken
-    /// that link down.
     fn links_up(&self) -> u8 {
         self.links & !self.cut_links
     }
 
-    /// Returns whether two snapshots of one node agree in all that affects the status of its links:
-    /// the daemon's state, partitions and cuts, working links, and configuration. If so, the
-    /// network need not store the newer snapshot for its link statistics.
+    /// Returns whether two snapshots of one node agree in all that affects the status of its links.
+    /// If so, `history` need not store the newer snapshot.
     fn is_like(&self, other: &Endpoint) -> bool {
         let parts = |of: &Endpoint| {
             (
@@ -85,11 +76,8 @@ impl Endpoint {
         parts(self) == parts(other)
     }
 
-    /// Returns whether this node can send on knet link number `link` to the node `id`, whose
-    /// properties are `other`. The link is up only if this also holds in the other direction.
-    ///
-    /// This node must be running and not paused, have that link working, and know the other node
-    /// under the right address. No partition or cut may separate the two.
+    /// Returns whether this node can send on `link` to the node `id`, whose endpoint is `other`.
+    /// The link is up only if this also holds in the other direction.
     fn reaches(&self, id: NodeId, other: &Endpoint, link: usize) -> bool {
         (self.partition, self.island) == (other.partition, other.island)
             && has_link(self.links_up(), link)
@@ -107,14 +95,13 @@ struct Class {
     island: usize,
     known: Arc<BTreeSet<NodeId>>,
     config: Arc<ClusterConfig>,
-    /// The links that work on these nodes, as a mask in which bit N stands for link N.
+    /// The links that work on these nodes.
     links: u8,
     members: Vec<Node>,
 }
 
 impl Class {
-    /// Returns whether a node has the same network settings as the nodes of this class. A node
-    /// without a working link reaches nobody, so it fits no class and gets one of its own.
+    /// A node without a working link reaches nobody, so it fits no class and gets one of its own.
     fn fits(&self, node: &Endpoint) -> bool {
         let has_same_list = Arc::ptr_eq(&self.known, &node.known) || self.known == node.known;
         has_same_list
@@ -124,9 +111,7 @@ impl Class {
             && self.links != 0
     }
 
-    /// Returns whether packets pass between all nodes of this class, a set of nodes with equal
-    /// network settings, and all nodes of `other`. That requires a common working link, no cut
-    /// between them, and node lists that name each other.
+    /// Returns whether packets pass between all nodes of this class and all nodes of `other`.
     fn reaches(&self, other: &Class) -> bool {
         let knows = |one: &Class, other: &Class| {
             let mut members = other.members.iter();
@@ -143,22 +128,22 @@ impl Class {
     }
 }
 
-/// The simulated network: all nodes, and the groups within which they can exchange messages. A
-/// change affects the groups only at the next call of [`regroup`](Self::regroup).
+/// A change of the network affects the sides and groups only at the next call of
+/// [`regroup`](Self::regroup).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Network {
     nodes: BTreeMap<u32, Node>,
     endpoints: PerNode<Endpoint>,
-    /// For each node, every state that its daemon, configuration and connectivity have had, with
-    /// the time at which that state began. How often a link has gone up and down is computed from
-    /// this on request, because updating counters for every pair of nodes would take too long.
+    /// Every state that each node has had, with the time at which that state began. How often a
+    /// link has gone up and down is computed from this on request, because updating counters for
+    /// every pair of nodes would take too long.
     history: PerNode<Vec<(Duration, Endpoint)>>,
-    /// The number of the default network partition, which is the highest number in use. It contains
-    /// every node that the last call of [`partition`](Self::partition) did not name, and every node
-    /// added since.
+    /// The number of the default partition, which is the highest number in use. It contains every
+    /// node that the last call of [`partition`](Self::partition) did not name, and every node added
+    /// since.
     last_partition: usize,
-    /// The `cut` operations of the scenario that are in effect. Each is a pair of sets of nodes,
-    /// between which the network drops all packets.
+    /// The cuts that are in effect. Each is a pair of sets of nodes, between which the network
+    /// drops all packets.
     cuts: Vec<[BTreeSet<Node>; 2]>,
     /// Whether starting a node might create a *bridge*: a node with working links to two nodes that
     /// share no working link. The simulation does not model that.
@@ -207,26 +192,21 @@ impl Network {
         self.endpoints[node].state = state;
     }
 
-    /// Returns the number of a node's *group*, the set of nodes with which it exchanges messages at
-    /// present. Only the nodes of one group can form a ring.
     pub(crate) fn group(&self, node: Node) -> usize {
         self.endpoints[node].group
     }
 
-    /// Returns the number of a node's *side*, the set of nodes that its packets reach, even if knet
-    /// has not yet brought the links up.
     pub(crate) fn side(&self, node: Node) -> usize {
         self.endpoints[node].side
     }
 
-    /// Returns whether the set of connected nodes with the number `group` can exchange messages
-    /// with `node`. That is so if `node` belongs to that set, and is neither down nor paused.
+    /// Returns whether `node` belongs to `group`, and is neither down nor paused.
     pub(crate) fn reaches(&self, group: usize, node: Node) -> bool {
         self.group(node) == group && self.state(node).is_reachable()
     }
 
-    /// Splits the network into partitions between which no packets pass. `named` maps nodes to
-    /// partition numbers below `partitions`, and all other nodes form one more partition.
+    /// `named` maps nodes to partition numbers below `partitions`, and all other nodes form one
+    /// more partition.
     pub(crate) fn partition(&mut self, named: &BTreeMap<Node, usize>, partitions: usize) {
         self.last_partition = partitions;
         for node in self.nodes.values() {
@@ -234,10 +214,8 @@ impl Network {
         }
     }
 
-    /// Makes the network drop all packets between the nodes `from` and the nodes `to`.
-    ///
-    /// The simulation does not model a running node that still reaches two nodes which are cut off
-    /// from each other. If there would be such a node, nothing changes and it is the error.
+    /// Adds a cut. If a running node would still reach two nodes that are cut apart, nothing
+    /// changes and that node is the error.
     pub(crate) fn cut(&mut self, from: &[Node], to: &[Node]) -> Result<(), Node> {
         self.cuts
             .push([from, to].map(|end| end.iter().copied().collect()));
@@ -266,10 +244,8 @@ impl Network {
             .any(|cut| runs_from(cut, &one, &other) || runs_from(cut, &other, &one))
     }
 
-    /// Sorts all nodes into sets (islands) so that the operations `cut` drop packets between
-    /// different sets and never within one, and stores each node's set. That is impossible if one
-    /// of the `running` nodes still reaches two nodes that are cut apart. Then nothing changes, and
-    /// that node is the error.
+    /// Assigns each node its island. That is impossible if one of the `running` nodes still reaches
+    /// two nodes that are cut apart. Then nothing changes, and that node is the error.
     pub(crate) fn divide_into_islands(&mut self, running: &[Node]) -> Result<(), Node> {
         let mut islands: Vec<Vec<Node>> = Vec::new();
         // The running nodes are placed first, because only their conflicts are errors.
@@ -301,8 +277,6 @@ impl Network {
         Ok(())
     }
 
-    /// Returns whether a partition, a cut or failed links keep all packets from passing between two
-    /// nodes.
     pub(crate) fn are_cut_apart(&self, one: Node, other: Node) -> bool {
         let [first, second] = [one, other].map(|node| &self.endpoints[node]);
         let has_lost_links =
@@ -310,7 +284,6 @@ impl Network {
         first.partition != second.partition || self.has_cut(one, other) || has_lost_links
     }
 
-    /// Ends all partitions and cuts.
     pub(crate) fn heal(&mut self) {
         self.partition(&BTreeMap::new(), 0);
         self.qnetd_partition = None;
@@ -343,7 +316,6 @@ impl Network {
         self.nodes().filter(is_cut_off).collect()
     }
 
-    /// Takes one link of a node down or brings it up, and tells knet of the change.
     pub(crate) fn set_link(&mut self, node: Node, link: u8, up: bool, now: Duration) {
         let own = &self.endpoints[node];
         let is_running = own.state != DaemonState::Down;
@@ -378,9 +350,7 @@ impl Network {
         })
     }
 
-    /// Finds a node among `all` that has working links to two nodes which share no working link
-    /// with each other. The simulation does not model such a *bridge*. Returns `None` if there is
-    /// none.
+    /// Returns a node among `all` that is a bridge, if there is one.
     ///
     /// `change` lets the caller test a change of a link before making it. It consists of a node,
     /// the number of one of its links, and whether that link will be up.
@@ -404,8 +374,8 @@ impl Network {
             .map(|(_, node)| *node)
     }
 
-    /// Discards all but the latest network state of each node, to keep clones of the cluster small.
-    /// The counts of ups and downs in [`link_status`](Self::link_status) then start again.
+    /// Discards all but the latest state of each node, to keep clones of the cluster small. The
+    /// counts of ups and downs in [`link_status`](Self::link_status) then start again.
     pub(crate) fn forget_history(&mut self) {
         for node in self.nodes.values() {
             let history = &mut self.history[*node];
@@ -424,7 +394,6 @@ impl Network {
     ) -> (bool, u32, u32) {
         let [own, peer] = nodes;
         let start = self.started_at(own).unwrap_or(now);
-        // The times since that start at which either node's state has changed.
         let states = self.history[own].iter().chain(&self.history[peer]);
         let changes: BTreeSet<Duration> = states.map(|(at, _)| start.max(*at)).collect();
         let pings = self.endpoints[own].config.pings(link);
@@ -473,7 +442,6 @@ impl Network {
     /// Returns when a node's running corosync has started, or `None` if the node is down.
     fn started_at(&self, node: Node) -> Option<Duration> {
         let mut runs = self.history[node].rsplit(|(_, it)| it.state == DaemonState::Down);
-        // The first piece from the end is the latest run.
         runs.next()?.first().map(|(at, _)| *at)
     }
 
@@ -492,15 +460,13 @@ impl Network {
         })
     }
 
-    /// Recomputes between which nodes packets pass (the sides), and which nodes also have their
-    /// links up and so can form a ring (the groups). `config_of` returns the configuration that a
-    /// node runs with. Returns whether any running node has changed its group.
+    /// Recomputes the sides and the groups. `config_of` returns the configuration that a node runs
+    /// with. Returns whether any running node has changed its group.
     pub(crate) fn regroup<'a>(
         &mut self,
         now: Duration,
         config_of: impl Fn(Node) -> &'a RunningConfig,
     ) -> bool {
-        // Refresh each endpoint, and sort the running nodes of each partition into classes.
         let mut partitions: BTreeMap<usize, Vec<Class>> = BTreeMap::new();
         for &node in self.nodes.values() {
             let endpoint = &mut self.endpoints[node];
@@ -533,12 +499,9 @@ impl Network {
         self.assign_groups(now, first_unused)
     }
 
-    /// Works out which running nodes can exchange packets, and gives each such set a number, which
-    /// is stored as its nodes' `side`. Returns the first unused number.
-    ///
-    /// `partitions` has each network partition's running nodes, bundled by equal network settings.
-    /// One partition can contain several sets, because cuts, failed links and differing node lists
-    /// separate nodes too.
+    /// Assigns each running node its side, and returns the first unused number. One partition can
+    /// contain several sides, because cuts, failed links and differing node lists separate nodes
+    /// too.
     fn assign_sides(&mut self, partitions: BTreeMap<usize, Vec<Class>>) -> usize {
         let mut unused = self.last_partition + 1;
         for (partition, classes) in partitions {
@@ -564,12 +527,10 @@ impl Network {
         unused
     }
 
-    /// Works out which running nodes can form a ring together, and gives each such set a number,
-    /// which is stored as its nodes' `group`. Returns whether any node's number has changed.
+    /// Assigns each running node its group, and returns whether any node's group has changed.
     ///
-    /// Nodes need more than passing packets for that: knet must also have marked their links up.
     /// Nodes that still wait for their links get new numbers, starting at `first`. Any other node
-    /// gets its `side`, the number of the set of nodes that its packets reach.
+    /// gets the number of its side.
     fn assign_groups(&mut self, now: Duration, first: usize) -> bool {
         let mut facts = BTreeMap::new();
         for node in self.running() {
@@ -602,7 +563,6 @@ impl Network {
     }
 }
 
-/// Returns whether the set `links`, in which bit N stands for link N, contains `link`.
 fn has_link(links: u8, link: usize) -> bool {
     links & (1 << link) != 0
 }

@@ -12,7 +12,6 @@ use quorate_engine::NodeId;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Node {
     id: u32,
-    /// The node's position in every [`PerNode`] table.
     index: usize,
 }
 
@@ -28,7 +27,6 @@ impl Node {
 pub(crate) struct PerNode<T>(Vec<T>);
 
 impl<T> PerNode<T> {
-    /// Appends the value of a new node, and returns the node's handle.
     pub(crate) fn add(&mut self, id: NodeId, value: T) -> Node {
         let index = self.0.len();
         self.0.push(value);
@@ -60,7 +58,6 @@ impl<T> IndexMut<Node> for PerNode<T> {
     }
 }
 
-/// Converts plain node numbers into [`NodeId`]s.
 pub(crate) fn ids<'a>(nodes: impl IntoIterator<Item = &'a u32>) -> Vec<NodeId> {
     nodes.into_iter().copied().map(NodeId).collect()
 }

@@ -24,18 +24,15 @@ use crate::node::Node;
 use crate::services::Progress;
 use crate::services::cpg::CpgReply;
 
-/// The tasks that a simulated cluster cannot do itself, queued until its caller fetches them:
-/// serving new nodes, starting or signalling programs, and changing a node's disk or clock. It also
-/// tracks the wake-ups that the caller has scheduled in virtual time.
+/// The tasks that wait for the cluster's owner, and the wake-ups that the owner has scheduled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pending {
     pub(super) new_nodes: Vec<NodeId>,
     pub(super) program_actions: Vec<(Target, ProgramAction)>,
     pub(super) machine_operations: Vec<Operation>,
-    /// How many of the wake-ups that the caller has scheduled with `wake_at` ([`Event::Wakeup`])
-    /// are still to come. The cluster does not count as idle until this is 0.
+    /// How many [`Event::Wakeup`] events are still to come.
     pub(super) wakeups: usize,
-    /// Whether an [`Event::Tick`] is scheduled, the empty event for the caller's periodic work.
+    /// Whether an [`Event::Tick`] is scheduled.
     pub(super) has_tick: bool,
 }
 
@@ -63,7 +60,7 @@ impl Cluster {
         }))
     }
 
-    /// Closes the connection of a client of votequorum or cpg, if it is open.
+    /// Closes a client's connection, if it is open.
     pub fn disconnect(&mut self, client: ClientId) {
         if let Some(node) = self.services.node_of(client) {
             self.on(node, |corosync| corosync.disconnect(client));
@@ -85,7 +82,6 @@ impl Cluster {
             request: log_text::request(&request),
         };
         self.events.record(node, event);
-        // A program's registration of a quorum device waits until the simulated devices have gone.
         let is_held = self.with_devices(|devices, cx| devices.hold_back(client, &request, cx));
         if !is_held {
             self.on(node, |corosync| {
@@ -97,7 +93,7 @@ impl Cluster {
     }
 
     /// Passes a client's request to cpg, and returns the reply at once. A message that the request
-    /// multicasts is delivered later, when the ring's token reaches the client's node.
+    /// multicasts is delivered later, when the token reaches the client's node.
     ///
     /// # Errors
     ///
@@ -133,8 +129,6 @@ impl Cluster {
         Ok(())
     }
 
-    /// Removes and returns the replies, events and changes of state that the nodes have produced
-    /// since the last call.
     pub fn take_outputs(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.services.outbox.to_clients)
     }
@@ -145,15 +139,13 @@ impl Cluster {
         std::mem::take(&mut self.pending.new_nodes)
     }
 
-    /// Removes and returns the actions on programs that operations have requested, such as a start
-    /// or a signal. The model has no programs, so the caller must carry these actions out.
+    /// Removes and returns the actions on programs that operations have requested.
     pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
         std::mem::take(&mut self.pending.program_actions)
     }
 
-    /// Removes and returns the queued operations that affect a node's machine and not only its
-    /// corosync: power-offs, lost writes, disk errors and clock steps. The model has no disks or
-    /// wall clocks, so the caller must carry them out.
+    /// Removes and returns the operations that affect a node's machine and not only its corosync:
+    /// power-offs, lost writes, disk errors and clock steps.
     pub(crate) fn take_machine_operations(&mut self) -> Vec<Operation> {
         std::mem::take(&mut self.pending.machine_operations)
     }
@@ -162,7 +154,6 @@ impl Cluster {
         self.pending.machine_operations.push(operation);
     }
 
-    /// Adds a warning about a node to the cluster's log.
     pub fn warn(&mut self, node: NodeId, text: String) {
         let level = "warning".into();
         self.record_on(node, LogEvent::Log { level, text });
@@ -172,8 +163,8 @@ impl Cluster {
         self.pending.program_actions.push((target, action));
     }
 
-    /// Returns how many of votequorum's messages a node has queued but not yet sent to its ring, or
-    /// 0 if the node is unknown.
+    /// Returns how many of votequorum's messages wait for the token on a node, or 0 if the node is
+    /// unknown.
     #[must_use]
     pub fn backlog(&self, node: NodeId) -> usize {
         self.known(node)
@@ -188,7 +179,7 @@ impl Cluster {
             .is_ok_and(|node| self.delivery.is_flow_controlled(node, self.now()))
     }
 
-    /// Returns whether a node's queue of outgoing multicasts is full, or pretends to be after
+    /// Returns whether a node's send queue is full, or pretends to be after
     /// [`flow_control`](Self::flow_control). votequorum refuses requests while it is.
     ///
     /// cpg also refuses them while a new ring synchronizes; see
@@ -215,17 +206,15 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns how many deliveries, rings and other events a node has seen so far. All counts are 0
-    /// for an unknown node.
+    /// All counts are 0 for an unknown node.
     #[must_use]
     pub fn progress(&self, node: NodeId) -> Progress {
         let progress = self.known(node).map(|node| self.services.progress(node));
         progress.unwrap_or_default()
     }
 
-    /// Counts an event in a program on `node`, so that a scenario's step can wait for it with
-    /// `on_event`. Either the program begins to sync a file to disk (`Fsync`), or Quorate's thread
-    /// scheduler begins to delay one of its threads on purpose (`Stall`).
+    /// Counts an `Fsync` or a `Stall` that begins in a program on `node`, so that a step can wait
+    /// for it with `on_event`.
     ///
     /// # Panics
     ///
@@ -249,27 +238,24 @@ impl Cluster {
         Ok(self.on(self.running(node)?, |corosync| corosync.start_timer(after)))
     }
 
-    /// Cancels the timer for which [`start_timer`](Self::start_timer) returned `number`. Does
-    /// nothing if that timer is not running.
+    /// Cancels the timer for which [`start_timer`](Self::start_timer) returned `number`, if that
+    /// timer is still running.
     pub fn cancel_timer(&mut self, node: NodeId, number: u64) {
         if let Ok(node) = self.known(node) {
             self.on(node, |corosync| corosync.cancel_timer(number));
         }
     }
 
-    /// Returns whether any injected fault has affected a program's call so far.
     #[must_use]
     pub fn has_fault_applied(&self) -> bool {
         !self.faults.used.is_empty()
     }
 
-    /// Replaces the faults that `quorate-daemon` injects into the calls of programs.
     pub fn set_faults(&mut self, faults: Vec<Fault>) {
         self.faults = Faults::new(faults, self.seed);
     }
 
-    /// Activates or deactivates all injected faults with this name, and logs that. A fault affects
-    /// programs' calls only while it is active (`on`), and counts them from its activation.
+    /// Switches all faults with this name on or off, and restarts their counts of calls.
     pub fn switch_fault(&mut self, name: &str, on: bool) {
         let action = if on { "switched on" } else { "switched off" };
         let text = format!("{name}: {action}");
@@ -290,14 +276,11 @@ impl Cluster {
     /// Unlike [`wake_at`](Self::wake_at), this does not keep the cluster from being idle, so it
     /// suits periodic work such as updating statistics.
     pub fn tick_at(&mut self, at: Duration) {
-        // Mark a tick as pending, and schedule it only if none was before.
         if !std::mem::replace(&mut self.pending.has_tick, true) {
             self.events.schedule_at(at, Event::Tick);
         }
     }
 
-    /// Adds an event of a node to the cluster's log, at the present virtual time. The caller logs
-    /// what happens on programs' connections in this way.
     pub fn record_on(&mut self, node: NodeId, event: LogEvent) {
         self.events.record(self.network.node(node), event);
     }
@@ -314,9 +297,8 @@ impl Cluster {
         self.events.new_number()
     }
 
-    /// Returns the section `node`, with name and addresses, that describes a node in the
-    /// configuration that this node runs with. Returns `None` if the node is unknown or not in that
-    /// node list.
+    /// Returns a node's own section `node` in the configuration that it runs with, or `None` if the
+    /// node is unknown or not in that node list.
     pub fn own_entry(&self, node: NodeId) -> Option<&NodeConfig> {
         self.services.config(self.network.node(node)?).entry()
     }
@@ -328,8 +310,7 @@ impl Cluster {
         self.network.nodes().map(Node::id)
     }
 
-    /// Returns the totem statistics of a node since its corosync started. All counts are 0 for an
-    /// unknown node.
+    /// All counts are 0 for an unknown node.
     pub fn counters(&self, node: NodeId) -> Counters {
         let Ok(node) = self.known(node) else {
             return Counters::default();

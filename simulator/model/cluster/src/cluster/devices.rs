@@ -6,8 +6,7 @@ use quorate_engine::NodeId;
 use super::{Cluster, DeviceAction, OperationError};
 
 impl Cluster {
-    /// Applies an action to the simulated quorum device of a node: for example, starts or stops the
-    /// device, or changes its vote.
+    /// Applies an action to the quorum device of a node.
     ///
     /// # Errors
     ///
@@ -21,8 +20,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Starts a simulated `corosync-qnetd` outside the cluster, if the configuration has a usable
-    /// quorum device of model `net`. Must be called before any node starts.
+    /// Starts a simulated `corosync-qnetd` if the configuration has a usable quorum device of model
+    /// `net`. Must be called before any node starts.
     ///
     /// Each node then runs a simulated `corosync-qdevice`, which starts with the node and follows
     /// that server. These devices end when a program registers a quorum device of its own.
@@ -41,9 +40,8 @@ impl Cluster {
         self.devices.has_qnetd()
     }
 
-    /// Returns whether the simulated `corosync-qnetd` and the nodes' quorum devices still have to
-    /// be started. That is so if corosync.conf had no quorum device at first, and a reload has
-    /// added one.
+    /// Returns whether a reload has added a quorum device, and `corosync-qnetd` and the nodes'
+    /// devices still have to be started.
     pub(crate) fn lacks_devices(&self) -> bool {
         self.devices.awaits_configuration
             && self.config().keys().get("quorum.device.model").is_some()
@@ -62,9 +60,8 @@ impl Cluster {
         self.with_devices(|devices, cx| devices.set_qnetd_running(reachable, cx));
     }
 
-    /// Sets whether the test commands (heuristics) of a node's quorum device pass, which they do at
-    /// first. When `corosync-qnetd` chooses the partition that gets the vote, it prefers one in
-    /// which more nodes pass. The node may be down.
+    /// Sets whether the heuristics of a node's quorum device pass, which they do at first. The node
+    /// may be down.
     ///
     /// # Errors
     ///

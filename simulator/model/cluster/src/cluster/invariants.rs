@@ -1,8 +1,8 @@
-//! Checks the properties that a healthy cluster always has, after every event and every operation.
+//! Checks the invariants of a cluster after every event and every operation.
 //!
-//! [`ViolationKind`] lists the invariants. Nodes may disagree for a moment while a ring forms or a
-//! message is under way. So quorum is examined only on rings that have synchronized, and agreement
-//! only on rings that have also delivered all their messages.
+//! [`ViolationKind`] lists them. Nodes may disagree for a moment while a ring forms or a message is
+//! under way. So quorum is examined only on rings that have synchronized, and agreement only on
+//! rings that have also delivered all their messages.
 
 use std::collections::BTreeSet;
 
@@ -19,23 +19,21 @@ use crate::node::Node;
 use crate::qdevice::Devices;
 use crate::services::Services;
 
-/// A report that a simulated cluster has violated an invariant. The same configuration, operations
-/// and seed reproduce the violation at the same time.
+/// A violation of an invariant. The same configuration, operations and seed reproduce it at the
+/// same time.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("at {at:?}, seed {seed}: {kind}")]
 pub struct Violation {
     /// The virtual time at which the violation began.
     pub at: Duration,
-    /// The cluster's seed.
     pub seed: u64,
-    /// The invariant that was violated, with the details.
     pub kind: ViolationKind,
-    /// Whether this violation is a temporary one, in which two partitions were quorate at once only
-    /// because one still counted a quorum device's outdated vote. Such a vote expires by itself.
+    /// Whether this is an *overlap*: two partitions were quorate at once only because one still
+    /// counted a quorum device's outdated vote. Such a vote expires by itself.
     pub is_device_overlap: bool,
 }
 
-/// The invariants of a cluster. Each variant states one invariant, and describes a violation of it.
+/// Each variant states one invariant, and describes a violation of it.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ViolationKind {
     /// At most one partition is quorate once membership changes are complete. Otherwise two parts
@@ -57,19 +55,18 @@ pub enum ViolationKind {
     #[error("nodes {} and {} of ring {ring} do not agree on {what}", .nodes.0, .nodes.1)]
     Disagreement {
         ring: RingId,
-        /// Two members that disagree.
         nodes: (NodeId, NodeId),
-        /// What the members disagree on: `ring`, `quorate` or `expected votes`.
+        /// One of `ring`, `quorate` and `expected votes`.
         what: &'static str,
     },
     /// The nodes receive rings and cpg's messages in a consistent order, as corosync's guarantee of
-    /// extended virtual synchrony requires. The field says which of its rules was broken. No
-    /// configuration allows that, so a violation is a defect of the simulation.
+    /// extended virtual synchrony requires. This holds in every configuration, so a violation is a
+    /// defect of the simulation.
     #[error("extended virtual synchrony: {0}")]
     Synchrony(crate::synchrony::Error),
 }
 
-/// Formats rings with their members for a message, as in `1.9 {1 2}, 3.9 {3}`.
+/// Formats rings as in `1.9 {1 2}, 3.9 {3}`.
 fn rings(rings: &[(RingId, Vec<NodeId>)]) -> String {
     let texts = rings.iter().map(|(ring, members)| {
         let ids: Vec<_> = members.iter().map(|node| node.0).collect();
@@ -78,7 +75,6 @@ fn rings(rings: &[(RingId, Vec<NodeId>)]) -> String {
     Vec::from_iter(texts).join(", ")
 }
 
-/// Checks a cluster's invariants, and collects the violations.
 #[derive(Clone, Debug)]
 pub(super) struct Invariants {
     seed: u64,
@@ -88,10 +84,8 @@ pub(super) struct Invariants {
     /// Whether the members of a ring must agree on quorum and expected votes. Some options, and any
     /// change of votes at runtime, allow them to differ.
     must_agree: bool,
-    /// Whether the configuration sets `wait_for_all`.
     waits_for_all: bool,
-    /// The keys of the rings in an ongoing violation of the rule that at most one ring is quorate.
-    /// They keep that violation from being reported again. Empty while the rule holds.
+    /// The rings of an ongoing `TwoQuorate` violation, so that it is not reported again.
     two_quorate: BTreeSet<RingKey>,
     /// The rings whose disagreement has been reported, so that it is not reported again.
     disagreeing: BTreeSet<RingKey>,
@@ -127,8 +121,8 @@ impl Invariants {
         }
     }
 
-    /// Makes the next call of [`Self::check`] verify the cluster's invariants. Call it after the
-    /// cluster has changed, because the check is skipped otherwise.
+    /// Must be called after the cluster has changed, because [`Self::check`] does nothing
+    /// otherwise.
     pub(super) fn changed(&mut self) {
         self.is_check_due = true;
     }
@@ -141,9 +135,7 @@ impl Invariants {
         self.must_agree = false;
     }
 
-    /// Turns off the check that a ring's members agree on quorum and expected votes, if a client's
-    /// `request` sets votes or registers a quorum device. The members may legitimately differ
-    /// afterwards.
+    /// Suspends the check of agreement if a client's `request` may make the members differ.
     pub(super) fn request(&mut self, request: &Request) {
         match request {
             Request::SetExpected { .. }
@@ -153,8 +145,6 @@ impl Invariants {
         }
     }
 
-    /// Reports a violation for each member of a new ring that had already stored the ring's
-    /// sequence number, or a higher one, on its disk.
     pub(super) fn check_sequence(&mut self, new: &NewRing, events: &mut EventQueue) {
         for (member, old) in new.ring.members.iter().zip(&new.before) {
             let (node, before, after) = (member.id(), old.stored_seq, new.ring.id.seq);
@@ -169,9 +159,6 @@ impl Invariants {
         }
     }
 
-    /// Checks, if the cluster has changed since the last check, that at most one ring is quorate,
-    /// and that the members of each ring agree on its id, quorum and expected votes. Rings that are
-    /// still synchronizing are skipped, and so is agreement while a ring has messages to deliver.
     pub(super) fn check(
         &mut self,
         membership: &Membership,
@@ -200,8 +187,8 @@ impl Invariants {
             !(devices.has_qnetd() && is_passing)
         };
         if quorate.len() > 1 {
-            // The violation is an *overlap* while at most one of the rings will stay quorate. Once
-            // it has been found to last, `&=` keeps it marked so.
+            // The violation is an overlap while at most one of the rings will stay quorate. Once it
+            // has been found to last, `&=` keeps it marked so.
             let is_overlap = quorate.iter().filter(is_lasting).count() < 2;
             if let Some(violation) = self.last_exclusion() {
                 violation.is_device_overlap &= is_overlap;
@@ -214,11 +201,8 @@ impl Invariants {
         }
     }
 
-    /// Logs that an invariant was violated, and adds that to the list of violations.
-    ///
-    /// A violation by two quorate partitions starts out with `is_device_overlap` set, which blames
-    /// a quorum device's outdated vote. [`Self::check`] clears that flag if both partitions will
-    /// stay quorate.
+    /// A `TwoQuorate` violation starts out as an overlap. [`Self::check`] clears that flag if both
+    /// partitions will stay quorate.
     pub(super) fn violated(&mut self, kind: ViolationKind, events: &mut EventQueue) {
         let text = kind.to_string();
         events.record(None, LogEvent::Violation { text });
@@ -231,17 +215,14 @@ impl Invariants {
         });
     }
 
-    /// Returns the most recent report that several partitions were quorate at once (`TwoQuorate`),
-    /// so that the caller can update it while that situation lasts.
     fn last_exclusion(&mut self) -> Option<&mut Violation> {
         self.violations
             .iter_mut()
             .rfind(|it| matches!(it.kind, ViolationKind::TwoQuorate(_)))
     }
 
-    /// Checks that at most one ring is quorate, and otherwise reports a violation. `quorate` lists
-    /// the quorate rings. While the violation lasts, it is not reported again, and further quorate
-    /// rings are added to the existing report.
+    /// Reports a violation if more than one ring is `quorate`. While the violation lasts, it is not
+    /// reported again, and further quorate rings are added to the existing report.
     fn check_exclusion(&mut self, quorate: &[&Ring], events: &mut EventQueue) {
         if quorate.len() < 2 {
             return self.two_quorate.clear();
@@ -253,7 +234,6 @@ impl Invariants {
         }
         let rings = quorate.iter().map(|ring| (ring.id, ring.member_ids()));
         let kind = ViolationKind::TwoQuorate(rings.collect());
-        // Remember the quorate rings. If some were remembered before, their violation still lasts.
         let continues = !std::mem::replace(&mut self.two_quorate, keys).is_empty();
         match self.last_exclusion() {
             // Partitions complete their membership changes microseconds apart, so a further quorate
@@ -267,8 +247,6 @@ impl Invariants {
         }
     }
 
-    /// Reports a violation, once for each ring, if two members differ in the ring's id, in quorum
-    /// or in expected votes.
     fn check_agreement(&mut self, ring: &Ring, services: &Services, events: &mut EventQueue) {
         if self.disagreeing.contains(&ring.key) {
             return;

@@ -14,71 +14,58 @@ use super::Cluster;
 use crate::node::Node;
 use crate::services::Exit;
 
-/// The reason why an operation on a simulated cluster has failed. A failed operation changes
-/// nothing, unless its documentation says otherwise.
+/// A failed operation changes nothing, unless its documentation says otherwise.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum OperationError {
-    /// The configuration has no such node.
     #[error("node {0} is not in the node list")]
     UnknownNode(NodeId),
     /// The node's state does not permit the operation.
     #[error("node {0} is {1}")]
     State(NodeId, DaemonState),
     /// An argument of the operation is unusable, such as a cmap value of the wrong type or a
-    /// corosync.conf that has not been loaded. The caller should have checked that. The text says
-    /// what is wrong.
+    /// corosync.conf that has not been loaded. The caller should have checked that.
     #[error("{0}")]
     Invalid(String),
-    /// The operation names a link that the node does not have.
     #[error("node {node} has no link {link}")]
     NoLink { node: NodeId, link: u8 },
-    /// A partition lists this node in two of its groups.
     #[error("node {0} is in two groups")]
     InTwoGroups(NodeId),
-    /// The client with this id is not connected.
     #[error("connection {0} is closed")]
     UnknownClient(u64),
     /// corosync refuses to start with the node's configuration.
     #[error("node {node} does not start: {error}")]
     Refused { node: NodeId, error: ConfigError },
-    /// Clients of cmap may not change this key.
     #[error("{0}: this key is read-only")]
     ReadOnlyKey(String),
     /// The name of a cmap key is invalid.
     #[error("{0}")]
     KeyName(String),
-    /// The operation needs a simulated quorum device, and none runs on this node.
     #[error("no quorum device runs on node {0}")]
     NoDevice(NodeId),
-    /// The operation needs a simulated `corosync-qnetd`, and the cluster has none.
     #[error(
         "no corosync-qnetd is simulated: a qdevice step or a program has replaced it, or corosync-qdevice refuses the configuration"
     )]
     NoQnetd,
-    /// The model does not cover the described situation, so only real daemons can show what
-    /// happens.
+    /// The model does not cover the situation that the text describes.
     #[error("the simulation does not model {0}; use --real")]
     NotSimulated(String),
 }
 
 impl Cluster {
-    /// Returns the handle of a node in any state. Fails if the cluster has no such node.
     pub(super) fn known(&self, id: NodeId) -> Result<Node, OperationError> {
         self.network.node(id).ok_or(OperationError::UnknownNode(id))
     }
 
-    /// Returns the handle of a node whose corosync runs, even if it is paused. Fails for other
-    /// nodes.
+    /// Returns the handle of a node whose corosync runs, even if it is paused.
     pub(super) fn running(&self, id: NodeId) -> Result<Node, OperationError> {
         self.in_state(id, &[Up, Leaving, Paused])
     }
 
-    /// Returns the handle of a node whose corosync runs and is not paused. Fails for other nodes.
+    /// Returns the handle of a node whose corosync runs and is not paused.
     pub(super) fn active(&self, id: NodeId) -> Result<Node, OperationError> {
         self.in_state(id, &[Up, Leaving])
     }
 
-    /// Returns the handle of a node. Fails if the node is unknown, or in none of these `states`.
     pub(crate) fn in_state(
         &self,
         id: NodeId,
@@ -97,7 +84,8 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// If the node is unknown or up, or its configuration is invalid.
+    /// If the node is unknown or not down, if its configuration is invalid, or if it would bridge a
+    /// cut or failed links.
     pub fn up(&mut self, node: NodeId) -> Result<(), OperationError> {
         let known = self.in_state(node, &[Down])?;
         if !self.services.file().ids.contains(&node) {
@@ -124,9 +112,9 @@ impl Cluster {
         Ok(())
     }
 
-    /// Places a starting node in the network, taking into account the scenario's `cut` operations
-    /// and failed links. Fails if some running node would then reach two nodes that cannot reach
-    /// each other, because the simulation does not model that.
+    /// Places a starting node on an island. Fails if cuts or failed links would then let some
+    /// running node reach two nodes that cannot reach each other, because the simulation does not
+    /// model that.
     fn connect_to_network(&mut self, node: Node) -> Result<(), OperationError> {
         if !self.network.has_cuts() && !self.network.has_stopped_bridge {
             return Ok(());
@@ -145,13 +133,11 @@ impl Cluster {
 
     /// Chooses the members of a restarted node's first ring. That is normally the node alone.
     ///
-    /// With the transport udpu and random timing (`set_ring_races`), the node sometimes joins all
-    /// nodes that it reaches at once, because they answer its join message in time. knet's links
-    /// come up too late for that.
+    /// With the transport udpu and ring races, the node sometimes joins all nodes that it reaches
+    /// at once, because they answer its join message in time. knet's links come up too late for
+    /// that.
     fn gather_after_restart(&mut self, node: Node) -> Vec<Node> {
-        /// The percentage of restarts in which a node with the transport udpu joins the others'
-        /// ring directly, without first forming a ring alone. Measured on corosync 3.1.7: 3 of 10
-        /// restarts.
+        /// Measured on corosync 3.1.7: 3 of 10 restarts.
         const DIRECT_JOIN_PERCENT: usize = 30;
 
         if !self.events.has_ring_races || self.config().transport() == Transport::Knet {
@@ -211,7 +197,7 @@ impl Cluster {
         self.up(node)
     }
 
-    /// Kills a node's corosync and the programs on the node. The caller kills the programs; see
+    /// Kills a node's corosync and the programs on the node. The owner kills the programs; see
     /// [`take_program_actions`](Self::take_program_actions).
     ///
     /// # Errors
@@ -229,7 +215,7 @@ impl Cluster {
         }
     }
 
-    /// Starts corosync on a node, and asks the caller to start the node's programs; see
+    /// Starts corosync on a node, and asks the owner to start the node's programs; see
     /// [`take_program_actions`](Self::take_program_actions).
     ///
     /// # Errors
@@ -246,7 +232,7 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// If the node is unknown, down or paused.
+    /// If the node is unknown, down, stopping or paused.
     pub fn leave(&mut self, node: NodeId) -> Result<(), OperationError> {
         let node = self.in_state(node, &[Up])?;
         self.network.set_state(node, Leaving);
@@ -359,8 +345,6 @@ impl Cluster {
         self.repartitioned(LogEvent::Healed);
     }
 
-    /// Logs `event`, a new partition, cut or heal, and then updates which quorum devices reach
-    /// their server and which rings break or form.
     fn repartitioned(&mut self, event: LogEvent) {
         self.events.record(None, event);
         self.membership.cancel_next_rings();
@@ -369,11 +353,8 @@ impl Cluster {
         self.network_changed();
     }
 
-    /// Takes one link of a node down or brings it up, like [`Self::set_link`], after checking that
-    /// the simulation can model the result.
-    ///
-    /// Fails if a running node would have working links to two nodes that share no working link.
-    /// Real corosync may then form one ring after another.
+    /// Like [`Self::set_link`], but fails if a running node would have working links to two nodes
+    /// that share no working link. Real corosync may then form one ring after another.
     pub(crate) fn change_link(
         &mut self,
         Link { node, link }: Link,
@@ -399,7 +380,6 @@ impl Cluster {
     pub fn set_link(&mut self, node: NodeId, link: u8, up: bool) -> Result<(), OperationError> {
         let known = self.known(node)?;
         let links = self.services.config(known).links();
-        // Test the link's bit in the mask. A number beyond the mask counts as a missing link.
         if links.checked_shr(link.into()).unwrap_or(0) & 1 == 0 {
             return Err(OperationError::NoLink { node, link });
         }
@@ -422,8 +402,7 @@ impl Cluster {
         nodes.is_some_and(|(one, other)| one != other && self.network.are_cut_apart(one, other))
     }
 
-    /// Returns the nodes, including those that are down, divided into the sets between which
-    /// packets pass.
+    /// Returns the sides of the network, including the nodes that are down.
     #[must_use]
     pub fn groups(&self) -> Vec<Vec<NodeId>> {
         let mut groups: BTreeMap<usize, Vec<NodeId>> = BTreeMap::new();
@@ -437,14 +416,10 @@ impl Cluster {
     }
 }
 
-/// Returns the error for an incomplete network cut, in which `node` would still reach two nodes
-/// that are cut off from each other. The simulation does not model that.
 fn bridged_cut(node: Node) -> OperationError {
     OperationError::NotSimulated(format!("a cut whose sides both reach node {}", node.id()))
 }
 
-/// Returns the error for link failures after which `node` would still reach two nodes that share no
-/// working link. The simulation does not model that.
 fn bridged_links(node: Node) -> OperationError {
     OperationError::NotSimulated(format!(
         "two nodes without a common link that both reach node {}",

@@ -39,8 +39,7 @@ impl Cluster {
         self.request_once(at, Request::SetExpected { expected_votes })
     }
 
-    /// Connects to votequorum on `node`, sends one request and disconnects, as
-    /// `corosync-quorumtool` does. Returns votequorum's result.
+    /// Sends one request on a connection of its own, as `corosync-quorumtool` does.
     fn request_once(&mut self, node: NodeId, request: Request) -> Result<CsError, OperationError> {
         self.active(node)?;
         let client = self.connect(node)?;
@@ -229,13 +228,12 @@ impl Cluster {
     }
 }
 
-/// The operations that the cfg service in `quorate-daemon` needs from the layers below it: the
-/// status of links, commands that travel over the ring, and timers.
+/// The operations that the cfg service in `quorate-daemon` needs from the layers below it.
 ///
-/// [`Cluster`] implements this trait. The `send_` methods send nothing if the node `at` is unknown,
-/// down or paused.
+/// The `send_` methods send nothing if the node `at` is unknown, down or paused.
 pub trait Totem {
-    /// Returns the configuration that a node runs with, or that on the disks if the node is down.
+    /// Returns the configuration that a node runs with, or the configuration on the disks if the
+    /// node is down.
     fn running_config(&self, node: NodeId) -> &ClusterConfig;
     /// Returns the status of a link from the node `one` to the node `other`: whether the link is
     /// up, how often it has gone down, and how often it has come up since `one` started.
@@ -254,8 +252,7 @@ pub trait Totem {
     /// Starts a timer on a node, and returns the number that [`OutputKind::TimerExpired`] will
     /// carry. Returns `None` if the node is unknown or down.
     fn start_timer(&mut self, node: NodeId, after: Duration) -> Option<u64>;
-    /// Cancels the timer for which [`start_timer`](Self::start_timer) returned `number`, if that
-    /// timer is still running.
+    /// Does nothing if the timer is no longer running.
     fn cancel_timer(&mut self, node: NodeId, number: u64);
 }
 

@@ -42,23 +42,19 @@ use super::{Delivery, DeliveryContext, slow_round};
 use crate::membership::{Ring, RingKey};
 use crate::node::Node;
 
-/// Where the token is when a ring loses contact with a member, and how long the token survives. It
-/// still moves from member to member and lets them send, until the next member is unreachable.
+/// The token of a broken ring. It still moves from member to member and lets them send, until the
+/// next member is unreachable.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LastToken {
     /// The member that had the token when the ring broke.
     holder: Node,
-    /// The virtual time at which a broken ring's token, the permission to send, counts as lost.
-    /// From then on no member can send on that ring.
+    /// The time at which the token counts as lost.
     until: Duration,
 }
 
 impl LastToken {
-    /// Chooses at random which member has the token when a ring loses contact with a member, and
-    /// how long the token survives.
-    ///
-    /// In half of the cases the ring was idle, and its representative (the lowest member) holds the
-    /// token until a member asks for it. Otherwise the token is at a random member.
+    /// In half of the cases the ring was idle, and its representative holds the token until a
+    /// member asks for it. Otherwise the token is at a random member.
     pub(super) fn new(ring: &Ring, rng: &mut Rng, cx: &DeliveryContext<'_>) -> Self {
         let timing = cx.services.timing(ring.members[0]);
         let (holder, limit) = if rng.one_in(2) {
@@ -70,18 +66,15 @@ impl LastToken {
         LastToken { holder, until }
     }
 
-    /// Returns whether members can still send at `now` on a ring that has lost contact with a
-    /// member. They can until its token, the permission to send, counts as lost.
     pub(super) fn exists(self, now: Duration) -> bool {
         now < self.until
     }
 }
 
-/// Returns the members that get one more turn to send on a broken ring, in the order in which the
-/// token visits them.
+/// Returns the members that the last token still visits, in that order.
 ///
 /// The token starts at `holder`, or at the next member if `holder` is not in the ring. It stops
-/// before the first member outside `side`, a set of members that still reach each other.
+/// before the first member outside `side`.
 fn path(ring: &Ring, side: &[Node], holder: Node) -> Vec<Node> {
     let start = ring.members.partition_point(|&member| member < holder);
     let (before, after) = ring.members.split_at(start);
@@ -92,12 +85,9 @@ fn path(ring: &Ring, side: &[Node], holder: Node) -> Vec<Node> {
 }
 
 impl Delivery {
-    /// Delivers the last messages of a ring that has lost contact with some members, when its
-    /// [`Event::Rotate`](super::Event::Rotate) is due. Each set of members that still reach each
-    /// other (a side) may get different messages, as on a real cluster.
-    ///
-    /// If the last round's messages are due (`is_arriving`), each side receives all, some or none
-    /// of those that it lacks. Then the side that has the last token sends once more.
+    /// Runs steps 1 and 2 of the module's example when a stalled ring's
+    /// [`Event::Rotate`](super::Event::Rotate) is due. `is_arriving` says whether the last round's
+    /// messages are due.
     pub(super) fn rotate_broken(
         &mut self,
         ring: &Ring,
@@ -131,12 +121,12 @@ impl Delivery {
         }
     }
 
-    /// Sends and delivers the queued messages of some members one last time, before a reload of
-    /// corosync.conf breaks their ring by removing a member. `from` has requested that reload.
+    /// Lets some members send one last time, before a reload breaks their ring by removing a
+    /// member. `from` has requested that reload.
     ///
-    /// corosync passes the token, the permission to send, on before it applies its own reload. The
-    /// members after `from` therefore still send on the old ring, one after another, until the
-    /// token reaches the removed member.
+    /// corosync passes the token on before it applies its own reload. The members after `from`
+    /// therefore still send on the old ring, one after another, until the token reaches the removed
+    /// member.
     pub(crate) fn send_after_reload(&mut self, from: Node, cx: &mut DeliveryContext<'_>) {
         let ring = cx.membership.ring_of(from);
         let Some(ring) = ring.filter(|ring| !ring.is_stalled() && self.is_synchronized(ring))
@@ -150,9 +140,7 @@ impl Delivery {
         self.send_within(ring, &path(ring, &side, next), &side, cx);
     }
 
-    /// Lets each member in `path` send its queued messages in turn, as the token of a broken ring
-    /// visits them. The messages are delivered only to `side`, the members that these senders still
-    /// reach.
+    /// Lets each member in `path` send its queued messages, which only `side` receives.
     fn send_within(
         &mut self,
         ring: &Ring,
@@ -187,11 +175,8 @@ impl Delivery {
         }
     }
 
-    /// Delivers the queued messages of `sender` to the nodes `to`, outside the normal order of
-    /// sending.
-    ///
-    /// This is used when the simulation repeats the rings of a real cluster, just before `to` form
-    /// their next ring. The real `sender` still got these messages out on the previous ring.
+    /// Delivers the queued messages of `sender` to the nodes `to`, just before they form a recorded
+    /// ring. The real `sender` still got these messages out on the previous ring.
     pub(crate) fn send_before(&mut self, sender: Node, to: &[Node], cx: &mut DeliveryContext<'_>) {
         let entries = self.sent_before.entry(sender).or_insert_with(|| {
             let messages = self.queues[sender].take().into_iter();
@@ -203,9 +188,8 @@ impl Delivery {
         self.deliver(&entries, to, cx);
     }
 
-    /// Discards the copies of old rings' last messages, which [`Self::send_before`] keeps while the
-    /// simulation repeats the rings of a real cluster. Called when the simulation is given a new
-    /// list of rings to repeat, to which those messages do not belong.
+    /// Discards the copies that [`Self::send_before`] keeps, which do not belong to a new
+    /// recording.
     pub(crate) fn forget_sent_before(&mut self) {
         self.sent_before.clear();
     }

@@ -1,9 +1,9 @@
 //! The counters of totem, which a node shows in cmap's map `stats`.
 
-/// The statistics that totem keeps on one node, counted since the node's corosync started.
+/// The counters of one node, since its corosync started.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counters {
-    /// The number of messages that this node has sent.
+    /// The number of messages sent.
     pub sent: u64,
     /// The number of messages received from all members, including this node itself, as in
     /// corosync.
@@ -14,8 +14,8 @@ pub struct Counters {
     pub tokens_lost: u64,
     /// How often this node has waited for a lost member until the consensus timeout.
     pub consensus_timeouts: u64,
-    /// The number of rings that this node has entered.
+    /// The number of rings entered.
     pub rings: u64,
-    /// The number of rings in which this node was the representative, which sends the first token.
+    /// The number of rings in which this node was the representative.
     pub rings_as_representative: u64,
 }

@@ -1,11 +1,10 @@
 //! Delivers the messages of cpg, votequorum and cfg to all members of a ring, in one total order.
 //!
-//! Only the member that has the ring's *token* may send, and a *round* is one trip of the token
-//! past all members. A message waits in its node's [`SendQueue`] until the token arrives. It then
-//! gets its place in the ring's [`TotalOrder`], and is delivered to the [`Services`] of all members
-//! before the token returns. Any reply to the message is sent in the next round. A round is an
-//! [`Event::Rotate`], which is scheduled only while there is something to send, so an idle ring
-//! costs nothing.
+//! A *round* is one trip of the token past all members. A message waits in its node's [`SendQueue`]
+//! until the token arrives. It then gets its place in the ring's [`TotalOrder`], and is delivered
+//! to the [`Services`] of all members before the token returns. Any reply to the message is sent in
+//! the next round. A round is an [`Event::Rotate`], which is scheduled only while there is
+//! something to send, so an idle ring costs nothing.
 //!
 //! A ring is *stalled* while its token does not circulate, usually because it has lost a member,
 //! and *working* otherwise. With *ring races*, the seed decides what real clusters leave to chance.
@@ -36,22 +35,19 @@ use order::{OrderEntry, TotalOrder};
 use send_queue::SendQueue;
 use transit::Transit;
 
-/// The shortest virtual time that totem's token, the permission to send, takes to visit all members
-/// of a ring once. Each trip takes a random time between this and twice as much.
+/// The shortest time that a round takes. Each round takes a random time between this and twice as
+/// much.
 const TOKEN_ROTATION: Duration = Duration::from_micros(100);
 
-/// The odds, one in this many, that the messages of one trip of the token are delayed as if by a
-/// retransmission. They then take up to [`slow_round`] to reach all members. This applies only if
-/// random delays are on (`Cluster::set_ring_races`).
+/// The odds, one in this many, that the messages of a round are delayed as if by a retransmission.
+/// This applies only with ring races.
 const SLOW_ROUND_ODDS: u64 = 8;
 
-/// Returns the longest time that a ring's messages take to arrive if a retransmission delays them:
-/// 10 ms, or a hundredth of the token timeout if that is less.
+/// Returns the longest time that a round's messages take to arrive if a retransmission delays them.
 fn slow_round(ring: &Ring, cx: &DeliveryContext<'_>) -> Duration {
     Duration::from_millis(10).min(cx.services.timing(ring.members[0]).token / 100)
 }
 
-/// The parts of the cluster that [`Delivery`] borrows while it sends and delivers messages.
 pub(crate) struct DeliveryContext<'a> {
     pub(crate) network: &'a Network,
     pub(crate) membership: &'a Membership,
@@ -59,28 +55,22 @@ pub(crate) struct DeliveryContext<'a> {
     pub(crate) events: &'a mut EventQueue,
 }
 
-/// The state of message delivery on one ring: whose turn it is to send, which messages are under
-/// way, and what the ring's next scheduled event does.
+/// The state of delivery on one ring.
 #[derive(Clone, Debug)]
 struct Traffic {
     order: TotalOrder,
     transit: Transit,
-    /// Whether this ring's next token trip, or the arrival of its messages, is already in the event
-    /// queue as an [`Event::Rotate`]. It keeps a second such event from being scheduled.
+    /// Whether an [`Event::Rotate`] is scheduled for this ring.
     is_rotating: bool,
-    /// Whether messages have been sent on this ring and are scheduled to arrive. The ring's next
-    /// `Event::Rotate` then delivers them, instead of passing the token around for new messages.
+    /// Whether the next `Event::Rotate` is the arrival of the messages in transit, and not a new
+    /// round.
     is_arriving: bool,
-    /// Whether the ring's token had stopped circulating when [`Delivery::rings_changed`] last ran.
-    /// The next call compares with it to find the rings that have just broken or recovered.
+    /// Whether the ring was stalled when [`Delivery::rings_changed`] last ran.
     is_stalled: bool,
-    /// Which member had the token when this ring lost contact with a member, and how long the token
-    /// survives. Until it is lost, the members that it reaches can still send.
+    /// The token of a stalled ring, until it has been used. Always `None` without ring races.
     last_token: Option<LastToken>,
 }
 
-/// Simulates the ordered multicast of totem, corosync's ring protocol, for a whole cluster. It
-/// holds each node's send queue, and the messages that are under way in each ring.
 #[derive(Clone, Debug)]
 pub(crate) struct Delivery {
     queues: PerNode<SendQueue>,
@@ -89,10 +79,9 @@ pub(crate) struct Delivery {
     /// The generator for the order of messages. It is separate from the event queue's generator, so
     /// that choosing an order does not shift the random times of other events.
     rng: Rng,
-    /// Copies of the last messages that nodes have sent on their old ring, by sender. They are used
-    /// only when the simulation repeats a real cluster's rings, for the nodes in
-    /// [`RecordedRing::senders_before`]. The copies outlast the first delivery, because the members
-    /// of another new ring may have to receive them too.
+    /// Copies of the messages that the nodes in [`RecordedRing::senders_before`] have sent on their
+    /// old ring. The copies outlast the first delivery, because the members of another new ring may
+    /// have to receive them too.
     sent_before: BTreeMap<Node, Vec<OrderEntry>>,
 }
 
@@ -113,7 +102,6 @@ impl Delivery {
         self.counters.add(id, Counters::default());
     }
 
-    /// Discards the queued messages and the counters of a node whose corosync has ended.
     pub(crate) fn stopped(&mut self, node: Node) {
         self.queues[node] = SendQueue::default();
         self.counters[node] = Counters::default();
@@ -136,43 +124,34 @@ impl Delivery {
         self.queues[node].is_full(now)
     }
 
-    /// Makes a node's send queue count as full up to the time `until`, or until the node stops.
     pub(crate) fn fill_queue(&mut self, node: Node, until: Duration) {
         let full_until = &mut self.queues[node].full_until;
         *full_until = until.max(*full_until);
     }
 
-    /// Returns whether any node still pretends that its send queue is full, because a test has
-    /// requested that through [`Self::fill_queue`].
+    /// Returns whether a call of [`Self::fill_queue`] is still in effect on any node.
     pub(crate) fn has_filled_queue(&self, now: Duration) -> bool {
         self.queues.values().any(|queue| now < queue.full_until)
     }
 
-    /// Returns whether all members of a ring have completed its synchronization, the exchange of
-    /// their services' state with which every ring begins.
     pub(crate) fn is_synchronized(&self, ring: &Ring) -> bool {
         let traffic = &self.rings[&ring.key];
         traffic.order.is_synchronized() && !traffic.transit.ends_phase()
     }
 
-    /// Returns whether the next ring must wait until `ring` has finished its initial exchange of
-    /// state (synchronization).
-    ///
-    /// That applies only while the simulation repeats a real cluster's rings, and only if the real
-    /// ring finished that exchange. A broken ring is never waited for.
+    /// Returns whether the next recorded ring must wait until `ring` has synchronized, because the
+    /// real ring did so. A stalled ring is never waited for.
     pub(crate) fn will_synchronize(&self, ring: &Ring) -> bool {
         !ring.is_stalled() && self.rings[&ring.key].order.will_synchronize()
     }
 
-    /// Returns whether an unbroken ring has nothing left to do: its members have finished their
-    /// initial exchange of state, and all its messages have been delivered.
+    /// Returns whether a working ring has synchronized and has delivered all its messages.
     pub(crate) fn is_idle(&self, ring: &Ring) -> bool {
         self.is_synchronized(ring) && !self.rings[&ring.key].is_rotating
     }
 
-    /// Sets up message delivery for a ring that has just formed, and makes each member begin the
-    /// exchange of its services' state (synchronization). If the ring copies a real cluster's ring,
-    /// `recorded` gives the order in which the members are to send.
+    /// Sets up delivery for a ring that has just formed, and starts its synchronization. `recorded`
+    /// gives the order in which the members are to send.
     pub(crate) fn install(
         &mut self,
         new: &NewRing,
@@ -213,9 +192,8 @@ impl Delivery {
         self.collect(cx);
     }
 
-    /// Updates message delivery after rings have ended, broken or recovered. Forgets the rings that
-    /// have ended, decides where the token of a newly broken ring is, and resumes sending on a ring
-    /// whose members all reach each other again.
+    /// Forgets the rings that have ended, decides where the token of a newly stalled ring is, and
+    /// resumes sending on a ring that works again.
     pub(crate) fn rings_changed(&mut self, cx: &mut DeliveryContext<'_>) {
         let mut changed = Vec::new();
         self.rings.retain(|key, traffic| {
@@ -236,8 +214,8 @@ impl Delivery {
         }
     }
 
-    /// Moves the messages that the nodes' services want to multicast into those nodes' send queues.
-    /// Schedules a trip of the token around each affected ring, during which they will be sent.
+    /// Moves the messages that the services want to multicast into the send queues, and schedules
+    /// the rounds that will send them.
     pub(crate) fn collect(&mut self, cx: &mut DeliveryContext<'_>) {
         for (node, message) in cx.services.outbox.to_totem.drain(..) {
             self.queues[node].push(message);
@@ -247,9 +225,7 @@ impl Delivery {
         }
     }
 
-    /// Schedules the next trip of the token around a ring, during which the members send their
-    /// queued messages. Does nothing if a trip is scheduled already, the ring has lost its token,
-    /// or there is nothing to send or to receive.
+    /// Schedules a ring's next round, if the ring has a token and something to send or to receive.
     fn wake(&mut self, ring: &Ring, events: &mut EventQueue) {
         let traffic = self.rings.get_mut(&ring.key);
         let Some(traffic) = traffic.filter(|traffic| !traffic.is_rotating) else {
@@ -268,9 +244,7 @@ impl Delivery {
         }
     }
 
-    /// Moves message delivery on the ring `key` one step forward, when its [`Event::Rotate`] is
-    /// due. If some members still lack messages that were sent, they receive them. Otherwise the
-    /// token goes once around the ring, and the members send their queued messages.
+    /// Handles an [`Event::Rotate`].
     pub(crate) fn rotate(&mut self, key: RingKey, cx: &mut DeliveryContext<'_>) {
         let (Some(ring), Some(traffic)) = (cx.membership.ring(key), self.rings.get_mut(&key))
         else {
@@ -289,9 +263,7 @@ impl Delivery {
         self.wake(ring, cx.events);
     }
 
-    /// Passes the token once around an unbroken ring, so that each member sends its queued
-    /// messages. Normally all members receive them at once. If random delays are on
-    /// (`Cluster::set_ring_races`), only the sender does, and the others receive them later.
+    /// Runs a round on a working ring.
     fn round(&mut self, ring: &Ring, cx: &mut DeliveryContext<'_>) {
         let Some(traffic) = self.rings.get_mut(&ring.key) else {
             return;
@@ -331,8 +303,8 @@ impl Delivery {
         }
     }
 
-    /// Delivers the first `count` of the messages and synchronization steps that are under way in a
-    /// ring to the members `to`. Each member gets only those that it has not received yet.
+    /// Delivers the first `count` entries in transit to the members `to`. Each member gets only the
+    /// entries that it has not received yet.
     fn catch_up(&mut self, ring: &Ring, to: &[Node], count: usize, cx: &mut DeliveryContext<'_>) {
         let Some(Traffic { transit, .. }) = self.rings.get_mut(&ring.key) else {
             return;
@@ -348,9 +320,6 @@ impl Delivery {
         }
     }
 
-    /// Passes messages, and the starts and ends of synchronization phases, to the services of
-    /// `members`, in the order of `entries`.
-    ///
     /// A run of consecutive messages goes to one member after another, and not message by message.
     /// That is much faster in a large cluster, and the result is the same, because a member's
     /// reaction cannot reach another member within the same round.

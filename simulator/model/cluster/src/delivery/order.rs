@@ -12,9 +12,9 @@
 //!
 //! ```text
 //! the token is at  which sends             entries
-//!                                          Start(Cpg, 1), Start(Cpg, 2)
-//! node 1           its processes, barrier  Message(1, ..)
-//! node 2           its processes, barrier  Message(2, ..), End(Cpg, 2), Start(VoteQuorum, 2), ..
+//!                                          Start(Cpg, 2), Start(Cpg, 1)
+//! node 2           its processes, barrier  Message(2, ..)
+//! node 1           its processes, barrier  Message(1, ..), End(Cpg, 1), Start(VoteQuorum, 2), ..
 //! ```
 //!
 //! The order of senders is random, unless a real cluster's ring is replayed. Its *recording* then
@@ -33,36 +33,27 @@ use crate::services::{Phase, TotemMessage};
 /// One element of the sequence that all members of a ring process in the same order.
 #[derive(Clone, Debug)]
 pub(super) enum OrderEntry {
-    /// A multicast message with its sender, to be delivered to every member of the ring.
+    /// A multicast message with its sender.
     Message(Node, TotemMessage),
-    /// Tells one member to multicast the state of one service, such as its cpg processes or its
-    /// votes. The members of a new ring exchange that state service by service, and `Phase` names
-    /// the service.
+    /// Tells one member to multicast its state for the phase.
     Start(Phase, Node),
-    /// Tells every member of a new ring that all members have sent their state for one service
-    /// (`Phase`), so that it applies that state. The node is the member that was last to finish
-    /// sending.
+    /// Tells every member to activate the phase's service. The node is the sender of the last
+    /// barrier.
     End(Phase, Node),
 }
 
-/// Decides in which order the members of one ring send, and tracks the ring's synchronization.
 #[derive(Clone, Debug)]
 pub(super) struct TotalOrder {
     token: Token,
-    /// The current phase of the synchronization, or `None` once the synchronization is complete.
+    /// `None` once the synchronization is complete.
     phase: Option<Phase>,
-    /// How many members of a new ring have yet to finish sending their state for the service that
-    /// is being synchronized. A member finishes with a `Barrier` message. At 0, the next service's
-    /// turn begins.
+    /// How many barriers of the current phase are still missing.
     awaited: usize,
-    /// The members that have yet to begin sending their state for the service that is being
-    /// synchronized, grouped by when they will. The first list begins during the token's next trip
-    /// around the ring, the second list a trip later, and so on.
+    /// The members that have yet to start the current phase. The first list starts during the next
+    /// round, the second list a round later, and so on.
     late: VecDeque<Vec<Node>>,
-    /// The real cluster's ring that this ring copies, if any. The members then multicast their
-    /// votes in the same order as the real nodes.
     recorded: Option<RecordedRing>,
-    /// How many of the `senders` of that real ring have had their turn so far.
+    /// How many of the recorded `senders` have sent so far.
     turns_taken: usize,
 }
 
@@ -82,34 +73,27 @@ impl TotalOrder {
         self.phase.is_none()
     }
 
-    /// Returns whether this ring has to finish its initial exchange of state (synchronization)
-    /// before the next ring may form. That applies only while the simulation repeats a real
-    /// cluster's rings, and only if the real ring finished that exchange.
+    /// Returns whether this ring is still synchronizing, and its recording says that the real ring
+    /// completed the synchronization.
     pub(super) fn will_synchronize(&self) -> bool {
         self.phase.is_some() && self.recorded.as_ref().is_some_and(|ring| ring.synchronized)
     }
 
-    /// Returns whether a new ring's initial exchange of state needs another trip of the token, even
-    /// if no message is queued.
-    ///
-    /// It does while some member has yet to begin sending its state. It also does while the
-    /// simulation repeats a real ring's order of senders, and some have not had their turn.
+    /// Returns whether the synchronization needs another round, even if no message is queued.
     pub(super) fn awaits_token(&self) -> bool {
         !self.late.is_empty() || self.recorded_sender().is_some()
     }
 
-    /// Chooses at random which member sends first when an idle ring has messages again, because the
-    /// token has kept circling meanwhile. Does nothing while a new ring synchronizes, when the
-    /// token's position is known.
+    /// Places the token at random when an idle ring has messages again. During a synchronization,
+    /// the token's position is known.
     pub(super) fn wake(&mut self, now: Duration, rng: &mut Rng) {
         if self.is_synchronized() {
             self.token.place(now, rng);
         }
     }
 
-    /// Passes the token once around the ring, and returns the messages and synchronization steps
-    /// that result, in the order in which members process them. `take` removes and returns the
-    /// messages that a member sends when it gets the token.
+    /// Runs a round, and returns its entries. `take` removes and returns the messages that a member
+    /// sends when it gets the token.
     pub(super) fn round(
         &mut self,
         now: Duration,
@@ -128,7 +112,7 @@ impl TotalOrder {
                 entries.extend(self.starts([from]));
             }
         }
-        // Count the recorded sender, and start the members that really started after its messages.
+        // Start the members that really started after this sender's messages.
         if recorded.is_some() {
             self.turns_taken += 1;
             entries.extend(self.starts(self.recorded_starters()));
@@ -136,10 +120,7 @@ impl TotalOrder {
         entries
     }
 
-    /// Turns the `messages` that the member `from` sends while it has the token into entries of the
-    /// sequence that all members process, and returns those entries. A `Barrier` message, by which
-    /// a member of a new ring says that it has sent all of one service's state, is only counted.
-    /// The last member's barrier ends that service's synchronization.
+    /// Returns the entries for the `messages` that `from` sends while it has the token.
     pub(super) fn send(
         &mut self,
         from: Node,
@@ -160,9 +141,6 @@ impl TotalOrder {
         entries
     }
 
-    /// Counts the barrier by which `from` says that it has sent all its state for the current
-    /// synchronization phase. The last member's barrier appends the end of that phase to `entries`,
-    /// and starts the next phase.
     fn count_barrier(
         &mut self,
         from: Node,
@@ -196,18 +174,12 @@ impl TotalOrder {
         entries.extend(self.starts(at_once));
     }
 
-    /// Returns an `OrderEntry::Start` for each of `nodes`, which tells that node to multicast its
-    /// state for the service that is being synchronized. Returns nothing once the ring has
-    /// synchronized all services.
     fn starts(&self, nodes: impl IntoIterator<Item = Node>) -> impl Iterator<Item = OrderEntry> {
         let nodes = nodes.into_iter();
         nodes.filter_map(|node| Some(OrderEntry::Start(self.phase?, node)))
     }
 
-    /// Returns the record of a real ring whose order of senders the members must follow now.
-    ///
-    /// Only the exchange of votes in a new ring is recorded. So the result is `None` at any other
-    /// time, and always if this ring does not repeat a real one.
+    /// Returns the recording if it applies now. Only votequorum's phase is recorded.
     fn recorded_phase(&self) -> Option<&RecordedRing> {
         match self.phase {
             Some(Phase::VoteQuorum) => self.recorded.as_ref(),
@@ -215,9 +187,8 @@ impl TotalOrder {
         }
     }
 
-    /// Returns the member that must multicast its votes next, so that the members send in the same
-    /// order as on the real cluster's ring that this ring copies. Returns `None` if no such order
-    /// applies now.
+    /// Returns the member that must send next according to the recording, if the recording applies
+    /// now.
     fn recorded_sender(&self) -> Option<Node> {
         let ring = self.recorded_phase()?;
         let member = |id| self.token.members().iter().find(|member| member.id() == id);
@@ -225,11 +196,8 @@ impl TotalOrder {
         senders.nth(self.turns_taken).copied()
     }
 
-    /// Returns the members that must begin to exchange their votes now, so that a new ring repeats
-    /// the timing of a real cluster's ring.
-    ///
-    /// `RecordedRing::received` says how many senders each real node had heard from when it began.
-    /// A member is returned when exactly that many have sent in the simulation.
+    /// Returns the members that must start votequorum's phase now, because the real nodes started
+    /// it after as many senders as have now sent.
     fn recorded_starters(&self) -> Vec<Node> {
         let Some(ring) = self.recorded_phase() else {
             return Vec::new();

@@ -21,7 +21,7 @@ const CRITICAL_BYTES: usize = 3 << 20;
 /// a ring breaks are sent after the next ring has synchronized.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SendQueue {
-    /// The messages that the node may send as soon as it gets the token, the oldest first.
+    /// The messages that the node may send as soon as it gets the token.
     ready: VecDeque<TotemMessage>,
     /// The messages that are held back until the node's ring has synchronized.
     deferred: VecDeque<TotemMessage>,
@@ -34,7 +34,6 @@ pub(super) struct SendQueue {
     pub(super) full_until: Duration,
 }
 
-/// Returns how much a message adds to the size of a send queue. Only cpg's messages count.
 fn bytes(message: &TotemMessage) -> usize {
     match message {
         TotemMessage::Cpg(message, _)
@@ -58,14 +57,11 @@ impl SendQueue {
         }
     }
 
-    /// Returns whether the node has nothing to send with the next token. Deferred messages do not
-    /// count.
+    /// Deferred messages do not count.
     pub(super) fn is_empty(&self) -> bool {
         self.ready.is_empty()
     }
 
-    /// Returns whether the node refuses cpg requests, because its ring is synchronizing or its
-    /// queue is full.
     pub(super) fn is_flow_controlled(&self, now: Duration) -> bool {
         self.is_synchronizing || self.is_full(now)
     }
@@ -74,8 +70,7 @@ impl SendQueue {
         self.bytes >= CRITICAL_BYTES || now < self.full_until
     }
 
-    /// Removes and returns the oldest messages, as many as the node may send each time that it gets
-    /// the ring's token. The limit is `MAX_BYTES_PER_TOKEN` of cpg messages.
+    /// Removes and returns the oldest messages, as many as the node may send with one token.
     pub(super) fn take(&mut self) -> Vec<TotemMessage> {
         let mut size = 0;
         // `fits` also adds each accepted message to `size`. The first cpg message always fits,
@@ -95,11 +90,9 @@ impl SendQueue {
         taken
     }
 
-    /// Prepares a node's send queue for a new ring. It discards the messages that only served the
-    /// old ring's initial exchange of state (synchronization): `Barrier` and `CpgSync`.
-    ///
-    /// The other messages that were ready to send must wait until the new ring has synchronized.
-    /// They stay ready only if the old ring was itself still synchronizing.
+    /// Discards the messages that only served the old ring's synchronization. The other ready
+    /// messages must wait until the new ring has synchronized, unless the old ring was itself still
+    /// synchronizing.
     pub(super) fn on_ring_broken(&mut self) {
         for message in std::mem::take(&mut self.ready) {
             match message {
@@ -114,9 +107,7 @@ impl SendQueue {
         self.is_synchronizing = true;
     }
 
-    /// Releases the messages that were held back while the node's new ring exchanged its members'
-    /// state (synchronization). They go to the front of the queue, and later messages no longer
-    /// wait.
+    /// Puts the deferred messages at the front of the queue.
     pub(super) fn on_synchronized(&mut self) {
         self.is_synchronizing = false;
         self.deferred.append(&mut self.ready);

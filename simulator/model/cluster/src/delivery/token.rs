@@ -27,27 +27,20 @@ use quorate_random::Rng;
 
 use crate::node::Node;
 
-/// The odds, one in this many, that a member of a new ring misses its turn to send a service's
-/// state, and sends one trip of the token later. That happens if it learns only after the token has
-/// passed that the previous service has finished synchronizing.
+/// The odds, one in this many, that a member starts a phase one round later.
 const LATE_ODDS: u64 = 16;
 
-/// The position of a ring's token, the permission to send that passes from member to member. It
-/// decides who sends first in the next round.
 #[derive(Clone, Debug)]
 pub(super) struct Token {
     members: Arc<[Node]>,
-    /// The token's position, as an index into `members`. That member sends first during the token's
-    /// next trip around the ring.
+    /// The index in `members` of the member that sends first in the next round.
     first: usize,
-    /// The virtual time at which the token's position (`first`) was last set. The position is
-    /// reliable only at that instant, because the token of an idle ring keeps circling.
+    /// When `first` was last set. The position is reliable only at that instant, because the token
+    /// of an idle ring keeps circling.
     at: Duration,
 }
 
 impl Token {
-    /// Creates the token of a ring that has formed at the time `at`. The second of `members` gets
-    /// to send first, because the lowest member creates the token and passes it on.
     pub(super) fn new(members: Arc<[Node]>, at: Duration) -> Self {
         let first = 1 % members.len();
         Token { members, first, at }
@@ -63,10 +56,8 @@ impl Token {
         [after, before].concat()
     }
 
-    /// Chooses at random during which trip of the token each member of a new ring begins to send
-    /// its state for the next service. A member is late if it learns too late that the previous
-    /// service has finished synchronizing. Returns the members for the first trip, those for the
-    /// second, and so on.
+    /// Chooses at random in which round each member starts the next phase. Returns the members for
+    /// the first round, those for the second, and so on.
     pub(super) fn rounds_by_delay(&self, rng: &mut Rng) -> VecDeque<Vec<Node>> {
         let mut rounds = VecDeque::from([Vec::new()]);
         for (place, member) in self.round().into_iter().enumerate() {
@@ -81,25 +72,22 @@ impl Token {
         rounds
     }
 
-    /// Leaves the token with the member `last`, so that it sends first during the next trip around
-    /// the ring.
-    ///
-    /// The members of a new ring exchange their state service by service. `last` has sent the final
-    /// message for one service, and still holds the token when the next service begins.
+    /// Leaves the token with `last`, the last sender of a phase, so that it sends first in the next
+    /// round.
     pub(super) fn hold(&mut self, last: Node, now: Duration) {
         self.first = self.members.binary_search(&last).unwrap_or(0);
         self.at = now;
     }
 
-    /// Makes the member after `last`, the latest sender, the first sender of the token's next trip
-    /// around the ring. This is the normal rule once a new ring has synchronized.
+    /// Makes the member after `last` the first sender of the next round. This is the normal rule
+    /// once a ring has synchronized.
     pub(super) fn pass(&mut self, last: Node, now: Duration) {
         self.hold(last, now);
         self.first = (self.first + 1) % self.members.len();
     }
 
-    /// Moves the token to the member that would hold it after the synchronization of a service that
-    /// the simulation leaves out.
+    /// Moves the token to the member that would hold it after a phase that the simulation leaves
+    /// out.
     ///
     /// In a new ring, real corosync synchronizes cmap or cfg before cpg, and the quorum service
     /// before votequorum. Each shifts the order of senders for the next service, which the model
@@ -110,11 +98,9 @@ impl Token {
         }
     }
 
-    /// Moves the token of an idle ring to a random member, because it has kept circling since the
-    /// last message. The token stays where it is if no time has passed since its position was last
-    /// set.
+    /// Moves the token of an idle ring to a random member, unless no time has passed since its
+    /// position was last set.
     pub(super) fn place(&mut self, now: Duration, rng: &mut Rng) {
-        // Either way, the position counts as known at `now` from here on.
         if std::mem::replace(&mut self.at, now) != now {
             self.first = rng.below(self.members.len());
         }

@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 use super::order::OrderEntry;
 use crate::node::Node;
 
-/// The messages and synchronization steps (*entries*) that are under way in a ring, in their total
-/// order. They are kept until all members have received them.
+/// The entries that are under way in a ring, in their total order. They are kept until all members
+/// have received them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transit {
     entries: Vec<OrderEntry>,
-    /// For each member of the ring, how many of `entries` it has received, counted from the first.
+    /// The length of the prefix of `entries` that each member has received.
     received: BTreeMap<Node, usize>,
 }
 
@@ -28,11 +28,8 @@ impl Transit {
         self.entries.extend(entries);
     }
 
-    /// Returns the senders of the messages in transit (`entries`), each with the position of its
-    /// last message in that list, counted from 1.
-    ///
-    /// A sender receives that many entries at once. A totem node gets its own messages, and all
-    /// before them, without waiting for the other members.
+    /// Returns each sender with the length of the prefix that ends with its last message or
+    /// barrier. The sender receives that prefix at once.
     pub(super) fn senders(&self) -> BTreeMap<Node, usize> {
         let sender = |(entry, count): (&OrderEntry, usize)| match entry {
             OrderEntry::Message(from, _) | OrderEntry::End(_, from) => Some((*from, count)),
@@ -41,17 +38,15 @@ impl Transit {
         self.entries.iter().zip(1..).filter_map(sender).collect()
     }
 
-    /// Returns whether an `OrderEntry::End` is in transit. That entry tells the members of a new
-    /// ring that all have sent their state for one service. While it is in transit, the ring has
-    /// not finished synchronizing.
+    /// Returns whether the end of a phase is in transit, in which case the ring has not finished
+    /// synchronizing.
     pub(super) fn ends_phase(&self) -> bool {
         self.entries
             .iter()
             .any(|entry| matches!(entry, OrderEntry::End(..)))
     }
 
-    /// Returns the highest number of the messages in transit (`entries`) that any of `members` has
-    /// received. Members that move to a new ring together must all catch up to this number.
+    /// Returns the length of the longest prefix that any of `members` has received.
     pub(super) fn most_received(&self, members: &[Node]) -> usize {
         let counts = members
             .iter()
@@ -59,9 +54,8 @@ impl Transit {
         counts.copied().max().unwrap_or(0)
     }
 
-    /// Records that `member` has now received the first `count` of `entries`, the messages that
-    /// have not reached the whole ring yet. Returns those that are new to it, for the caller to
-    /// deliver.
+    /// Records that `member` has received the first `count` entries. Returns the entries that are
+    /// new to it, for the caller to deliver.
     pub(super) fn receive(&mut self, member: Node, count: usize) -> Vec<OrderEntry> {
         let received = self.received.entry(member).or_default();
         let missing = self.entries[*received..count.max(*received)].to_vec();
@@ -69,8 +63,6 @@ impl Transit {
         missing
     }
 
-    /// Empties the list of messages in transit, if each of the ring's `members` has received all of
-    /// them.
     pub(super) fn forget_if_complete(&mut self, members: &[Node]) {
         if members
             .iter()

@@ -1,4 +1,4 @@
-//! Computes when a group of connected nodes forms its next ring, and which nodes take part.
+//! Computes when a group forms its next ring, and which nodes take part.
 //!
 //! The model does not exchange totem's membership packets. It computes their outcome from the
 //! timeouts of `totemsrp.c`. A node begins to *gather* a new membership when its token timeout
@@ -16,17 +16,15 @@
 //! If nodes 1 and 2 hear from another ring at 1.0 s, they gather from then on, and the merged ring
 //! forms at 4.6 s.
 //!
-//! A *group* is a set of nodes that reach each other. Its nodes may still be in several rings, and
-//! those of one ring are a *part*. Above, {1, 2} is one part, and the other ring is a second part.
+//! The nodes of a group may still be in several rings, and those of one ring are a *part*. Above,
+//! {1, 2} is one part, and the other ring is a second part.
 
 use std::time::Duration;
 
 use super::ring::{Outlook, Ring, RingKey};
 use crate::event_queue::EventQueue;
 
-/// One input for planning the next ring of a set of connected nodes: a ring that some of them are
-/// in now, and what those nodes would do if they met no other ring. For example, they would stay in
-/// their ring, or form a new one after a timeout.
+/// A part: its ring, and what its nodes would do if they met no other ring.
 pub(super) type RingPart<'a> = (&'a Ring, Outlook);
 
 /// A ring that is going to form, unless the network changes first.
@@ -37,52 +35,44 @@ pub(super) struct PlannedRing {
     pub(super) from: Vec<RingKey>,
 }
 
-/// When and in which order several rings merge whose members reach each other. Both are drawn at
-/// random once, and kept while the merge lasts.
+/// When and in which order the parts of a group merge.
 #[derive(Clone, Debug)]
 pub(super) struct RingMerge {
-    /// The virtual time at which the separate rings discover each other, and so begin to merge.
+    /// When the rings discover each other.
     at: Duration,
-    /// The keys of the rings that merge early, in ascending order, when several rings merge in two
-    /// stages. They form a short-lived ring of their own, as when their links to the other rings
-    /// come up late. Empty if all rings merge at once.
+    /// The rings that merge before the others, in ascending order. They form a short-lived ring of
+    /// their own, as when their links to the other rings come up late. Empty if all rings merge at
+    /// once.
     first: Vec<RingKey>,
 }
 
 impl RingMerge {
-    /// Chooses at random when the separate rings in `parts`, whose nodes now reach each other,
-    /// discover each other, and whether some of them merge before the others. `interval` is
-    /// `totem.merge`, the interval at which a ring sends the packets by which other rings discover
-    /// it.
+    /// `interval` is `totem.merge`, the interval at which a ring sends the packets by which other
+    /// rings discover it.
     pub(super) fn new(parts: &[RingPart<'_>], interval: Duration, events: &mut EventQueue) -> Self {
         let at = events.now() + events.rng.below(interval);
         // With ring races, three courses are equally likely: a random subset merges first, the part
-        // that is ready soonest first continues alone, or all parts merge at once.
+        // that is ready soonest first continues alone, or all parts merge at once. Without ring
+        // races, they always merge at once.
         let first = match events.has_ring_races.then(|| events.rng.below(3)) {
-            // Each ring is among the first to merge with a chance of one half.
             Some(0) => {
                 let some = parts.iter().filter(|_| events.rng.one_in(2));
                 some.map(|(ring, _)| ring.key).collect()
             }
-            // Plan a ring for each part alone, and take the earliest.
             Some(1) => {
                 let alone = parts.iter().filter_map(|part| plan_for(&[*part], Some(at)));
                 alone
                     .min_by_key(|plan| plan.at)
                     .map_or_else(Vec::new, |plan| plan.from)
             }
-            // The third course, which is the only one without ring races.
             _ => Vec::new(),
         };
         RingMerge { at, first }
     }
 }
 
-/// Plans the next ring of a set of connected nodes: when it forms, and which of their present rings
-/// go into it. Returns `None` if the nodes need no new ring.
-///
-/// `parts` has an entry for each present ring. If there are several, `merge` says when they
-/// discover each other, and which of them merge first.
+/// Plans the next ring of a group, or returns `None` if the group needs no new ring. `merge` is
+/// given if the group has several parts.
 pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<PlannedRing> {
     let Some(merge) = merge else {
         return plan_for(parts, None);
@@ -99,9 +89,8 @@ pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<
     }
 }
 
-/// Computes from totem's timeouts when the reachable members of all the rings in `parts` form one
-/// new ring together. `heard_at` is when they first discover another ring, if ever. Returns `None`
-/// if they have no reason to form a ring.
+/// Computes when all `parts` form one new ring together. `heard_at` is when they first discover
+/// another ring, if ever. Returns `None` if they have no reason to form a ring.
 fn plan_for(parts: &[RingPart<'_>], heard_at: Option<Duration>) -> Option<PlannedRing> {
     // If any part has lost a member, the ring forms after the last consensus timeout (`with_loss`).
     // Otherwise it forms at the earliest occasion (`without_loss`).

@@ -1,10 +1,9 @@
 //! Models totem's membership protocol: which rings exist, when they break, and when the next rings
 //! form.
 //!
-//! A *ring* is a set of nodes that pass a token around and deliver messages in one order. After
-//! each change of the network, the cluster calls [`Membership::update_rings`], which marks the
-//! rings that have lost a member, and then [`Membership::schedule_next_rings`], which schedules an
-//! [`Event::Form`] for each group of connected nodes that needs a new ring. When that event is due,
+//! After each change of the network, the cluster calls [`Membership::update_rings`], which marks
+//! the rings that have lost a member, and then [`Membership::schedule_next_rings`], which schedules
+//! an [`Event::Form`] for each group that needs a new ring. When that event is due,
 //! [`Membership::take_due`] returns the members, and [`Membership::form`] creates the ring.
 
 mod detection;
@@ -27,9 +26,7 @@ use crate::node::{Node, PerNode};
 use detection::{PlannedRing, RingMerge, RingPart};
 use ring::{Outlook, Presence};
 
-/// A ring that has just formed, together with each member's previous ring and stored ring sequence
-/// number. From these the caller learns which members have come from the same ring, and checks that
-/// each member's sequence number has risen.
+/// A ring that has just formed.
 #[derive(Debug)]
 pub(crate) struct NewRing {
     pub(crate) ring: Ring,
@@ -37,29 +34,24 @@ pub(crate) struct NewRing {
     pub(crate) before: Vec<Member>,
 }
 
-/// The state of the membership protocol on one node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Member {
     /// The node's ring, or `None` if the node is down or has not entered a ring yet.
     pub(crate) ring: Option<RingKey>,
     /// The ring sequence number that the node has stored on its disk, which survives a restart.
     pub(crate) stored_seq: u64,
-    /// How often the node has lost the token since its corosync started.
+    /// Like `consensus_timeouts`, this counts from the start of the node's corosync.
     pub(crate) tokens_lost: u64,
-    /// How often the node's consensus timeout has expired since its corosync started.
     pub(crate) consensus_timeouts: u64,
 }
 
-/// The rings of a cluster, and the rings that are going to form.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Membership {
     members: PerNode<Member>,
     rings: BTreeMap<RingKey, Ring>,
-    /// For each set of connected nodes that is still divided into several rings: when and in which
-    /// order those rings will merge. The key is the set's number from `Network::group`.
+    /// The merge of each group that is still divided into several rings.
     merges: BTreeMap<usize, RingMerge>,
-    /// For each set of connected nodes that needs a new ring: when that ring will form, and from
-    /// which present rings. The key is the set's number from `Network::group`.
+    /// The next ring of each group that needs one.
     plans: BTreeMap<usize, PlannedRing>,
 }
 
@@ -76,7 +68,6 @@ impl Membership {
         self.ring(self.members[node].ring?)
     }
 
-    /// Returns the rings whose token circulates, and which therefore deliver messages.
     pub(crate) fn working_rings(&self) -> impl Iterator<Item = &Ring> {
         self.rings.values().filter(|ring| !ring.is_stalled())
     }
@@ -86,22 +77,18 @@ impl Membership {
         self.plans.is_empty()
     }
 
-    /// Raises the ring sequence number on a node's disk to at least `number`, so that the node's
-    /// next ring gets a higher number.
     pub(crate) fn raise_seq(&mut self, node: Node, number: u64) {
         let stored = &mut self.members[node].stored_seq;
         *stored = number.max(*stored);
     }
 
-    /// Adds 1 to the ring sequence number on a node's disk when its corosync starts, as corosync's
-    /// `totemsrp.c` does. The node thereby gets a new ring id even if no other node has noticed its
-    /// restart.
+    /// Adds 1 to a starting node's stored sequence number, as corosync's `totemsrp.c` does. The
+    /// node thereby gets a new ring id even if no other node has noticed its restart.
     pub(crate) fn started(&mut self, node: Node) {
         self.members[node].stored_seq += 1;
     }
 
-    /// Takes a stopped node out of its ring, and forgets all its state except the stored sequence
-    /// number. `cleanly` says that the node has announced its stop to the others.
+    /// `cleanly` says that the node has announced its stop to the others.
     pub(crate) fn stopped(&mut self, node: Node, cleanly: bool) {
         let presence = if cleanly {
             Presence::LeftCleanly
@@ -137,16 +124,13 @@ impl Membership {
         self.members[node]
     }
 
-    /// Cancels all planned rings and merges, so that they can be planned afresh. This is necessary
-    /// whenever the network has renumbered its sets of connected nodes, because the plans are
-    /// stored by those numbers.
+    /// Must be called whenever the network has renumbered its groups, because the plans and merges
+    /// are stored by those numbers.
     pub(crate) fn cancel_next_rings(&mut self) {
         self.merges.clear();
         self.plans.clear();
     }
 
-    /// Marks the rings that have lost a member as broken, and the rings whose members all reach
-    /// each other again as whole. Removes the rings that no member is left in.
     pub(crate) fn update_rings(
         &mut self,
         network: &Network,
@@ -159,15 +143,12 @@ impl Membership {
         }
     }
 
-    /// Plans the next ring of each group of connected nodes that needs one, and schedules an
-    /// [`Event::Form`] for its time.
     pub(crate) fn schedule_next_rings(
         &mut self,
         network: &Network,
         timing: Timings<'_>,
         events: &mut EventQueue,
     ) {
-        // Collect the rings that the reachable nodes of each group are in.
         let mut groups: BTreeMap<usize, BTreeSet<RingKey>> = BTreeMap::new();
         for node in network.nodes().filter(|&n| network.state(n).is_reachable()) {
             let rings = groups.entry(network.group(node)).or_default();
@@ -199,12 +180,10 @@ impl Membership {
         }
     }
 
-    /// Removes the plan for a ring that is due to form `now`, and returns that ring's members.
-    /// `group` is the number of the set of connected nodes that the plan is for. Returns `None` if
-    /// the plan was cancelled or moved to another time.
+    /// Removes the plan of `group` that is due `now`, and returns the members of its ring. Returns
+    /// `None` if the plan was cancelled or moved to another time.
     ///
-    /// If a lost token or a consensus timeout has led to the new ring, it is counted in the
-    /// affected members' statistics.
+    /// Also counts the members' lost tokens and consensus timeouts.
     pub(crate) fn take_due(
         &mut self,
         group: usize,
@@ -212,7 +191,6 @@ impl Membership {
         timing: Timings<'_>,
         now: Duration,
     ) -> Option<Vec<Node>> {
-        // Events are never cancelled, so return here if this one belongs to an outdated plan.
         self.plans.get(&group).filter(|plan| plan.at == now)?;
         self.merges.remove(&group);
         let mut members = Vec::new();

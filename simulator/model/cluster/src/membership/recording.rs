@@ -19,44 +19,34 @@ pub struct RecordedRing {
     /// When the ring forms, counted from the call of
     /// [`replay_rings`](crate::Cluster::replay_rings).
     pub after: Duration,
-    /// The id that the real ring had.
     pub id: RingId,
     /// The ring's members, in ascending order.
     pub members: Vec<NodeId>,
-    /// The order in which the members of the real ring multicast their votes to each other after
-    /// the ring had formed (votequorum's synchronization). If the list is empty, the simulation
-    /// chooses a random order.
+    /// The order in which the members sent their votes in votequorum's phase of the
+    /// synchronization. If the list is empty, the simulation chooses a random order.
     pub senders: Vec<NodeId>,
-    /// Says how late each member of the real ring began to exchange votes with the others after the
-    /// ring had formed. The value is how many of `senders` it had already heard from, and 0 for a
-    /// member that is not listed. The simulation makes the member begin equally late.
+    /// How many of `senders` each member had already heard from when it started that phase. The
+    /// number is 0 for a member that is not listed.
     pub received: BTreeMap<NodeId, usize>,
     /// Whether this ring completed its synchronization before the next ring formed.
     pub synchronized: bool,
-    /// The nodes that still sent messages on the real cluster's previous ring, after a reload of
-    /// corosync.conf had removed a node. To repeat that, the simulation delivers their queued
-    /// messages to `members` just before this ring forms.
+    /// The nodes that still sent messages on the previous ring, after a reload had removed a node.
+    /// Their queued messages are delivered to `members` just before this ring forms.
     pub senders_before: Vec<NodeId>,
 }
 
-/// The longest time for which the simulation postpones forming a ring that it copies from a real
-/// cluster. It postpones the ring while a member's previous ring is still synchronizing or has a
-/// stopping node. After this time the ring forms anyway.
+/// The longest time for which a recorded ring is postponed while a member's previous ring is still
+/// synchronizing or has a stopping node.
 const MAX_WAIT: Duration = Duration::from_secs(600);
-/// How long the simulation waits before it tries again to form a ring that it copies from a real
-/// cluster. It has to wait while a member's previous ring is still synchronizing or has a stopping
-/// node.
+/// The interval between the attempts to form a postponed ring.
 const RETRY: Duration = Duration::from_micros(100);
 
-/// The rings that were observed on a real cluster, and that the simulation still has to form in
-/// order to repeat that cluster's run. The key is the number in the ring's [`Event::Recorded`]. The
+/// The rings that still have to form. The key is the number in the ring's [`Event::Recorded`]. The
 /// value is the ring, and the time beyond which it is not postponed.
 #[derive(Clone, Debug)]
 pub(crate) struct Recording(BTreeMap<u64, (RecordedRing, Duration)>);
 
 impl Recording {
-    /// Schedules the forming of each of the `rings` that were observed on a real cluster, and
-    /// returns them as the rings still to form. Each ring's `after` counts from now.
     pub(crate) fn schedule(rings: Vec<RecordedRing>, events: &mut EventQueue) -> Self {
         let schedule = |ring: RecordedRing| {
             let number = events.new_number();
@@ -67,14 +57,13 @@ impl Recording {
         Recording(rings.into_iter().map(schedule).collect())
     }
 
-    /// Returns whether all recorded rings have formed.
     pub(crate) fn is_over(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Removes and returns the real cluster's ring with this `number`, for the caller to form now.
-    /// If `is_busy` says that a member is not ready to leave its previous ring, schedules another
-    /// attempt and returns `None` instead. A ring is postponed for at most [`MAX_WAIT`].
+    /// Removes and returns the ring with this `number`, for the caller to form now. If `is_busy`
+    /// says that a member is not ready to leave its previous ring, schedules another attempt and
+    /// returns `None` instead.
     pub(crate) fn take(
         &mut self,
         number: u64,

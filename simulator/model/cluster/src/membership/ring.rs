@@ -6,8 +6,8 @@
 //!
 //! A *side* is a set of members that still reach each other, and a *group* is such a set in the
 //! whole network. A side that has lost a member normally forms its next ring after the token
-//! timeout and the consensus timeout. With *ring races*, the seed shifts that moment by a *lead* or
-//! a *lag*:
+//! timeout and the consensus timeout. With ring races, the seed shifts that moment by a *lead* or a
+//! *lag*:
 //!
 //! ```text
 //!         last token        break           token timeout            new ring
@@ -33,61 +33,49 @@ const LEAVE_DETECTION: Duration = Duration::from_millis(5);
 /// a recording are not always unique.
 pub(crate) type RingKey = u64;
 
-/// A totem ring: its members, and their contact with each other. A ring exists until its last
-/// member has stopped or has entered another ring.
+/// A ring exists until its last member has stopped or has entered another ring.
 #[derive(Clone, Debug)]
 pub(crate) struct Ring {
     pub(crate) key: RingKey,
     pub(crate) id: RingId,
     /// The nodes that formed the ring, in ascending order. Nodes that have left remain listed.
     pub(crate) members: Arc<[Node]>,
-    /// For each of `members`, in the same order: whether it is still in the ring, which members it
-    /// reaches, and when it last lost one.
+    /// One entry for each of `members`, in the same order.
     contacts: Vec<Contact>,
-    /// When the ring broke and when its token timeout expires, or `None` while the ring is intact.
-    /// A ring is broken while some member is unreachable, has stopped or is in another ring.
+    /// `None` while the ring is intact. A ring is broken while some member is unreachable, has
+    /// stopped or is in another ring.
     broken: Option<Breakage>,
-    /// Whether the members have given this ring's token up for lost, after the token timeout or
-    /// because a client has set `runtime.force_gather`. A new ring then forms even if all members
-    /// reach each other.
+    /// Whether the members have given the token up for lost, after the token timeout or because a
+    /// client has set `runtime.force_gather`. A new ring then forms even if all members reach each
+    /// other.
     token_lost: bool,
     /// Each member that has stopped cleanly, with the members that received its leave message.
     left_cleanly: BTreeMap<Node, Vec<Node>>,
 }
 
-/// When a ring lost a member, and when the remaining members will notice that by their token
-/// timeout.
 #[derive(Clone, Copy, Debug)]
 struct Breakage {
-    /// The virtual time at which the ring first lost contact with a member, so that its token
-    /// stopped circulating.
     since: Duration,
     /// The time at which the first member's token timeout expires.
     token_timeout: Duration,
 }
 
-/// Whom one member of a ring still reaches, and when it last lost another member. That decides when
-/// the member's timeouts expire.
+/// Whom one member of a ring still reaches, and when it last lost another member.
 #[derive(Clone, Copy, Debug)]
 struct Contact {
-    /// The number of the set of connected nodes that this member belongs to, so that members with
-    /// equal numbers reach each other. `None` if this member is down or paused.
+    /// `None` if this member is down or paused.
     side: Option<usize>,
     presence: Presence,
     /// When this member last lost contact with another member, or resumed from a pause. Its
-    /// consensus timeout, after which it forms a ring without the missing members, starts no
-    /// sooner.
+    /// consensus timeout starts no sooner.
     lost_at: Duration,
-    /// How much sooner than configured this member's token timeout expires after its ring breaks.
-    /// The timeout runs from when the member last saw the token, which was this long before the
-    /// break.
+    /// How long before the break this member last saw the token. Its token timeout runs from then.
     lead: Duration,
-    /// A random delay that is added to this member's consensus timeout when its already broken ring
-    /// loses further members. It postpones the forming of the next ring.
+    /// What is added to this member's consensus timeout when its already broken ring loses further
+    /// members.
     lag: Duration,
 }
 
-/// Whether a member is still in a ring, or else how it has left the ring.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Presence {
     InRing,
@@ -106,11 +94,9 @@ impl Contact {
 /// timeouts, and then the shortest expires first.
 pub(crate) type Timings<'a> = &'a dyn Fn(Node) -> Timing;
 
-/// What those members of a ring that still reach each other are going to do if no other ring
-/// interferes: stay in the ring, wait for a merge, or form a new ring at some time.
+/// What one side of a ring is going to do if no other ring interferes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Outlook {
-    /// The ring is intact, and its members stay in it.
     Works,
     /// Some members have restarted and are reachable again, but the restart took them out of this
     /// ring. The other members form no new ring by themselves. They wait until their ring merges
@@ -120,18 +106,17 @@ pub(super) enum Outlook {
     /// were paused. All reach each other again, so a common ring forms when the two rings discover
     /// each other.
     IsDropped,
-    /// The members form a new ring at this virtual time, without waiting for a timeout. That
-    /// happens when the missing members have stopped cleanly, or when the token is lost although no
-    /// member is missing.
+    /// The members form a new ring at this time, without waiting for a timeout. That happens when
+    /// the missing members have stopped cleanly, or when the token is lost although no member is
+    /// missing.
     Reforms(Duration),
     /// A member has vanished without notice, and the others will form a new ring without it once
     /// their timeouts have expired.
     ///
-    /// They first begin to negotiate a new membership, and the ring forms one `consensus` timeout
-    /// later. If they lose another member meanwhile, at `lost_at`, that timeout restarts.
+    /// They first begin to gather, and the ring forms one `consensus` timeout later. If they lose
+    /// another member meanwhile, at `lost_at`, that timeout restarts.
     Drops {
-        /// The time at which the members' token timeout expires. They begin to negotiate a new
-        /// membership then, or sooner if they discover another ring.
+        /// The members begin to gather at this time, or sooner if they discover another ring.
         token_timeout: Duration,
         lost_at: Duration,
         consensus: Duration,
@@ -159,9 +144,6 @@ impl Ring {
         }
     }
 
-    /// Returns whether the ring's normal delivery of messages has stopped, because its token no
-    /// longer circulates. Either a member is missing, or the members have given the token up for
-    /// lost.
     pub(crate) fn is_stalled(&self) -> bool {
         self.broken.is_some() || self.token_lost
     }
@@ -170,8 +152,7 @@ impl Ring {
         self.members.iter().map(|member| member.id()).collect()
     }
 
-    /// Returns the members that are still in this ring and not paused, divided into the sets that
-    /// reach each other.
+    /// Returns the sides of the members that are still in this ring and not paused.
     pub(crate) fn sides(&self) -> impl Iterator<Item = Vec<Node>> + use<> {
         let mut sides: BTreeMap<usize, Vec<Node>> = BTreeMap::new();
         for (member, contact) in self.remaining() {
@@ -191,14 +172,11 @@ impl Ring {
         self.with_contacts().filter(|(_, it)| it.is_in_ring())
     }
 
-    /// Returns when the first member's token timeout expires, or `None` if the ring is not broken.
     pub(super) fn token_timeout(&self) -> Option<Duration> {
         self.broken.map(|broken| broken.token_timeout)
     }
 
-    /// Returns whether the members have given the ring's token up for lost by `now`. They do so
-    /// when the token timeout expires, or when a client sets `runtime.force_gather`. A broken ring
-    /// that merges with another ring before its timeout has not lost its token.
+    /// A broken ring that merges with another ring before its token timeout has not lost its token.
     pub(super) fn has_lost_token(&self, now: Duration) -> bool {
         self.token_lost || self.token_timeout().is_some_and(|timeout| timeout <= now)
     }
@@ -211,9 +189,8 @@ impl Ring {
         self.remaining().next().is_none()
     }
 
-    /// Records that a member has left this ring. `presence` says whether it was killed, has stopped
-    /// cleanly or has entered a later ring. For a clean stop, also notes which members could
-    /// receive its leave message, and so need not wait for a timeout.
+    /// For a clean stop, also notes which members could receive the leave message, and so need not
+    /// wait for a timeout.
     pub(super) fn remove(&mut self, member: Node, presence: Presence) {
         let Ok(place) = self.members.binary_search(&member) else {
             return;
@@ -227,8 +204,6 @@ impl Ring {
         }
     }
 
-    /// Compares the ring with the network after a change: marks the ring as broken or whole, and
-    /// records which members have just lost contact with others.
     pub(super) fn update(
         &mut self,
         network: &Network,
@@ -301,8 +276,7 @@ impl Ring {
         }
     }
 
-    /// Predicts whether and when those members of this ring that are in `group`, a set of nodes
-    /// that reach each other, will form a new ring.
+    /// Returns the outlook of those members of this ring that are in `group`.
     pub(super) fn outlook(
         &self,
         group: usize,
@@ -354,9 +328,8 @@ impl Ring {
     }
 }
 
-/// Returns a random time by which a node's token timeout expires early after a failure. The timeout
-/// runs from the last token that the node saw, and an idle ring may have held the token back for a
-/// while before the failure. Returns zero unless random timing is on (`Cluster::set_ring_races`).
+/// The token timeout runs from the last token that a node saw, and an idle ring may have held the
+/// token back for a while before the failure.
 fn draw_lead(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
         return Duration::ZERO;
@@ -364,10 +337,8 @@ fn draw_lead(timing: Timing, events: &mut EventQueue) -> Duration {
     events.rng.below(timing.hold.min(timing.token))
 }
 
-/// Returns a random extra delay before the nodes of an already broken ring notice the loss of
-/// further members. It is up to one consensus timeout, because a join message from the lost nodes
-/// may have restarted that timer. Returns zero unless random timing is on
-/// (`Cluster::set_ring_races`).
+/// A lag is up to one consensus timeout, because a join message from the lost nodes may have
+/// restarted that timer.
 fn draw_lag(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
         return Duration::ZERO;

@@ -36,15 +36,14 @@ pub fn new_cluster(scenario: &Scenario) -> Cluster {
     cluster
 }
 
-/// One action in setting up a simulated cluster for a scenario, as a closure. It starts the nodes,
-/// applies one operation, or advances time until the cluster is idle. `set_up` hands these closures
-/// to its caller to run.
+/// One action of a scenario's setup: it starts the nodes, applies one operation, or advances time
+/// until the cluster is idle.
 pub type Change<'a> = &'a dyn Fn(&mut Cluster) -> Result<(), OperationError>;
 
 /// Brings a [new cluster](new_cluster) into a scenario's initial state: starts the nodes, and runs
-/// each operation of the scenario's setup until the cluster is idle. Each action is passed as a
-/// closure to `apply`, which must run it on the cluster, and can let the simulated daemons react
-/// before the next one.
+/// each operation of the scenario's setup until the cluster is idle. Each action is passed to
+/// `apply`, which must run it on the cluster, and can let the simulated daemons react before the
+/// next one.
 pub fn set_up<E>(
     scenario: &Scenario,
     mut apply: impl FnMut(Change<'_>) -> Result<(), E>,

@@ -24,85 +24,56 @@ use quorate_engine::NodeId;
 use quorate_scenario::fault::Call;
 use quorate_scenario::{ClusterEvent, Point, PointKind};
 
-/// The pause in programs' calls and the cluster's events that separates one burst of traffic,
-/// called a round, from the next.
+/// The pause that separates one round from the next.
 const ROUND_GAP: Duration = Duration::from_millis(20);
 
-/// The number of the last burst of activity in which `quorate search` may inject a failure.
-///
-/// A burst is a series of programs' calls and cluster events without a pause. Bursts count from 0
-/// after a scenario's step, a new ring or a program's new connection. Later bursts are ordinary
-/// traffic, where a failure is less interesting.
+/// The last round after a change in which points are recorded. Later rounds are ordinary traffic,
+/// where a failure is less interesting.
 const LAST_ROUND: u32 = 3;
-/// The most calls of one function, or events of one kind, on one node that are recorded as moments
-/// at which `quorate search` may inject a failure. The count restarts at each step of the scenario,
-/// new ring or new connection of a program.
+/// The highest rank at which a point is recorded.
 const LAST_RANK: u64 = 24;
 
-/// The most calls and events that one run records for `quorate search`, which injects failures at
-/// those moments in later runs. Further ones are ignored.
+/// The most points that one run records.
 const MAX_POINTS: usize = 4000;
 
-/// The place in a scenario's list of steps at which `quorate search` would insert a step that
-/// injects a failure at the present moment. It consists of how many steps have run, and when the
-/// last of them ran.
+/// The place in a scenario at which a search would insert a step for the present moment.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Position {
-    /// The number of the scenario's steps that have run, which is the index that an inserted step
-    /// would get.
+    /// The number of steps that have run, which is the index that an inserted step would get.
     pub(super) steps: usize,
-    /// The virtual time of the scenario's previous step. An inserted step would measure its delay
-    /// (`after`) from this time.
+    /// The time of the previous step, from which an inserted step would measure its `after`.
     pub(super) previous: Duration,
 }
 
-/// Collects the moments of a run at which `quorate search` may inject a failure in a later run.
-/// These are the programs' first calls and the nodes' first events after each scenario step, new
-/// ring or new connection, when programs are in the middle of reacting.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Points {
     pub(super) all: Vec<Point>,
-    /// How many deliveries, rings and other events each node had had at the last call of `observe`.
-    /// The difference from the present counts shows the new events.
+    /// Each node's progress at the last call of `observe`.
     totals: BTreeMap<NodeId, Progress>,
-    /// How often each corosync function was called, and each kind of cluster event has happened, on
-    /// each node since the scenario's previous step. `quorate search` names a moment for a failure
-    /// by this count, such as the third `cpg_join` on node 2.
+    /// The latest `nth` of each function or kind of event on each node.
     since_step: BTreeMap<(NodeId, PointKind), u64>,
-    /// How often each function was called, and each kind of event has happened, on each node since
-    /// the last scenario step, new ring or new connection of a program. Only the first few are
-    /// recorded as moments for a failure.
+    /// The latest `rank` of each function or kind of event on each node.
     since_change: BTreeMap<(NodeId, PointKind), u64>,
-    /// The number of the present burst of calls and events, counted from 0 since the last scenario
-    /// step, new ring or new connection. A pause of more than 20 ms begins the next burst.
+    /// The present round, counted from 0 at the last change.
     round: u32,
-    /// The time of the latest call or event, by which a pause in the traffic is recognized. `None`
-    /// if there has been none since the last scenario step, new ring or new connection.
+    /// The time of the latest call or event, or `None` if there has been none since the last
+    /// change.
     last: Option<Duration>,
-    /// The nodes on which a program has just connected to corosync. The set is emptied at the next
-    /// pause in calls and events. Until then, calls on these nodes that await a reply count as
-    /// setting up the connection, where injecting a failure is less interesting.
+    /// The nodes on which a program has connected in the present round. On these nodes, calls that
+    /// await a reply count as setting up the connection, where a failure is less interesting.
     connecting: BTreeSet<NodeId>,
-    /// Whether a program has called corosync in reaction to the latest scenario step, new ring or
-    /// new connection. Calls that set up a connection do not count. It serves to mark the first
-    /// such call, because `quorate search` prefers to inject a failure there.
+    /// Whether a program has made a call since the last change, other than to set up a connection.
+    /// A search prefers to insert a failure at the first such call.
     has_reacted: bool,
 }
 
 impl Points {
-    /// Resets the counts of programs' calls and cluster events to zero. Called when a step of the
-    /// scenario has run.
-    ///
-    /// `quorate search` times an injected failure as the nth call or event since the previous step,
-    /// so these counts must begin there too.
+    /// Must be called when a step has run.
     pub(super) fn step(&mut self) {
         self.since_step.clear();
         self.change();
     }
 
-    /// Makes the next few calls and events eligible again as moments at which `quorate search` may
-    /// inject a failure, by resetting the counters that limit this. Called when programs have
-    /// something new to react to: a scenario's step, a new ring or a new connection.
     fn change(&mut self) {
         self.since_change.clear();
         self.round = 0;
@@ -110,10 +81,8 @@ impl Points {
         self.has_reacted = false;
     }
 
-    /// Counts a program's call of a corosync function. If it is among the first calls after a
-    /// scenario's step, a new ring or a new connection, records it as a moment at which
-    /// `quorate search` may inject a failure. `position` is where in the scenario the step for that
-    /// failure would go, or `None` if no step could run now.
+    /// Counts a program's call, which may become a point. `position` is `None` if no step could run
+    /// now.
     pub(super) fn call(&mut self, now: Duration, call: &Call, position: Option<Position>) {
         self.pass_time(now);
         if call.function.connects() {
@@ -126,10 +95,8 @@ impl Points {
         self.count(now, (call.node, kind), is_setup, position);
     }
 
-    /// Counts the message deliveries, new rings and other events that the nodes have had since the
-    /// last call. The first few after a scenario's step, a new ring or a new connection are
-    /// recorded as moments at which `quorate search` may inject a failure. The events are ignored
-    /// if `position` is `None`, which means that no step of the scenario could run now.
+    /// Counts the nodes' events since the last call, which may become points. The events are
+    /// ignored if `position` is `None`.
     pub(super) fn observe(&mut self, cluster: &Cluster, position: Option<Position>) {
         for node in cluster.nodes() {
             let progress = cluster.progress(node);
@@ -137,8 +104,7 @@ impl Points {
             if position.is_none() || before == progress {
                 continue;
             }
-            // A stall is the scheduler's delay of a thread, and so is no part of a round of
-            // messages.
+            // A stall comes from the scheduler, and so is no part of a round of messages.
             for event in ClusterEvent::ALL
                 .into_iter()
                 .filter(|event| *event != ClusterEvent::Stall)
@@ -155,8 +121,6 @@ impl Points {
         }
     }
 
-    /// Notes that a call or event happens at `now`. If more than 20 ms have passed since the
-    /// previous one, it begins a new burst of traffic, so `round` is incremented.
     fn pass_time(&mut self, now: Duration) {
         let last = self.last.replace(now);
         if last.is_some_and(|last| now > last + ROUND_GAP) {
@@ -165,12 +129,8 @@ impl Points {
         }
     }
 
-    /// Counts a program's call or a cluster event on one node (`key`), and may record it as a
-    /// moment at which `quorate search` can inject a failure. It is recorded in `all` if it comes
-    /// soon after a scenario's step, a new ring or a new connection.
-    ///
-    /// `is_setup` marks a call by which a program sets up its connection. `position` is where in
-    /// the scenario the failure would be inserted. If it is `None`, nothing is recorded.
+    /// Counts a call or an event, and records it as a point if it comes soon after a change and has
+    /// a `position`.
     fn count(
         &mut self,
         now: Duration,
@@ -203,8 +163,6 @@ impl Points {
     }
 }
 
-/// Adds one to the counter for `key` in `counts`, which starts at 0, and returns the new value.
-/// `key` is a node with a corosync function or a kind of cluster event.
 fn increment(counts: &mut BTreeMap<(NodeId, PointKind), u64>, key: &(NodeId, PointKind)) -> u64 {
     let count = counts.entry(key.clone()).or_default();
     *count += 1;

@@ -7,51 +7,38 @@ use std::ops::Range;
 
 use quorate_scenario::{Allowed, DaemonState, NodeId, Nodes, Scenario};
 
-/// What the programs under test have done about a split brain, in which both nodes of a `two_node`
-/// cluster are quorate alone: nothing yet, nothing at all, or fenced a node. If several variants
-/// are noted for one split, the one that is declared last counts.
+/// What the programs have done about a split. If several variants are noted for one split, the one
+/// that is declared last counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reaction {
-    /// No node has been fenced during this split brain, and that is not the fault of the programs
-    /// under test. They have not had enough time, or a step of the scenario has kept them from
-    /// fencing.
+    /// No node has been fenced, and that is not the fault of the programs. They have not had enough
+    /// time, or a step has kept them from fencing.
     Pending,
-    /// The programs had time to react while both nodes were quorate alone, and have fenced neither.
+    /// The programs had time to react, and have fenced neither node.
     Ignored,
-    /// A node was fenced: something other than a step of the scenario, such as the programs' fence
-    /// agent, has powered it off.
+    /// Something other than a step, such as the programs' fence agent, has powered a node off.
     Fenced,
 }
 
-/// The record of one split brain, a period in which each node of a `two_node` cluster was quorate
-/// alone. It holds the invariant violations of that period, and whether a node was fenced.
 #[derive(Clone, Debug)]
 struct Split {
-    /// The invariant violations that were reported during this split brain, as indices into
-    /// `Cluster::violations`. They do not fail the run if the programs have fenced a node.
+    /// The violations that were reported during this split, as indices into `Cluster::violations`.
     violations: Range<usize>,
     reaction: Reaction,
 }
 
-/// Tracks the periods in which both nodes of a `two_node` cluster were quorate alone, and whether
-/// the programs fenced. That decides whether such a split fails the run.
 #[derive(Clone, Debug, Default)]
 pub struct Splits {
     ended: Vec<Split>,
-    /// The split brain that is going on now, in which both nodes of a `two_node` cluster are
-    /// quorate alone. `None` if there is none.
     open: Option<Split>,
-    /// The length of the cluster's list of invariant violations at the last call of
-    /// [`Self::follow`]. If the next call finds a new split brain, the violations from this index
-    /// on belong to it.
+    /// The number of the cluster's violations at the last call of [`Self::follow`]. If the next
+    /// call finds a new split, the violations from this index on belong to it.
     violations_seen: usize,
 }
 
 impl Splits {
-    /// Updates the record of split brains from the cluster's present state. A split begins when
-    /// both nodes are quorate alone, and ends when they no longer are. The invariant violations
-    /// that the cluster reports meanwhile are attributed to it. Call this after each event or
-    /// operation of the cluster.
+    /// Notes when a split begins or ends, and attributes the violations in between to it. Call this
+    /// after each event or operation of the cluster.
     pub fn follow(&mut self, cluster: &dyn Nodes) {
         let is_quorate_alone = |node: &NodeId| {
             let status = cluster.votequorum(*node);
@@ -75,8 +62,7 @@ impl Splits {
         self.violations_seen = reported;
     }
 
-    /// Returns whether a split brain is going on in which the programs under test may yet fence a
-    /// node. In a split brain, both nodes of a `two_node` cluster are quorate alone.
+    /// Returns whether a split is going on in which the programs may yet fence a node.
     #[must_use]
     pub fn is_pending(&self) -> bool {
         self.open
@@ -84,21 +70,15 @@ impl Splits {
             .is_some_and(|it| it.reaction == Reaction::Pending)
     }
 
-    /// Records how the programs under test have reacted to the ongoing split brain, for example by
-    /// fencing a node. Does nothing if there is no split brain now. The stored reaction only moves
-    /// forward, from `Pending` to `Ignored` to `Fenced`.
+    /// Records a reaction to the ongoing split, if there is one.
     pub fn note(&mut self, reaction: Reaction) {
         if let Some(split) = &mut self.open {
             split.reaction = split.reaction.max(reaction);
         }
     }
 
-    /// Returns whether an invariant violation is tolerated, so that it does not fail the run.
-    /// `violation` is an index into `Cluster::violations`.
-    ///
-    /// A violation is tolerated if it occurred in a split brain, with both nodes quorate alone, and
-    /// the programs then fenced a node. If they had no time to fence, it is tolerated only if the
-    /// scenario allows brief splits.
+    /// Returns whether the violation with this index in `Cluster::violations` belongs to a
+    /// tolerated split, and so does not fail the run.
     pub(crate) fn excuses(&self, violation: usize, scenario: &Scenario) -> bool {
         let split = self.all().find(|it| it.violations.contains(&violation));
         match split.map(|it| it.reaction) {

@@ -14,26 +14,17 @@ use quorate_scenario::{
     ClusterEvent, EVENT_TIMEOUT, EventTrigger, NodeId, Nodes, Since, Trigger, When,
 };
 
-/// Counts the programs' calls or the cluster's events that a scenario's next step waits for with
-/// `on_call` or `on_event`. The count begins at the previous step.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TriggerCounter {
     count: u64,
-    /// The baseline for counting the events that a scenario's step waits for (`on_event`): how many
-    /// had already happened when the wait began. The nodes count over the whole run, so this is
-    /// subtracted from their total. `None` until the first call of `observe`.
+    /// The nodes' total of the awaited events at the first call of `observe`. The nodes count over
+    /// the whole run, so this is subtracted from their total.
     start: Option<u64>,
-    /// The virtual time at which the event that a scenario's next step waits for (`on_event`) had
-    /// happened often enough, or `None` until then. The step's delay counts from this time.
+    /// When the `nth` event came.
     came_at: Option<Duration>,
-    /// How many rings each node had entered when the scenario's previous step ran. `None` until
-    /// `remember_rings` takes this snapshot.
-    ///
-    /// It serves a step that waits for a program's call after a membership change
-    /// (`since = "membership"`). A call counts only if its node has entered a further ring.
+    /// How many rings each node had entered when the previous step ran, for `since = "membership"`.
     rings: Option<BTreeMap<NodeId, u64>>,
-    /// Whether any program has called `cpg_join` since the scenario's previous step. With
-    /// `since = "join"`, calls count towards the next step's `on_call` only from then on.
+    /// Whether any program has called `cpg_join` since the previous step, for `since = "join"`.
     has_joined: bool,
 }
 
@@ -42,8 +33,7 @@ impl TriggerCounter {
         self.count
     }
 
-    /// Counts a program's call if it is one that a step's `on_call` (`trigger`) waits for. Returns
-    /// whether the awaited number of calls has been reached with it, so that the step is due.
+    /// Counts a call if `trigger` waits for it. Returns whether the call makes the step due.
     pub(super) fn call(&mut self, trigger: &Trigger, call: &Call, cluster: &Cluster) -> bool {
         let counts = match trigger.since {
             None => true,
@@ -56,9 +46,7 @@ impl TriggerCounter {
         matches && self.count >= trigger.nth
     }
 
-    /// Takes a snapshot of how many rings each node has entered, at most once for each step of the
-    /// scenario. A step that waits for a program's call after a membership change
-    /// (`since = "membership"`) uses it to tell which nodes have had that change.
+    /// Fills `rings`, at most once for each step.
     pub(super) fn remember_rings(&mut self, cluster: &Cluster) {
         let all = || {
             cluster
@@ -69,9 +57,8 @@ impl TriggerCounter {
         self.rings.get_or_insert_with(all);
     }
 
-    /// Returns whether `node` has had a membership change since the scenario's previous step, and
-    /// is not alone in its ring now. A step that waits for a program's call with
-    /// `since = "membership"` counts only the calls on such nodes.
+    /// Returns whether `node` has entered a ring since the previous step, and is not alone in its
+    /// ring now.
     fn has_new_peers(&mut self, node: NodeId, cluster: &Cluster) -> bool {
         self.remember_rings(cluster);
         // A node without a remembered count has `None`, which is less than any count.
@@ -79,8 +66,6 @@ impl TriggerCounter {
             && Nodes::votequorum(cluster, node).is_some_and(|status| status.members.len() > 1)
     }
 
-    /// Counts the cluster's events that a step's `on_event` (`trigger`) waits for, and records the
-    /// time at which the awaited number is reached.
     pub(super) fn observe(&mut self, trigger: &EventTrigger, cluster: &Cluster) {
         let counts = |node: &_| trigger.nodes.is_empty() || trigger.nodes.contains(node);
         // A node that a reload has removed stays in the sum, so that the sum never falls.
@@ -88,24 +73,21 @@ impl TriggerCounter {
         let total: u64 = nodes
             .map(|node| cluster.progress(node).count(trigger.event))
             .sum();
-        // The nodes count over the whole run, so the first call stores its total as the baseline.
         self.count = total - *self.start.get_or_insert(total);
         if self.count >= trigger.nth {
             self.came_at.get_or_insert(cluster.now());
         }
     }
 
-    /// Returns the time at which a scenario's step stops waiting for a program's call (`on_call`)
-    /// and runs anyway. That is its key `or_after` added to `previous`, the time of the previous
-    /// step. Returns `None` if the step has no such key, or its call has come.
+    /// Returns when a step with `on_call` stops waiting and runs anyway, given the time of the
+    /// `previous` step. Returns `None` if the step has no `or_after`, or its call has come.
     pub(super) fn call_due(&self, trigger: &Trigger, previous: Duration) -> Option<Duration> {
         let wait = trigger.or_after.filter(|_| self.count < trigger.nth)?;
         Some(previous + wait)
     }
 
-    /// Returns the virtual time at which to run a scenario's step that waits for an event
-    /// (`on_event`). Once the event has come, that is the event's time plus the step's delay. Until
-    /// then it is the step's timeout added to `previous`, the time of the previous step.
+    /// Returns when a step with `on_event` runs. Until its event has come, that is its timeout,
+    /// counted from the `previous` step.
     pub(super) fn event_due(&self, trigger: &EventTrigger, previous: Duration) -> Duration {
         match self.came_at {
             Some(at) => at + trigger.delay,
@@ -113,9 +95,8 @@ impl TriggerCounter {
         }
     }
 
-    /// Returns a label such as `on_call cpg_join` if the call or event that a scenario's step waits
-    /// for has happened often enough to trigger the step. Otherwise, and for a step that waits for
-    /// neither, returns `None`. The run's statistics count these labels.
+    /// Returns a label for the run's coverage, such as `on_call cpg_join`, if the step has a
+    /// trigger and that trigger has come.
     pub(super) fn fired(&self, when: &When) -> Option<String> {
         match when {
             When::Call(call) if self.count >= call.nth => {
@@ -128,9 +109,8 @@ impl TriggerCounter {
         }
     }
 
-    /// Describes the failure of a scenario's step whose awaited call or event has not come often
-    /// enough: returns what was expected and what happened, as two texts for the run's report.
-    /// Returns `None` if it has come, or if the step may run without it (`or_after`).
+    /// Returns the name and the failure of a check, if the step's trigger has not come and the step
+    /// has no `or_after`.
     pub(super) fn missed(&self, when: &When) -> Option<(String, String)> {
         let count = self.count;
         match when {
@@ -157,7 +137,6 @@ impl TriggerCounter {
     }
 }
 
-/// Returns the number of rings that a node has entered.
 fn rings(node: NodeId, cluster: &Cluster) -> u64 {
     cluster.progress(node).count(ClusterEvent::Membership)
 }

@@ -30,63 +30,51 @@ use session::Session;
 /// The name under which `corosync-qdevice` registers.
 pub const DEVICE_NAME: &[u8] = b"Qdevice";
 
-/// The time that a simulated quorum device takes after a membership change to tell votequorum its
-/// new vote. It stands for the round trip to `corosync-qnetd`.
+/// The time that a device takes after a new ring to poll with its new vote. It stands for the round
+/// trip to `corosync-qnetd`.
 const DECISION_TIME: Duration = Duration::from_millis(10);
 
-/// The interval at which a program's postponed `votequorum_qdevice_register` is tried again. It has
-/// to wait until the simulator's own quorum devices have unregistered on all nodes.
+/// The interval at which a program's postponed `votequorum_qdevice_register` is tried again.
 const RETRY: Duration = Duration::from_millis(1);
 
-/// The simulated `corosync-qdevice` process of one node.
 #[derive(Clone, Debug)]
 struct Device {
     /// The device's connection to votequorum.
     client: ClientId,
     started_at: Duration,
-    /// Whether the device gives its vote to its node's partition. `None` while it waits for a
-    /// decision from `corosync-qnetd`, during which it tells votequorum nothing.
+    /// Whether the device casts its vote. `None` while it waits for a decision from
+    /// `corosync-qnetd`, during which it does not poll.
     vote: Option<bool>,
-    /// Whether the device takes its vote from the server `corosync-qnetd`. Otherwise the steps of
-    /// the scenario set the vote directly.
+    /// Whether the device takes its vote from `corosync-qnetd`, and not from the steps of the
+    /// scenario.
     follows_qnetd: bool,
     /// Whether votequorum has accepted the device's registration.
     registered: bool,
-    /// The id of the node's ring as this quorum device knows it, from votequorum's last membership
-    /// notification.
     ring: RingId,
-    /// The members of the node's ring as this quorum device knows them, from votequorum's last
-    /// membership notification. Empty until the first notification.
+    /// The members of `ring`. Empty until votequorum's first notification of a ring.
     members: Vec<NodeId>,
     quorate: bool,
-    /// The number of the [`Event::Poll`] at which the device next tells votequorum its vote. Events
-    /// with other numbers are outdated.
+    /// The number of the device's next [`Event::Poll`].
     next_poll: u64,
-    /// The virtual time at which this quorum device is due to report its vote to votequorum
-    /// (`votequorum_qdevice_poll`). If corosync is paused, the device blocks from that time on.
+    /// When that poll is due. If corosync is paused, the device blocks from that time on.
     poll_at: Duration,
     is_hung: bool,
     /// The time of the device's last or next attempt to connect to `corosync-qnetd`, or `None`
     /// before the first attempt.
     attempt_at: Option<Duration>,
-    /// Whether this quorum device is about to connect to the server `corosync-qnetd`: the server is
-    /// reachable, and the device only waits for its next scheduled attempt. The cluster does not
-    /// count as idle meanwhile.
+    /// Whether the server is reachable, and the device only waits for its next attempt to connect.
     is_connecting: bool,
-    /// Whether the device has yet to tell votequorum its vote, after the vote or the ring has
-    /// changed. The cluster does not count as idle meanwhile.
+    /// Whether the device has yet to poll, after its vote or its ring has changed.
     vote_pending: bool,
 }
 
 impl Device {
-    /// Returns whether the device is a client of `corosync-qnetd`, and so tries to stay connected
-    /// to that server.
+    /// Returns whether the device tries to stay connected to `corosync-qnetd`.
     fn is_client(&self) -> bool {
         self.follows_qnetd && self.registered
     }
 }
 
-/// The parts of the cluster that the quorum [`Devices`] borrow while they act.
 pub(crate) struct DeviceContext<'a> {
     pub(crate) services: &'a mut Services,
     pub(crate) events: &'a mut EventQueue,
@@ -97,36 +85,30 @@ impl DeviceContext<'_> {
         self.services.on(node, self.events)
     }
 
-    /// Logs what the quorum device of a node does.
     fn record(&mut self, node: Node, action: &str) {
         let action = action.to_owned();
         self.events.record(node, LogEvent::Qdevice { action });
     }
 }
 
-/// The simulated `corosync-qdevice` processes of all nodes, with the `corosync-qnetd` server that
-/// decides their votes, and their connections to that server.
+/// The devices of all nodes, with their server and their connections to it.
 #[derive(Clone, Debug)]
 pub(crate) struct Devices {
     devices: BTreeMap<Node, Device>,
-    /// The simulated `corosync-qnetd`, the server that decides the quorum devices' votes, or `None`
-    /// if the cluster has none. It stays `Some` while a scenario has killed the server.
+    /// `None` if the cluster has no server. It stays `Some` while the server is killed.
     qnetd: Option<Qnetd>,
     is_qnetd_running: bool,
-    /// Whether the start of the simulated server `corosync-qnetd` has been put off, because
-    /// corosync.conf had no quorum device. The server can be started once a reload has added one.
+    /// Whether corosync.conf had no quorum device when the server was to start. The server can be
+    /// started once a reload has added one.
     pub(crate) awaits_configuration: bool,
-    /// The connection between each node's quorum device and the server `corosync-qnetd`. An entry
-    /// is removed once both ends have closed the connection.
+    /// An entry is removed once both ends have closed the connection.
     sessions: BTreeMap<Node, Session>,
     /// The nodes that were powered off while connected to `corosync-qnetd`, and that the server has
     /// not given up yet. They could not close the connection, so it must time out.
     without_power: BTreeSet<Node>,
     rng: Rng,
-    /// The nodes that a partition separates from `corosync-qnetd`.
     cut_off: BTreeSet<Node>,
-    /// The nodes whose quorum devices report that their heuristics, the test commands on the node,
-    /// fail. `corosync-qnetd` prefers a partition in which more nodes pass.
+    /// The nodes whose heuristics fail.
     failing: BTreeSet<Node>,
     /// The nodes on which `corosync-qdevice` does not start together with corosync.
     disabled: BTreeSet<Node>,
@@ -153,15 +135,13 @@ impl Devices {
         }
     }
 
-    /// Applies a scenario's action to the quorum device of a node. Returns false if the action
-    /// requires a device that does not run or cannot run.
+    /// Returns false if the action requires a device that does not run or cannot run.
     pub(crate) fn act(
         &mut self,
         node: Node,
         action: DeviceAction,
         cx: &mut DeviceContext<'_>,
     ) -> bool {
-        // The second value says whether a device runs on the node.
         match (action, self.devices.contains_key(&node)) {
             (DeviceAction::Start { vote }, false) => self.start(node, Some(vote), cx),
             (DeviceAction::Enabled(true), _) => return self.enable(node, cx),
@@ -171,7 +151,6 @@ impl Devices {
                     self.unregister(node, cx);
                 }
             }
-            // All remaining actions need a running device.
             (_, false) => return false,
             // From now on the scenario sets the vote, so the device disconnects from the server.
             (DeviceAction::Start { vote } | DeviceAction::Vote(vote), true) => {
@@ -215,8 +194,8 @@ impl Devices {
         true
     }
 
-    /// Makes a node's quorum device hang, or continue. To votequorum, a device that hangs looks
-    /// like a device that has disconnected: it stays registered, and does not poll.
+    /// To votequorum, a device that hangs looks like a device that has disconnected: it stays
+    /// registered, and does not poll.
     fn hang(&mut self, node: Node, hangs: bool, cx: &mut DeviceContext<'_>) {
         let Some(device) = self.devices.get_mut(&node).filter(|it| it.is_hung != hangs) else {
             return;
@@ -232,9 +211,8 @@ impl Devices {
         self.track(node, cx);
     }
 
-    /// Returns whether the simulated quorum devices will change nothing by themselves: none is
-    /// about to send a new vote, to connect to `corosync-qnetd` or to lose that connection, and no
-    /// program waits to register a device of its own.
+    /// Returns whether the devices will change nothing by themselves, and no program waits to
+    /// register a device of its own.
     pub(crate) fn is_idle(&self) -> bool {
         let is_busy = |device: &Device| device.vote_pending || device.is_connecting;
         self.registrations.is_empty()
@@ -242,8 +220,6 @@ impl Devices {
             && self.sessions.values().all(|it| it.deadline().is_none())
     }
 
-    /// Starts the quorum device of a node whose corosync has started, if the cluster has a
-    /// `corosync-qnetd` and the device is configured and not disabled.
     pub(crate) fn node_started(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let keys = &cx.services.config(node).keys;
         let is_wanted = keys.get("quorum.device.model").is_some() && !self.disabled.contains(&node);
@@ -252,19 +228,17 @@ impl Devices {
         }
     }
 
-    /// Ends the quorum device of a node whose corosync has ended.
     pub(crate) fn node_stopped(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.leave_qnetd(node, cx);
         self.devices.remove(&node);
     }
 
-    /// Postpones a program's `votequorum_qdevice_register` until the simulator's own quorum devices
-    /// are out of its way. Returns true if `request` was queued for that, so that the caller must
-    /// not pass it to votequorum.
+    /// Postpones a program's `votequorum_qdevice_register` until the simulated devices are out of
+    /// its way. Returns true if `request` was queued for that, so that the caller must not pass it
+    /// to votequorum.
     ///
     /// The first such request ends the simulated `corosync-qnetd` and all devices that take their
-    /// votes from it. [`Self::register_programs`] passes the requests on once those devices have
-    /// unregistered on all nodes.
+    /// votes from it.
     pub(crate) fn hold_back(
         &mut self,
         client: ClientId,
@@ -274,7 +248,6 @@ impl Devices {
         if !matches!(request, Request::QdeviceRegister { .. }) {
             return false;
         }
-        // `take` removes the server, so only the first registration gets into this branch.
         if self.qnetd.take().is_some() {
             for node in self.nodes_with(|device| device.follows_qnetd) {
                 self.unregister(node, cx);
@@ -287,12 +260,9 @@ impl Devices {
         true
     }
 
-    /// Passes the programs' postponed `votequorum_qdevice_register` requests on to votequorum.
-    /// Called when an [`Event::Register`] is due.
-    ///
-    /// The requests wait for the simulator's own quorum devices to unregister on all nodes. That is
-    /// done once the rings have delivered all messages (`is_delivered`). Until then, this only
-    /// schedules another attempt.
+    /// Passes the postponed registrations on to votequorum once the simulated devices have
+    /// unregistered on all nodes. That is so when the rings have delivered all messages
+    /// (`is_delivered`).
     pub(crate) fn register_programs(&mut self, is_delivered: bool, cx: &mut DeviceContext<'_>) {
         if !is_delivered {
             return cx.events.schedule_in(RETRY, Event::Register);
@@ -306,8 +276,8 @@ impl Devices {
         }
     }
 
-    /// Lets the simulated quorum devices handle the configuration reloads of their nodes, and the
-    /// replies and notifications that votequorum has sent them, until none is left.
+    /// Lets the devices handle their nodes' reloads, and votequorum's replies and notifications,
+    /// until none is left.
     pub(crate) fn dispatch(&mut self, cx: &mut DeviceContext<'_>) {
         for node in std::mem::take(&mut cx.services.outbox.reconfigured) {
             self.on_reload(node, cx);
@@ -325,9 +295,7 @@ impl Devices {
         }
     }
 
-    /// Makes a node's quorum device tell votequorum that it is alive and whether it votes
-    /// (`votequorum_qdevice_poll`), and schedules the next such poll. `number` comes from the
-    /// [`Event::Poll`] that is due. Nothing happens if a newer poll has replaced that one.
+    /// Handles an [`Event::Poll`]: calls `votequorum_qdevice_poll`, and schedules the next poll.
     pub(crate) fn poll(&mut self, node: Node, number: u64, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         let Some(device) = device.filter(|device| device.next_poll == number) else {
@@ -355,9 +323,8 @@ impl Devices {
         wanted.map(|(node, _)| *node).collect()
     }
 
-    /// Sets whether a node's quorum device gives its vote to the node's partition, and makes the
-    /// device tell votequorum after `wait`. Does nothing if `corosync-qnetd` decides the device's
-    /// vote and that vote is unchanged.
+    /// Sets a device's vote, and makes the device poll after `wait`. Does nothing if the device
+    /// follows `corosync-qnetd` and its vote is unchanged.
     fn change_vote(&mut self, node: Node, vote: bool, wait: Duration, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         if let Some(device) =
@@ -369,8 +336,7 @@ impl Devices {
         }
     }
 
-    /// Starts a quorum device on a node, and registers it with votequorum. If `vote` is `None`, the
-    /// device follows `corosync-qnetd`.
+    /// If `vote` is `None`, the device follows `corosync-qnetd`.
     fn start(&mut self, node: Node, vote: Option<bool>, cx: &mut DeviceContext<'_>) {
         let action = match vote {
             Some(true) => "starts and votes",
@@ -407,8 +373,8 @@ impl Devices {
         self.remove(node, cx);
     }
 
-    /// Ends a node's quorum device as a crash would: its connections to votequorum and
-    /// `corosync-qnetd` close, but it stays registered.
+    /// Ends a node's device as a crash would: its connections to votequorum and `corosync-qnetd`
+    /// close, but it stays registered.
     fn remove(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.leave_qnetd(node, cx);
         if let Some(device) = self.devices.remove(&node) {
@@ -424,15 +390,12 @@ impl Devices {
         }
     }
 
-    /// Subscribes a node's device to votequorum's notifications.
     fn track(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let (context, flags) = (0, track::CHANGES);
         self.request(node, Request::TrackStart { context, flags }, cx);
     }
 
-    /// Handles votequorum's reply to the registration of a node's quorum device. If it was
-    /// accepted, the device subscribes to notifications, and otherwise it exits. Replies to later
-    /// requests are ignored.
+    /// Handles votequorum's reply to a device's registration.
     fn on_reply(&mut self, node: Node, reply: &Reply, cx: &mut DeviceContext<'_>) {
         // Later replies are ignored. A poll with an outdated ring id fails, but the device polls
         // again for the new ring.
@@ -449,11 +412,6 @@ impl Devices {
         }
     }
 
-    /// Lets a node's quorum device react when votequorum notifies it of a new ring or a quorum
-    /// decision.
-    ///
-    /// A device that is connected to `corosync-qnetd` reports the change to that server. One that
-    /// needs the server for its vote, but has no connection, gives up its vote.
     fn on_notification(
         &mut self,
         node: Node,
@@ -496,8 +454,7 @@ impl Devices {
         }
     }
 
-    /// Makes a node's quorum device tell votequorum its vote (poll) after `wait`, in place of any
-    /// poll that was scheduled earlier.
+    /// Replaces the device's next poll by one after `wait`.
     fn schedule_poll(&mut self, node: Node, wait: Duration, cx: &mut DeviceContext<'_>) {
         if let Some(device) = self.devices.get_mut(&node) {
             device.next_poll = cx.events.new_number();

@@ -21,10 +21,9 @@ use quorate_engine::{NodeId, RingId};
 /// The rule by which `corosync-qnetd` chooses a partition: `quorum.device.net.algorithm`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Algorithm {
-    /// Fifty-fifty split: votes for the partition with more than half of the nodes, or for one of
-    /// two exact halves.
+    /// Votes for the partition with more than half of the nodes, or for one of two exact halves.
     Ffsplit,
-    /// Last man standing: votes for the largest partition, even if it is a single node.
+    /// Votes for the largest partition, even if it is a single node.
     Lms,
 }
 
@@ -37,20 +36,17 @@ enum TieBreaker {
     Node(NodeId),
 }
 
-/// What `corosync-qnetd` has last decided about one node's vote, with the algorithm lms (last man
-/// standing).
+/// What lms has last decided about one node's vote.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Decision {
-    /// A node's quorum device has connected to `corosync-qnetd`, which has stored no decision yet
-    /// on whether that node gets the vote.
+    /// The node has connected, and no decision has been stored yet.
     New,
-    /// `corosync-qnetd` has put off deciding whether a node gets the vote, until all nodes of that
-    /// node's partition have reported the same ring.
+    /// The decision is put off until all nodes of the node's partition have reported the same ring.
     Waits,
     Votes(bool),
 }
 
-/// What `corosync-qnetd` knows of one connected node, from the reports of the node's device.
+/// What the server knows of one connected node.
 #[derive(Clone, Debug)]
 struct Report {
     node: NodeId,
@@ -58,18 +54,15 @@ struct Report {
     configured: Vec<NodeId>,
     ring: RingId,
     members: Vec<NodeId>,
-    /// Whether the node's heuristics, the test commands that its quorum device runs, pass. It is
-    /// true for a node without heuristics. The server prefers a partition with more such nodes.
+    /// Whether the node's heuristics pass. It is true for a node without heuristics.
     passes: bool,
     decision: Decision,
 }
 
-/// The decisions that `corosync-qnetd` sends to quorum devices: pairs of a node, and whether that
-/// node's device is to give its vote to the node's partition.
+/// The decisions that the server sends: pairs of a node, and whether its device is to cast its
+/// vote.
 pub(super) type Votes = Vec<(NodeId, bool)>;
 
-/// A simulated `corosync-qnetd`, the server outside the cluster that decides which partition's
-/// quorum devices cast their votes.
 #[derive(Clone, Debug)]
 pub(super) struct Qnetd {
     pub(super) algorithm: Algorithm,
@@ -79,15 +72,13 @@ pub(super) struct Qnetd {
     keeps_active_partition: bool,
     /// The report of each connected node, in the order in which the nodes connected.
     reports: Vec<Report>,
-    /// The members of the partition that last got the vote under the algorithm ffsplit (fifty-fifty
-    /// split). Between two equal halves, the server can prefer the half that had the vote.
+    /// The members of the partition that last got the vote under ffsplit.
     quorate_part: Vec<NodeId>,
 }
 
 impl Qnetd {
-    /// Creates a simulated `corosync-qnetd` from the cmap keys under `quorum.device.net`. Returns
-    /// `None` if `keys` lack a quorum device of model `net`, or if its settings are invalid for
-    /// `corosync-qdevice`.
+    /// Returns `None` if `keys` lack a quorum device of model `net`, or if its settings are invalid
+    /// for `corosync-qdevice`.
     pub(super) fn new(keys: &Keys) -> Option<Self> {
         let net = |name: &str| keys.str(&format!("quorum.device.net.{name}"));
         if keys.str("quorum.device.model") != Some("net") || net("host").is_none() {
@@ -114,10 +105,8 @@ impl Qnetd {
         })
     }
 
-    /// Handles a quorum device's report that its `node` has entered a ring, and returns the votes
-    /// that the server sends in response. The first such report connects the device. `configured`
-    /// is the node list of the node's corosync.conf, and `passes` says whether the node's
-    /// heuristics pass.
+    /// Handles the report that `node` has entered a ring. The first such report connects the
+    /// device.
     pub(super) fn membership(
         &mut self,
         node: NodeId,
@@ -156,9 +145,7 @@ impl Qnetd {
         votes
     }
 
-    /// Handles a quorum device's report of the nodes in its corosync.conf after a reload, and
-    /// returns the votes to send. The algorithm ffsplit decides again, while lms only stores the
-    /// list.
+    /// Handles the report of a node's `nodelist` after a reload.
     pub(super) fn node_list(&mut self, node: NodeId, configured: Vec<NodeId>) -> Votes {
         let is_outdated =
             |report: &&mut Report| report.node == node && report.configured != configured;
@@ -172,9 +159,7 @@ impl Qnetd {
         }
     }
 
-    /// Handles a quorum device's report that its node has recalculated quorum, and returns the
-    /// votes that the server sends in response. The algorithm lms (last man standing) decides on
-    /// that node's vote again, while ffsplit ignores the report.
+    /// Handles the report that a node has recalculated quorum.
     pub(super) fn quorum(&mut self, node: NodeId) -> Votes {
         let position = self.reports.iter().position(|report| report.node == node);
         match (self.algorithm, position) {
@@ -183,9 +168,6 @@ impl Qnetd {
         }
     }
 
-    /// Handles a new result of a quorum device's heuristics, the test commands on its node, and
-    /// returns the votes to send. The algorithm ffsplit decides again, while lms only stores the
-    /// result.
     pub(super) fn heuristics(&mut self, node: NodeId, passes: bool) -> Votes {
         let Some(report) = self.reports.iter_mut().find(|report| report.node == node) else {
             return Votes::new();
@@ -197,8 +179,6 @@ impl Qnetd {
         }
     }
 
-    /// Removes a node whose quorum device has lost its connection to this `corosync-qnetd`. Decides
-    /// again which of the remaining nodes get the vote, and returns the votes to send to them.
     pub(super) fn disconnect(&mut self, node: NodeId) -> Votes {
         let before = self.reports.len();
         self.reports.retain(|report| report.node != node);
@@ -213,9 +193,8 @@ impl Qnetd {
         self.reports.iter().find(|report| report.node == node)
     }
 
-    /// Chooses the partition that gets the vote by the algorithm ffsplit (fifty-fifty split), and
-    /// returns a vote for every connected node. Returns no votes while the nodes' reports of their
-    /// rings contradict each other.
+    /// Returns a vote for every connected node, or no votes while the reports contradict each
+    /// other.
     fn ffsplit(&mut self) -> Votes {
         if !self.is_stable() {
             return Votes::new();
@@ -232,9 +211,8 @@ impl Qnetd {
         self.reports.iter().map(vote).collect()
     }
 
-    /// Returns whether all connected nodes have reported consistent views of the cluster, which
-    /// `corosync-qnetd` needs in order to choose a partition. All must have the same node list in
-    /// corosync.conf, and the connected members of each ring must all report that ring.
+    /// Returns whether the reports fit together. All nodes must have the same `nodelist`, and the
+    /// connected members of each ring must all report that ring.
     fn is_stable(&self) -> bool {
         let includes = |list: &[NodeId], other: &[NodeId]| other.iter().all(|n| list.contains(n));
         self.reports.iter().all(|one| {
@@ -246,13 +224,12 @@ impl Qnetd {
         })
     }
 
-    /// Returns whether the partition that a node has reported (`one`) deserves the quorum device's
-    /// vote more than the `best` partition so far, by the algorithm ffsplit (fifty-fifty split).
+    /// Returns whether ffsplit prefers the partition that `one` reports to the `best` partition so
+    /// far.
     ///
     /// A majority always wins, and a minority never does. Between exact halves, the one with more
-    /// nodes whose test commands (heuristics) pass wins. A tie is decided by the number of nodes
-    /// connected to `corosync-qnetd`, then by which half had the vote, and finally by the
-    /// tie-breaker.
+    /// nodes whose heuristics pass wins. A tie is decided by the number of connected nodes, then by
+    /// which half had the vote, and finally by the tie-breaker.
     fn is_better(&self, one: &Report, best: Option<&Report>) -> bool {
         let (nodes, present) = (one.configured.len(), one.members.len());
         if nodes % 2 == 1 || present * 2 != nodes {
@@ -282,8 +259,8 @@ impl Qnetd {
         }
     }
 
-    /// Runs the algorithm lms (last man standing) again for each node that still waits for a
-    /// decision, as the real server does every second. Returns the votes to send.
+    /// Runs lms again for each node that still waits for a decision, as the real server does every
+    /// second.
     fn decide_waiting(&mut self) -> Votes {
         let mut votes = Votes::new();
         for index in 0..self.reports.len() {
@@ -294,9 +271,8 @@ impl Qnetd {
         votes
     }
 
-    /// Decides by the algorithm lms (last man standing) whether the node in `reports[index]`, which
-    /// is in `ring`, gets the vote. Stores the decision, and returns the node's vote unless the
-    /// node has to wait.
+    /// Stores the decision of lms for the node of `reports[index]`, which is in `ring`. Returns the
+    /// node's vote, unless the node has to wait.
     fn lms(&mut self, index: usize, ring: RingId) -> Votes {
         let decision = self.lms_decision(index, ring);
         let report = &mut self.reports[index];
@@ -311,10 +287,6 @@ impl Qnetd {
         }
     }
 
-    /// Computes whether a node gets the quorum device's vote, is denied it, or must wait, by the
-    /// algorithm lms (last man standing). The node is that of `reports[index]`, and is in `ring`.
-    /// The decision is not stored.
-    ///
     /// Returns `None` for a newly connected node if another partition already has the vote. Such a
     /// node is refused too.
     fn lms_decision(&self, index: usize, ring: RingId) -> Option<Decision> {
@@ -375,8 +347,7 @@ pub(super) fn suits_ffsplit(keys: &Keys) -> bool {
         && nodes.all(|node| node.quorum_votes.unwrap_or(1) == 1)
 }
 
-/// Picks the clear winner among rings that are each paired with a score, such as their number of
-/// nodes. Returns the ring with the highest score, or `None` if there is a tie or no ring.
+/// Returns the ring with the highest score, or `None` if there is a tie or no ring.
 fn only_highest(rings: impl Iterator<Item = (RingId, usize)> + Clone) -> Option<RingId> {
     let (ring, highest) = rings.clone().max_by_key(|(_, number)| *number)?;
     (rings.filter(|(_, number)| *number == highest).count() == 1).then_some(ring)

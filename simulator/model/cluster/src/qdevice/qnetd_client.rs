@@ -23,14 +23,13 @@ use crate::event_queue::Event;
 use crate::node::Node;
 use crate::services::Services;
 
-/// The upper limit of a random offset for the heartbeats of a quorum device that starts during a
-/// run. Heartbeats count from when the device connects to `corosync-qnetd`, and a real device
-/// usually takes up to this long for that.
+/// The upper limit of the random offset of a device's heartbeats, if the device starts during a
+/// run. Heartbeats count from when the device connects, and a real device usually takes up to this
+/// long for that.
 const CONNECT_TIME: Duration = Duration::from_secs(1);
 
 impl Devices {
-    /// Starts the simulated `corosync-qnetd`, if the cmap `keys` configure a quorum device that can
-    /// use it.
+    /// Starts the server, if `keys` configure a quorum device that can use it.
     pub(crate) fn start_qnetd(&mut self, keys: &Keys) {
         self.qnetd = Qnetd::new(keys);
         self.is_qnetd_running = true;
@@ -44,8 +43,8 @@ impl Devices {
         self.qnetd.as_ref().map(|qnetd| qnetd.algorithm)
     }
 
-    /// Kills `corosync-qnetd` or starts it again. The machine of a killed server closes the
-    /// server's connections, and a restarted server remembers nothing.
+    /// The machine of a killed server closes the server's connections, and a restarted server
+    /// remembers nothing.
     pub(crate) fn set_qnetd_running(&mut self, is_running: bool, cx: &mut DeviceContext<'_>) {
         if self.qnetd.is_none() || is_running == self.is_qnetd_running {
             return;
@@ -58,15 +57,12 @@ impl Devices {
         self.update_all(cx);
     }
 
-    /// Sets the nodes that a partition separates from `corosync-qnetd`. The connections of their
-    /// quorum devices begin to time out, and the other devices can reach the server again.
     pub(crate) fn set_cut_off(&mut self, cut_off: BTreeSet<Node>, cx: &mut DeviceContext<'_>) {
         self.cut_off = cut_off;
         self.update_all(cx);
     }
 
-    /// Silences the connection from a node's quorum device to `corosync-qnetd`, because the node
-    /// loses power. The device cannot close the connection, so the server notices only by a
+    /// A device that loses power cannot close its connection, so the server notices only by a
     /// timeout.
     pub(crate) fn power_off(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if self.sessions.contains_key(&node) {
@@ -75,9 +71,7 @@ impl Devices {
         }
     }
 
-    /// Sets whether the heuristics, the test commands of a node's quorum device, pass, and reports
-    /// that to `corosync-qnetd`. With `mode: sync`, the device reports the result only with its
-    /// next ring.
+    /// With `mode: sync`, the device reports the new result only with its next ring.
     pub(crate) fn set_heuristics(&mut self, node: Node, pass: bool, cx: &mut DeviceContext<'_>) {
         let verb = if pass { "passes" } else { "fails" };
         cx.record(node, &format!("{verb} its heuristics"));
@@ -93,9 +87,9 @@ impl Devices {
         }
     }
 
-    /// Returns whether some node may still count its quorum device's vote although `corosync-qnetd`
-    /// has given the vote to other nodes. That is possible until an interrupted connection to the
-    /// server, or a hanging device, has timed out.
+    /// Returns whether some node may still count its device's vote although the server has given
+    /// the vote to other nodes. That is possible until a silent session, or a hanging device, has
+    /// timed out.
     pub(crate) fn may_be_outdated(&self, services: &Services) -> bool {
         let hangs = || self.devices.values().any(|device| device.is_hung);
         self.sessions
@@ -111,8 +105,8 @@ impl Devices {
         self.has_qnetd() && counted_vote(node, services) == Some(true) && vote != Some(true)
     }
 
-    /// Returns the nodes whose votequorum has an outdated idea of whether their quorum device
-    /// votes. The device's next `votequorum_qdevice_poll` will correct that.
+    /// Returns the nodes whose votequorum has an outdated idea of whether their device votes. The
+    /// device's next poll will correct that.
     ///
     /// This can happen even if the vote has not changed, because a node's own delayed message from
     /// an old ring can restore the old value.
@@ -135,9 +129,8 @@ impl Devices {
         }
     }
 
-    /// Brings the connection between a node's quorum device and `corosync-qnetd` up to date with
-    /// the time, the network and the state of both ends. Either end may close it after a timeout,
-    /// and the device may connect again.
+    /// Brings a node's session up to date with the time, the network and the state of both ends.
+    /// Either end may give the other up, and the device may connect again.
     pub(crate) fn update(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let now = cx.events.now();
         let is_paused = cx.on(node).is_paused();
@@ -180,8 +173,6 @@ impl Devices {
         }
     }
 
-    /// Lets `corosync-qnetd` decide on the votes of the remaining devices, after it has lost the
-    /// quorum device of `node`.
     fn on_device_lost(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         // Log only a timeout, and not a connection that an ending device has closed.
         let now = cx.events.now();
@@ -196,8 +187,6 @@ impl Devices {
         }
     }
 
-    /// Makes a quorum device that has lost `corosync-qnetd` give up its vote, and try to connect
-    /// again after a random time.
     fn on_server_lost(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         cx.record(node, "loses corosync-qnetd");
         let running = cx.services.config(node);
@@ -214,11 +203,8 @@ impl Devices {
         }
     }
 
-    /// Connects a node's quorum device to `corosync-qnetd` if the device's next attempt is due now,
-    /// and otherwise schedules that attempt.
-    ///
-    /// No connection is made or scheduled if `is_possible` is false. The caller passes false if the
-    /// server is down or unreachable, or if the device hangs or waits for a paused corosync.
+    /// Connects a node's device if its next attempt is due now, and otherwise schedules that
+    /// attempt. Does neither unless a connection `is_possible`.
     fn connect(&mut self, node: Node, is_possible: bool, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         let Some(device) = device.filter(|it| it.is_client() && !it.members.is_empty()) else {
@@ -255,8 +241,8 @@ impl Devices {
         }
     }
 
-    /// Closes a quorum device's end of its connection to `corosync-qnetd`, because the device ends
-    /// or the scenario sets its vote from now on.
+    /// Closes a device's end of its session, because the device ends or the scenario sets its vote
+    /// from now on.
     pub(super) fn leave_qnetd(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if let Some(device) = self.devices.get_mut(&node) {
             (device.follows_qnetd, device.is_connecting) = (false, false);
@@ -267,16 +253,14 @@ impl Devices {
         self.update(node, cx);
     }
 
-    /// Returns whether a node's quorum device considers its connection to `corosync-qnetd` open.
-    /// That server may already have closed its own end.
+    /// Returns whether the device's end of its session is open. The server may already have closed
+    /// its own end.
     pub(super) fn is_connected(&self, node: Node) -> bool {
         self.sessions
             .get(&node)
             .is_some_and(|session| session.has_device)
     }
 
-    /// Reports a node's ring and quorum to `corosync-qnetd`, after the node's quorum device has
-    /// connected or its connection has been interrupted.
     fn report_all(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.sessions
             .entry(node)
@@ -285,8 +269,8 @@ impl Devices {
         self.report(node, cx, |qnetd| qnetd.quorum(node.id()));
     }
 
-    /// Reports a node's ring to `corosync-qnetd`. The node's quorum device forgets its vote, and
-    /// does not poll votequorum until the server has answered.
+    /// Reports a node's ring. The device forgets its vote, and does not poll until the server has
+    /// answered.
     pub(super) fn report_members(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let Some(device) = self.devices.get_mut(&node) else {
             return;
@@ -300,9 +284,8 @@ impl Devices {
         });
     }
 
-    /// Makes a node's quorum device send the new node list to `corosync-qnetd` after a reload of
-    /// corosync.conf. With the algorithm ffsplit (fifty-fifty split), the device exits instead
-    /// unless it and every node still have exactly one vote.
+    /// Reports the new node list. With ffsplit, the device exits instead unless it and every node
+    /// still have exactly one vote.
     pub(super) fn on_reload(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if !self.devices.get(&node).is_some_and(Device::is_client) {
             return;
@@ -315,9 +298,8 @@ impl Devices {
         self.report(node, cx, |qnetd| qnetd.node_list(node.id(), listed));
     }
 
-    /// Simulates a message from a node's quorum device to `corosync-qnetd`. The closure `message`
-    /// applies it to the server, and the votes that it returns are sent to the devices. If the
-    /// connection is interrupted, notes instead that the device must send its state again later.
+    /// Sends a report, which the closure `message` applies to the server, and applies the resulting
+    /// votes. If the session does not work, marks it as behind instead.
     pub(super) fn report(
         &mut self,
         node: Node,
@@ -335,12 +317,11 @@ impl Devices {
         }
     }
 
-    /// Sends the decisions of `corosync-qnetd` to the quorum devices that it reaches. Each decision
-    /// gives a node the vote or takes it away.
+    /// Sends the server's decisions to the devices that it reaches.
     ///
-    /// With the algorithm ffsplit, the server first takes votes away, and gives votes only when
-    /// each losing device has confirmed that. So it gives none while an unreachable device may
-    /// still cast its old vote. The algorithm lms does not wait for confirmations.
+    /// With ffsplit, the server first takes votes away, and gives votes only when each losing
+    /// device has confirmed that. So it gives none while an unreachable device may still cast its
+    /// old vote. The algorithm lms does not wait for confirmations.
     fn apply_votes(&mut self, votes: Votes, cx: &mut DeviceContext<'_>) {
         let mut votes_sent = Vec::new();
         let mut is_confirmed = true;
@@ -368,15 +349,14 @@ impl Devices {
     }
 }
 
-/// Returns whether a node's votequorum counts the vote of its quorum device. Returns `None` if the
-/// node is down, or does not consider the device alive.
+/// Returns whether a node's votequorum counts the vote of its device. Returns `None` if the node is
+/// down, or does not consider the device alive.
 fn counted_vote(node: Node, services: &Services) -> Option<bool> {
     let flags = services.engine(node)?.node_info(node.id())?.flags;
     (flags & VOTEQUORUM_INFO_QDEVICE_ALIVE != 0)
         .then_some(flags & VOTEQUORUM_INFO_QDEVICE_CAST_VOTE != 0)
 }
 
-/// Returns the ids in the node list of a configuration.
 fn listed_nodes(keys: &Keys) -> Vec<NodeId> {
     let listed = quorum_config(keys).nodelist;
     listed.into_iter().map(|entry| entry.node).collect()

@@ -18,57 +18,45 @@ use std::time::Duration;
 
 use quorate_conf::Heartbeat;
 
-/// The conditions that keep messages from passing between a quorum device and its server.
+/// The conditions that keep messages from passing between the device and the server.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Obstacles {
-    /// Whether no packets pass between the quorum device and its server, because the network is
-    /// partitioned or the device's node has no power.
+    /// Whether the network is partitioned, or the device's node has no power.
     pub(super) is_cut: bool,
-    /// The time from which the quorum device neither sends nor reads messages, because it hangs or
-    /// waits for its paused corosync. `None` if the device runs normally.
+    /// The time from which the device neither sends nor reads messages, because it hangs or waits
+    /// for its paused corosync.
     pub(super) blocked_from: Option<Duration>,
 }
 
-/// Says who has just lost whom on the connection between a quorum device and its server,
-/// `corosync-qnetd`. Either the server has lost the device, or the device has lost the server. The
-/// one that notices the loss closes its end.
+/// Says which end has just lost the other, and so has closed the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Loss {
-    /// The server has closed its end, because the quorum device has fallen silent or has closed its
-    /// own end.
+    /// The server has closed its end, because the device has fallen silent or has closed its own
+    /// end.
     OfDevice,
-    /// The quorum device has closed its end, because the server has fallen silent or has closed its
-    /// own end.
+    /// The device has closed its end, because the server has fallen silent or has closed its own
+    /// end.
     OfServer,
 }
 
-/// The connection between one quorum device and `corosync-qnetd`, which exists for as long as at
-/// least one end keeps it.
+/// A session exists for as long as at least one end keeps the connection.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Session {
     heartbeat: Heartbeat,
-    /// The time at which the connection counts as established. The quorum device sends its
-    /// keep-alives (echo requests) at whole heartbeat intervals from this time.
+    /// The device sends its echo requests at whole heartbeat intervals from this time.
     opened_at: Duration,
-    /// The virtual time at which `corosync-qnetd` last received a report from this quorum device,
-    /// such as a new ring. Keep-alives (echo requests) do not count. The server's timeout runs from
-    /// the later of the last report and the last keep-alive.
+    /// When the server last received a report, such as a new ring. Echo requests do not count.
     pub(super) reported_at: Duration,
-    /// Whether `corosync-qnetd` still considers this connection to a quorum device open. After a
-    /// network failure, each end closes it at its own timeout.
+    /// Whether the server's end is still open.
     pub(super) has_server: bool,
-    /// Whether the quorum device still considers this connection to `corosync-qnetd` open. After a
-    /// network failure, each end closes it at its own timeout.
+    /// Whether the device's end is still open.
     pub(super) has_device: bool,
-    /// When the server will close the connection because it hears nothing from the quorum device.
-    /// `None` while the device's messages arrive.
+    /// When the server will give the device up. `None` while the device's messages arrive.
     server_deadline: Option<Duration>,
-    /// When the quorum device will close the connection because it hears nothing from the server.
-    /// `None` while packets pass, and while the device is blocked and so notices nothing.
+    /// When the device will give the server up. `None` while packets pass, and while the device is
+    /// blocked and so notices nothing.
     device_deadline: Option<Duration>,
-    /// Whether a message between the quorum device and its server was lost while the connection was
-    /// interrupted. If so, the device sends its whole state again when the connection recovers, and
-    /// gets a new vote in reply.
+    /// Whether a report or a vote was lost while the session did not work.
     pub(super) is_behind: bool,
 }
 
@@ -86,13 +74,10 @@ impl Session {
         }
     }
 
-    /// Returns whether messages pass in both directions between the quorum device and its server.
     pub(super) fn works(&self) -> bool {
         self.has_server && self.has_device && self.server_deadline.is_none()
     }
 
-    /// Returns the earliest time at which the quorum device or its server will close the connection
-    /// because it hears nothing from the other. Returns `None` if no such timeout is running.
     pub(super) fn deadline(&self) -> Option<Duration> {
         self.server_deadline
             .into_iter()
@@ -100,9 +85,8 @@ impl Session {
             .min()
     }
 
-    /// Recomputes when the quorum device and its server time out, from the `obstacles` that now
-    /// keep messages from passing. Returns a loss if one end closes the connection `now`. The other
-    /// end may follow at once, so call this again after a loss.
+    /// Recomputes the deadlines from the present `obstacles`. Returns a loss if one end closes the
+    /// connection `now`. The other end may follow at once, so call this again after a loss.
     pub(super) fn update(&mut self, now: Duration, obstacles: Obstacles) -> Option<Loss> {
         let Obstacles {
             is_cut,
@@ -140,8 +124,7 @@ impl Session {
         None
     }
 
-    /// Returns when the quorum device last sent its heartbeat, an echo request, at or before
-    /// `time`.
+    /// Returns the time of the last echo request at or before `time`.
     fn last_echo(&self, time: Duration) -> Duration {
         let since =
             time.saturating_sub(self.opened_at).as_micros() % self.heartbeat.interval.as_micros();
@@ -149,8 +132,7 @@ impl Session {
     }
 }
 
-/// Combines the `old` deadline of one end with the `new` one that the present obstacles give. A
-/// silence that continues keeps its earlier deadline, and one that has ended has none.
+/// A silence that continues keeps its earlier deadline, and a silence that has ended has none.
 fn next_deadline(old: Option<Duration>, new: Option<Duration>) -> Option<Duration> {
     let new = new?;
     Some(old.map_or(new, |old| old.min(new)))

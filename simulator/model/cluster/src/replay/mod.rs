@@ -15,8 +15,8 @@
 //! - Nodes that are lost and do not return are killed.
 //! - Nodes that are lost and return were either partitioned or restarted. Both causes are
 //!   simulated, and the cause that matches the recording is chosen: a restarted node has its
-//!   configured votes, and its rings have odd sequence numbers. If both match, the nodes were
-//!   partitioned.
+//!   configured votes, and its start adds 1 to the ring sequence number, which otherwise rises in
+//!   steps of 4. If both match, the nodes were partitioned.
 //! - Members that libquorum reports as both left and joined have restarted. Any other new ring of
 //!   the same nodes is forced with `runtime.force_gather`.
 //! - Changes of votes are requested on the recorded node, because the requesting node is unknown.
@@ -53,13 +53,11 @@ pub struct Deviation {
     pub line: usize,
     /// The virtual time at which the simulation differs.
     pub at: Duration,
-    /// Describes the difference for the user.
     pub text: String,
 }
 
 impl Deviation {
-    /// Converts this difference between the simulation and a recording into a failed check for a
-    /// run's report. The check points to the line of the recording, whose name is `file`.
+    /// Converts this deviation into a failed check that points to its line of the recording `file`.
     #[must_use]
     pub fn check(&self, file: &str) -> Check {
         Check {
@@ -83,12 +81,10 @@ pub struct Replay {
     pub scenario: Scenario,
     /// The node on which the recording was made.
     pub node: NodeId,
-    /// The differences from the recording.
     pub deviations: Vec<Deviation>,
 }
 
-/// The most alternative simulations that a replay keeps after each recorded event. Each has guessed
-/// other causes for the events so far, and those that differ most from the recording are discarded.
+/// The most candidates that are kept after each recorded event.
 const MAX_CANDIDATES: usize = 24;
 
 /// Makes a scenario from the `lines` of a recording. `file` names the recording in errors and in
@@ -151,15 +147,13 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
     })
 }
 
-/// Thins out the alternative simulations (candidates) by which a replay tries to reproduce a
-/// recording. Of those whose clusters are in the same state, only the best is kept, and at most
+/// Keeps only the best of the candidates whose clusters are in the same state, and at most
 /// [`MAX_CANDIDATES`] in all. `sorted` has the best candidates first.
 ///
 /// Different operations that lead to one state reproduce the rest of the recording equally well, so
 /// keeping them all would only crowd out other candidates.
 fn best_of_each_state(sorted: Vec<Candidate>) -> Vec<Candidate> {
     let mut states = Vec::new();
-    // The filter also remembers each state that it lets through.
     let is_new = |candidate: &Candidate| {
         let state = candidate.state();
         let is_new = !states.contains(&state);

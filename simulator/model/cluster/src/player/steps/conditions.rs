@@ -23,14 +23,13 @@ use quorate_scenario::{
 use super::{Attempt, Awaiting, Due, ScenarioPlayer};
 
 impl<'a> ScenarioPlayer<'a> {
-    /// Returns whether the shell command of a step's `check` has to run now.
     #[must_use]
     pub fn is_command_due(&self) -> bool {
         self.due() == Due::Command
     }
 
-    /// Returns the shell command of a step's `check` if it is due, and marks it as running. The
-    /// caller runs the command, and passes the result to [`command_ended`](Self::command_ended).
+    /// Returns the command of a `check` if it is due, and marks it as running. The caller runs the
+    /// command, and passes the result to [`command_ended`](Self::command_ended).
     pub fn start_command(&mut self, now: Duration) -> Option<&'a CheckCommand> {
         let Awaiting::Condition(condition, attempt @ Attempt::Due, _) = &mut self.state else {
             return None;
@@ -42,16 +41,15 @@ impl<'a> ScenarioPlayer<'a> {
         Some(command)
     }
 
-    /// Returns whether the scenario is waiting for a running shell command, which a step has
-    /// started through its key `check`. If this turns false while the command still runs, the
-    /// command has timed out and the caller must kill it.
+    /// Returns whether the player waits for a running command. If this turns false while the
+    /// command still runs, the command has timed out and the caller must kill it.
     #[must_use]
     pub fn expects_command(&self) -> bool {
         matches!(self.state, Awaiting::Condition(_, Attempt::Running(_), _))
     }
 
-    /// Records the result of a `check` command. A command that fails is retried until the step's
-    /// `within` has passed.
+    /// Records the result of the command. A command that fails is retried until `within` has
+    /// passed.
     pub fn command_ended(&mut self, now: Duration, result: CommandResult) {
         let Awaiting::Condition(condition, attempt, _) = &mut self.state else {
             return;
@@ -73,9 +71,8 @@ impl<'a> ScenarioPlayer<'a> {
         self.end_condition(now, failure, Some(result));
     }
 
-    /// Records that the cluster or a program has been active, so that a step's `check` command that
-    /// has failed is worth retrying. Without activity, the command runs again only when the step's
-    /// `within` is over.
+    /// Records that the cluster or a program has been active, so that a failed command is worth
+    /// retrying. Without activity, the command runs again only when `within` is over.
     pub fn activity(&mut self) {
         if let Awaiting::Condition(condition, Attempt::Failed(at), others) = self.state {
             self.state = Awaiting::Condition(condition, Attempt::Outdated(at), others);
@@ -88,8 +85,7 @@ impl<'a> ScenarioPlayer<'a> {
         self.end_condition(cluster.now(), Some(failure), None);
     }
 
-    /// Lets the scenario continue if its current step waits for programs to connect to corosync on
-    /// certain nodes (the key `connected`), and they all have. The argument `connected` returns the
+    /// Ends the awaited `connected` conditions that hold. The argument `connected` returns the
     /// nodes on which a program has connected.
     pub fn check_connections(&mut self, now: Duration, connected: impl Fn() -> BTreeSet<NodeId>) {
         while let Awaiting::Condition(condition, ..) = self.state {
@@ -104,12 +100,10 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Stops waiting for one condition of a scenario's step, and adds a passed or failed check to
-    /// the run's results. The condition is that programs connect (`connected`) or that a shell
-    /// command succeeds (`check`). The step's next condition follows, if it has one.
+    /// Adds the check for the awaited condition, and goes on to the step's next condition.
     ///
-    /// `failure` is `None` if the condition holds, and `command` is the result of its shell
-    /// command, if one has ended.
+    /// `failure` is `None` if the condition holds, and `command` is the result of its command, if
+    /// one has ended.
     fn end_condition(
         &mut self,
         now: Duration,
@@ -127,12 +121,7 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Handles a timeout while a scenario's step waits for programs to connect (`connected`) or for
-    /// a shell command to succeed (`check`).
-    ///
-    /// Missing connections, or a command that is still running, are recorded as a failed check. A
-    /// command that has failed is marked to run again. That retry is put off by another interval if
-    /// nothing has happened since the failure and the step has time left.
+    /// Handles the timeout or the retry interval of the awaited condition.
     pub(super) fn retry(&mut self, now: Duration) {
         let Awaiting::Condition(condition, attempt, _) = &mut self.state else {
             return;
@@ -161,7 +150,7 @@ impl<'a> ScenarioPlayer<'a> {
         self.end_condition(now, Some(failure), None);
     }
 
-    /// Fails a `check` whose attempt has run `since` some time, and has not ended in time.
+    /// Fails a `check` whose command is still running. `since` is when that attempt began.
     fn end_overdue_command(&mut self, now: Duration, since: Duration, within: Duration) {
         let text = |time: Duration| format!("it was still running{}", after(time));
         let waited = since.saturating_sub(self.times.previous);
@@ -178,8 +167,6 @@ impl<'a> ScenarioPlayer<'a> {
     }
 }
 
-/// Formats how long a scenario's step has waited in vain, as a suffix such as ` after 5s` for its
-/// failure message. Returns an empty string if `time` is zero.
 fn after(time: Duration) -> String {
     match time {
         Duration::ZERO => String::new(),

@@ -1,8 +1,8 @@
 //! Checks the expectations of each step, and those of `[expect]` at the end.
 //!
 //! A step can expect a state of the nodes (`expect`), and events that programs have read from
-//! corosync (`received`, `received_exactly` and `callbacks`). Each comparison adds a `Check`, a
-//! passed, failed or skipped entry in the run's report. A warning is a skipped check.
+//! corosync (`received`, `received_exactly` and `callbacks`). Each comparison adds a check to the
+//! verdict. A warning is a skipped check.
 
 use std::time::Duration;
 
@@ -12,48 +12,35 @@ use quorate_scenario::{Allowed, Check, EventExpectation, EventKey, EventWindow, 
 use super::{Awaiting, ScenarioPlayer};
 use crate::player::compare::{differences, nodes_in};
 
-/// The warning in a run's report when two partitions were quorate at once because one still counted
-/// a quorum device's outdated vote. It is given instead of a failure if the scenario allows such an
-/// overlap.
+/// The warning for an overlap that does not count as a violation.
 const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
     can cause; only a property can tell whether that did harm";
 
-/// The warning in a run's report if both nodes of a `two_node` cluster were quorate alone and
-/// neither was fenced, but the scenario tolerates that because the split ended too soon for
-/// fencing.
+/// The warning for a tolerated split of a `two_node` cluster in which no node was fenced.
 const BRIEF_SPLIT: &str = "both nodes were quorate in a split that ended before the programs could \
     fence; only a property can tell whether that did harm";
 
-/// The advice on fencing that is appended to the failure message if a `two_node` cluster has
-/// violated its invariants, normally because both nodes were quorate alone and neither was fenced.
+/// The advice that is appended to the failure if a scenario that relies on fencing has violations.
 const UNFENCED_SPLIT: &str = "; with two_node, both nodes stay quorate until one is fenced: let \
     your program run `quorate fence -n NODE` (in Pacemaker, fence_quorate), or use a third node or \
     a quorum device; if the split is intended, add `violations = \"any\"` to `[expect]`";
 
-/// The data for checking that programs have received the corosync events that the scenario's most
-/// recent step expects. It holds the expected events, and marks which received events are too old
-/// to count.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpectedEvents<'a> {
-    /// The corosync events that the scenario's most recent step expects programs to have received.
-    /// The slice is emptied once it has been compared with what they really received.
+    /// The events that the last step expects. The slice is emptied once it has been compared.
     pub(super) unchecked: &'a [EventExpectation],
-    /// Marks where the recent events begin among all corosync events that programs have received.
-    /// Only those can satisfy the scenario's most recent step, so that it does not pass on old
-    /// events.
+    /// Marks where the recent events begin, so that a step does not pass on old events.
     pub(super) window: EventWindow,
 }
 
 impl ScenarioPlayer<'_> {
-    /// Returns whether the last step expects programs to have read certain events from corosync,
-    /// and that has not been checked yet. If so, call [`check_events`](Self::check_events) before
-    /// programs receive anything more.
+    /// Returns whether the last step expects events that have not been checked yet. If so, call
+    /// [`check_events`](Self::check_events) before programs receive anything more.
     #[must_use]
     pub fn expects_events(&self) -> bool {
         !self.events.unchecked.is_empty()
     }
 
-    /// Compares the events that programs have received with the events that the last step expects.
     pub fn check_events(&mut self, at: Duration, received: &ClientTrace) {
         let unchecked = std::mem::take(&mut self.events.unchecked);
         self.compare(unchecked, at, received, self.events.window);
@@ -83,18 +70,16 @@ impl ScenarioPlayer<'_> {
         }
     }
 
-    /// Checks the `expect` of the step that has just run, if that check has been waiting for the
-    /// cluster to finish reacting. Does nothing until the cluster is idle, or if no check is
-    /// waiting.
+    /// Checks the last step's `expect`, if that check waits for an idle cluster and the cluster is
+    /// now idle.
     pub fn verify_if_idle(&mut self, cluster: &dyn Nodes) {
         if matches!(self.state, Awaiting::Idle(_)) && cluster.is_idle() {
             self.verify(cluster);
         }
     }
 
-    /// Compares the nodes' state with the `expect` of the scenario's last step, and adds the
-    /// outcome to the run's results, unless that has been done. The player then waits for that
-    /// step's keys `connected` and `check`, or for the next step.
+    /// Checks the last step's `expect`, unless that has been done, and goes on to the step's
+    /// conditions.
     pub(super) fn verify(&mut self, cluster: &dyn Nodes) {
         let Awaiting::Idle(step) = self.state else {
             return;
@@ -119,8 +104,7 @@ impl ScenarioPlayer<'_> {
         }
     }
 
-    /// Records the result of a check that belongs to a `line` of the scenario. The check has passed
-    /// if `failure` is `None`.
+    /// Adds a check for a `line` of the scenario. The check has held if `failure` is `None`.
     pub(super) fn check(
         &mut self,
         cluster: &dyn Nodes,
@@ -134,9 +118,9 @@ impl ScenarioPlayer<'_> {
         });
     }
 
-    /// Checks the scenario's `[expect]` at the end of a run, and returns the results of all its
-    /// expectations. `received` contains all events that programs have received, and `exit_code` is
-    /// the main program's exit status if it has ended.
+    /// Checks the scenario's `[expect]` at the end of a run, and returns all checks. `received`
+    /// contains all events that programs have received, and `exit_code` is the main program's exit
+    /// status if it has ended.
     #[must_use]
     pub fn finish(
         mut self,
@@ -144,8 +128,8 @@ impl ScenarioPlayer<'_> {
         received: &ClientTrace,
         exit_code: Option<i32>,
     ) -> Vec<Check> {
-        // Compare the received events with what the last step expects, and then with `[expect]`,
-        // for which all events of the run count.
+        // The last step's expectations come first. For those of `[expect]`, all events of the run
+        // count.
         self.check_events(cluster.now(), received);
         self.compare(
             &self.scenario.received,
@@ -159,7 +143,6 @@ impl ScenarioPlayer<'_> {
             self.checks
                 .push(Check::skipped("every step runs", now, reason));
         }
-        // Compare the main program's exit status, or warn if the program has not ended.
         match (self.scenario.exit_code, exit_code) {
             (Some(expected), Some(code)) => {
                 let failure = (expected != code).then(|| format!("it ended with {code}"));
@@ -188,19 +171,19 @@ impl ScenarioPlayer<'_> {
             let name = "the nodes keep extended virtual synchrony".to_owned();
             self.checks.push(Check::new(name, at, Some(error)));
         }
-        // Compare the number of invariant violations, unless the scenario accepts any number.
+        // `None` means that the scenario accepts any number.
         if let Some(expected) = self.scenario.violations {
             self.check_violations(cluster, expected);
         }
         self.checks
     }
 
-    /// Compares how often the cluster has violated its invariants, for example by two quorate
-    /// partitions, with the `expected` number. Violations that the scenario allows do not count,
-    /// but leave a warning.
+    /// Compares the number of violations with the `expected` number. Violations that the scenario
+    /// tolerates do not count.
     fn check_violations(&mut self, cluster: &dyn Nodes, expected: usize) {
         let now = cluster.now();
-        // The overlaps are the violations that only a quorum device's outdated vote has caused.
+        // In the simulation, an overlap is a violation that only a quorum device's outdated vote
+        // has caused. On real daemons it is any passing split, and is not among the violations.
         let overlaps = cluster.overlaps();
         let may_overlap = self.scenario.allow.contains(&Allowed::DeviceOverlap);
         let mut violations = Vec::new();
@@ -217,8 +200,7 @@ impl ScenarioPlayer<'_> {
             self.checks
                 .push(Check::skipped("only one side acts", now, reason))
         };
-        // Warn of two quorate partitions that were tolerated. If a `two_node` cluster fails the
-        // check instead, add advice on fencing.
+        // Warn of two quorate partitions that were tolerated, unless a node was fenced.
         if !self.scenario.relies_on_fencing {
             if overlaps.iter().any(|overlap| !violations.contains(overlap)) {
                 warn(DEVICE_OVERLAP);

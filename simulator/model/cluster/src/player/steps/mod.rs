@@ -1,9 +1,9 @@
 //! Plays a scenario one step at a time, so that the caller can run programs between the steps.
 //!
-//! A *step* is one `[[step]]` of the scenario. It is due at a time (`at`, `after`), when the
-//! cluster is idle, or at its *trigger*: a program's call (`on_call`) or an event of the cluster
-//! (`on_event`). It may then apply an operation, compare the nodes with its `expect`, and wait for
-//! its *conditions* (`connected`, `check`). `Awaiting` says how far the player has got:
+//! A step is due at a time (`at`, `after`), when the cluster is idle, or at its *trigger*: a
+//! program's call (`on_call`) or an event of the cluster (`on_event`). It may then apply an
+//! operation, compare the nodes with its `expect`, and wait for its *conditions* (`connected`,
+//! `check`). `Awaiting` says how far the player has got:
 //!
 //! ```text
 //! Step       wait until the next step is due, and apply its operation
@@ -12,8 +12,8 @@
 //! Condition  wait for each of its conditions, and go back to Step
 //! ```
 //!
-//! For `quorate search`, the player also notes when the steps ran, and the calls and events
-//! (*points*) at which a further step could insert a failure.
+//! For a search, the player also notes when the steps ran, and the points at which a further step
+//! could insert a failure.
 
 mod conditions;
 mod expectations;
@@ -32,45 +32,38 @@ use super::split_brain::Splits;
 use super::trigger::TriggerCounter;
 use expectations::ExpectedEvents;
 
-/// Says when the next step of a scenario is due, so that the caller knows how far to advance
-/// virtual time, or what else to wait for.
+/// Says when the scenario continues, so that the caller knows how far to advance virtual time, or
+/// what else to wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Due {
     /// The scenario continues at this virtual time, with its next step or with a retry or timeout
     /// of what its current step waits for.
     At(Duration),
-    /// The scenario continues as soon as the cluster and all programs have finished reacting, and
-    /// so are idle.
+    /// The scenario continues when the cluster is idle. A step that is due then also waits until
+    /// programs have settled.
     Idle,
-    /// The scenario's next step runs when a program calls the corosync function that the step names
-    /// in its key `on_call`.
+    /// The next step waits for the call that its `on_call` names.
     Call,
     /// The caller must first run the shell command of a `check`; see
     /// [`ScenarioPlayer::start_command`].
     Command,
-    /// The scenario has no more steps.
     Finished,
 }
 
-/// What the player is waiting for before the scenario can continue.
 #[derive(Clone, Copy, Debug)]
 enum Awaiting<'a> {
-    /// The player waits until the next step is due.
     Step,
-    /// A step of the scenario has applied its operation, such as a kill. The step's `expect` will
-    /// be checked once the cluster has finished reacting. Such a step has no keys `connected` or
-    /// `check`.
+    /// The step has applied its operation, and its `expect` will be checked once the cluster is
+    /// idle. Such a step has no conditions.
     Idle(&'a Step),
-    /// The scenario is held up until programs have connected to corosync (a step's key
-    /// `connected`), or until a shell command succeeds (its key `check`). The fields are the
-    /// awaited condition, the progress of its shell command, and the step's further conditions.
+    /// The fields are the awaited condition, the progress of its command, and the step's further
+    /// conditions.
     Condition(&'a Condition, Attempt, &'a [Condition]),
 }
 
 impl<'a> Awaiting<'a> {
-    /// Returns what the player waits for next, given the `conditions` (keys `connected` and
-    /// `check`) that a scenario's step still has to meet. That is the first of them, or the
-    /// scenario's next step if there are none.
+    /// Returns the state that waits for the first of `conditions`, or for the next step if there
+    /// are none.
     fn of(conditions: &'a [Condition]) -> Self {
         let split = conditions.split_first();
         split.map_or(Self::Step, |(first, others)| {
@@ -79,20 +72,18 @@ impl<'a> Awaiting<'a> {
     }
 }
 
-/// The progress of a shell command that a scenario's step runs until it succeeds (the key `check`).
-/// The command is due, is running, or has failed and awaits a retry.
+/// The progress of the command of a step's `check`.
 ///
-/// Each `Duration` is a virtual time: when the running command began, or when the wait for the
-/// retry began.
+/// Each `Duration` says when the running command began, or when the wait for the retry began.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Attempt {
     Due,
     Running(Duration),
-    /// The step's shell command has failed, and neither the cluster nor a program has done anything
-    /// since. Another attempt would fail too, so it is put off.
+    /// The command has failed, and neither the cluster nor a program has done anything since.
+    /// Another attempt would fail too, so it is put off.
     Failed(Duration),
-    /// A step's shell command (`check`) has failed, and will run again after the retry interval. It
-    /// may succeed then, because the cluster or a program may have been active since the failure.
+    /// The command has failed, but the cluster or a program may have been active since. The command
+    /// therefore runs again after the retry interval.
     Outdated(Duration),
 }
 
@@ -106,58 +97,41 @@ pub struct ScenarioPlayer<'a> {
     next: usize,
     state: Awaiting<'a>,
     times: Times,
-    /// Counts the calls or events that the next step waits for.
     counter: TriggerCounter,
     events: ExpectedEvents<'a>,
     notes: SearchNotes,
-    /// Whether the scenario's operations skip unsuitable nodes instead of failing. For example, a
-    /// kill then skips a node that a fence agent has already powered off.
+    /// Whether operations skip unsuitable nodes instead of failing.
     is_lenient: bool,
     checks: Vec<Check>,
-    /// The periods in which both nodes of a `two_node` cluster were quorate alone, and whether the
-    /// programs fenced a node then. They decide the verdict of a scenario that [relies on
+    /// The splits decide the verdict of a scenario that [relies on
     /// fencing](Scenario::relies_on_fencing).
     pub splits: Splits,
 }
 
-/// The moments in virtual time from which the keys `at` and `after` of a scenario's steps count,
-/// and by which a step is judged to be late.
 #[derive(Clone, Debug, Default)]
 struct Times {
-    /// The virtual time at which the nodes had started and the scenario's setup was done. No step
-    /// of the scenario is due earlier.
+    /// When the scenario's setup was done. No step is due earlier.
     begin: Duration,
-    /// The time to which the key `at` of a scenario's step is added. It is zero, unless
-    /// `count_from` has moved it past the startup of real daemons.
+    /// The time to which a step's `at` is added. It is zero, unless `count_from` has moved it.
     origin: Duration,
-    /// The virtual time at which the scenario's previous step was complete. That is when it ran, or
-    /// when its last wait (`connected` or `check`) ended. The next step's delay (`after`) counts
+    /// When the previous step ran, or when its last condition ended. The next step's `after` counts
     /// from here.
     previous: Duration,
-    /// The virtual time passed to the last call of `ScenarioPlayer::excuse`, if any. A step of the
-    /// scenario that runs at exactly this time does not fail the check "the step is on time". The
-    /// step is overdue only because it was postponed to let the programs' threads finish.
+    /// The time passed to the last call of `ScenarioPlayer::excuse`.
     excused: Option<Duration>,
 }
 
-/// What a run notes for `quorate search`, which derives further scenarios (histories) from it: when
-/// the steps ran, and where a failure could be inserted. The notes never influence the run itself.
+/// What a run notes for a search, which derives further histories from it. The notes never
+/// influence the run itself.
 #[derive(Clone, Debug, Default)]
 struct SearchNotes {
-    /// How many of the scenario's steps have run because the call or event that they waited for
-    /// came, by names such as `on_call cpg_join`.
     triggers: Counts,
-    /// For each step of the scenario that has run, in order: how much virtual time passed between
-    /// the previous step and that one.
+    /// For each step that has run, the time since the previous step.
     waits: Vec<Duration>,
-    /// For each step that has run, the virtual time at which it ran.
     step_times: Vec<Duration>,
-    /// The programs' calls and the cluster's events at which `quorate search` could inject a
-    /// failure in a later run. `None` unless `record_points` has turned the recording on.
+    /// `None` unless `record_points` has turned the recording on.
     points: Option<Points>,
-    /// Whether the run has entered its closing phase, in which it repairs the cluster or ends its
-    /// programs. From then on, calls and events are no longer recorded as moments for a failure,
-    /// because `quorate search` cannot add a step to the scenario there.
+    /// Whether `end_steps` has been called.
     are_steps_over: bool,
 }
 
@@ -192,14 +166,12 @@ impl<'a> ScenarioPlayer<'a> {
         self.times.previous = now;
     }
 
-    /// Returns the results of the expectations that have been checked so far.
     #[must_use]
     pub fn checks(&self) -> &[Check] {
         &self.checks
     }
 
-    /// Adds a result that the caller has obtained, such as the outcome of a `[[property]]` command,
-    /// to the results of the scenario's expectations.
+    /// Adds a check that the caller has made, such as that of a property.
     pub fn add_check(&mut self, check: Check) {
         self.checks.push(check);
     }
@@ -213,8 +185,6 @@ impl<'a> ScenarioPlayer<'a> {
         self.is_lenient = !self.scenario.programs.is_empty();
     }
 
-    /// Returns when the scenario can continue: with its next step, or with the `expect`,
-    /// `connected` or `check` that its last step still waits for.
     #[must_use]
     pub fn due(&self) -> Due {
         let (condition, attempt) = match self.state {
@@ -258,11 +228,10 @@ impl<'a> ScenarioPlayer<'a> {
         self.next
     }
 
-    /// Describes for the user which step is waiting, and for what. Returns `None` after the last
-    /// step.
+    /// Describes for the user which step is waiting, and for what. Returns `None` once the last
+    /// step is complete.
     #[must_use]
     pub fn waits_for(&self) -> Option<String> {
-        // Find the line of the scenario that is waiting, and the words that complete "is due".
         let (line, what) = match self.state {
             // In the first two states, the step that ran last is still unfinished.
             Awaiting::Idle(step) => (step.line, "when the cluster is idle".to_owned()),
@@ -274,7 +243,6 @@ impl<'a> ScenarioPlayer<'a> {
             },
             Awaiting::Step => {
                 let step = self.next_step()?;
-                // For a step that waits for calls or events, also say how many have come so far.
                 let what = match (&step.when, self.due()) {
                     (When::Call(Trigger { function, nth, .. }), _) => {
                         let (name, calls) = (function.name, self.counter.count());
@@ -298,8 +266,8 @@ impl<'a> ScenarioPlayer<'a> {
         ))
     }
 
-    /// Describes for the user how many steps were not reached, and why. Returns `None` after the
-    /// last step.
+    /// Describes for the user how many steps were not reached, and why. Returns `None` once the
+    /// last step is complete.
     #[must_use]
     pub fn unfinished(&self) -> Option<String> {
         let left = match self.steps_left() {
@@ -310,9 +278,8 @@ impl<'a> ScenarioPlayer<'a> {
         Some(format!("{left}; {}", self.waits_for()?))
     }
 
-    /// Returns a deadline for running the scenario's next step: the first fixed time (key `at`)
-    /// among the steps after it. Waiting longer would delay that later step. Returns `None` if no
-    /// later step has a fixed time.
+    /// Returns a deadline for running the next step: the first `at` among the steps after it, if
+    /// any has one. Waiting longer would delay that later step.
     #[must_use]
     pub fn latest(&self) -> Option<Duration> {
         let mut later = self.scenario.steps.iter().skip(self.next + 1);
@@ -335,9 +302,8 @@ impl<'a> ScenarioPlayer<'a> {
         left.len() - left.windows(2).filter(second).count()
     }
 
-    /// Tells the player that a program has called a corosync function. Returns true if the
-    /// scenario's next step has been waiting for this call with its key `on_call`, so that the
-    /// caller must [run](Self::run_step) that step now.
+    /// Tells the player of a program's call. Returns true if the call triggers the next step, which
+    /// the caller must then [run](Self::run_step) at once.
     pub fn on_call(&mut self, cluster: &mut Cluster, call: &Call) -> bool {
         let position = self.open_position();
         if let Some(points) = &mut self.notes.points {
@@ -369,10 +335,8 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Counts the message deliveries, new rings and other events that the nodes have had since the
-    /// last call, because the scenario's next step may wait for one (`on_event`). Also notes them
-    /// as moments at which `quorate search` could inject a failure. Must be called after each event
-    /// of the cluster.
+    /// Counts the nodes' new events, for the next step's trigger and as points. Must be called
+    /// after each event of the cluster.
     pub fn observe(&mut self, cluster: &Cluster) {
         let position = self.open_position();
         if let Some(points) = &mut self.notes.points {
@@ -386,12 +350,8 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Returns the current place in the scenario: how many steps have run, and when the last one
-    /// ran. `quorate search` can insert a step there to inject a failure at this moment of a later
-    /// run.
-    ///
-    /// Returns `None` if no step could run now, because the previous one is unfinished or the run
-    /// is ending.
+    /// Returns where a search could insert a step for this moment. Returns `None` if no step could
+    /// run now, because the previous step is unfinished or the run is ending.
     fn open_position(&self) -> Option<Position> {
         let steps = self.next;
         let previous = self.times.previous;
@@ -399,25 +359,18 @@ impl<'a> ScenarioPlayer<'a> {
         is_open.then_some(Position { steps, previous })
     }
 
-    /// Turns on the recording of programs' calls and the cluster's events for `quorate search`,
-    /// which injects failures at those moments in later runs. `observations` returns the result.
     pub fn record_points(&mut self) {
         self.notes.points = Some(Points::default());
     }
 
-    /// Stops recording the calls and events at which `quorate search` could inject a failure in a
-    /// later run. Call it when the run begins to repair the cluster or to end its programs.
-    ///
-    /// That phase begins only after the scenario's last step. So an added step would wait in vain
+    /// Stops recording points. Call it when the run begins to repair the cluster or to end its
+    /// programs. That phase begins only after the last step, so an added step would wait in vain
     /// for a call or event from that phase.
     pub fn end_steps(&mut self) {
         self.notes.are_steps_over = true;
     }
 
-    /// Returns the data from which `quorate search` derives new scenarios from this run: when each
-    /// step ran, and the calls and events at which a failure could be injected. `behaviours` are
-    /// included unchanged. They are hashes of short sequences of calls and events, which show
-    /// whether the run did anything new.
+    /// Returns the data from which a search derives new histories.
     pub fn observations(&self, behaviours: impl Iterator<Item = Behaviour>) -> Observations {
         Observations {
             waits: self.notes.waits.clone(),
@@ -427,25 +380,21 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Returns how many of the scenario's steps have run because the call or event that they waited
-    /// for came, by names such as `on_call cpg_join`. The counts go into the run's coverage, the
-    /// statistics of what it has exercised.
+    /// Returns how many steps have run because their trigger came, by names such as
+    /// `on_call cpg_join`.
     #[must_use]
     pub fn triggers(&self) -> &Counts {
         &self.notes.triggers
     }
 
-    /// Gives up on the scenario's next step, which waits for a program to call a corosync function
-    /// (`on_call`). The step is skipped and recorded as a failed check. Call it when no program
-    /// will make that call.
+    /// Skips the next step, which waits for a call, and records a failed check. Call it when no
+    /// program will make that call.
     pub fn skip_call(&mut self, cluster: &dyn Nodes) {
         self.advance(cluster);
     }
 
-    /// Moves on by one step in the scenario, without applying that step's operation.
-    ///
-    /// It notes the step's time for `quorate search`. If the step required a call or event that has
-    /// not come, it records a failed check.
+    /// Moves on by one step, without applying that step's operation. Records a failed check if the
+    /// step's trigger was required and has not come.
     fn advance(&mut self, cluster: &dyn Nodes) {
         let Some(step) = self.next_step() else {
             return;
@@ -469,9 +418,8 @@ impl<'a> ScenarioPlayer<'a> {
         self.times.previous = now;
     }
 
-    /// Advances the cluster until the scenario's next step is due, runs the step, and checks its
-    /// `expect`, for which the cluster may advance further. A step that waits for a call runs at
-    /// once.
+    /// Advances the cluster until the next step is due, runs the step, and checks its `expect`, for
+    /// which the cluster may advance further. A step that waits for a call runs at once.
     pub fn run_step(&mut self, cluster: &mut Cluster) {
         if self.due() == Due::Idle {
             cluster.run_until_idle();
@@ -483,10 +431,9 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Runs the scenario's next step, but does not wait for the cluster to finish reacting to it.
-    /// Jumping ahead in virtual time, as `run_step` does, would skip the timeouts of programs.
-    /// Instead the caller advances time, and calls [`verify_if_idle`](Self::verify_if_idle) after
-    /// each event.
+    /// Runs the next step, but does not wait for the cluster to finish reacting to it. Jumping
+    /// ahead in virtual time, as `run_step` does, would skip the timeouts of programs. Instead the
+    /// caller advances time, and calls [`verify_if_idle`](Self::verify_if_idle) after each event.
     pub fn start_step(&mut self, cluster: &mut Cluster) {
         let when = self.next_step().map(|step| &step.when);
         if let (Awaiting::Step, Some(When::Event(_))) = (self.state, when) {
@@ -501,27 +448,25 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Exempts the scenario's step that runs at `now` from the check "the step is on time", which
-    /// fails if the time in the step's `at` or `after` has passed. Call it after postponing a step
-    /// on purpose, to let the programs' runnable threads finish.
+    /// Exempts the step that runs at `now` from the check "the step is on time". Call it after
+    /// postponing a step on purpose, to let the programs' runnable threads finish.
     pub fn excuse(&mut self, now: Duration) {
         self.times.excused = Some(now);
     }
 
-    /// Runs the scenario's next step on a cluster of real corosync daemons. Unlike `start_step`, it
-    /// does not count events for the key `on_event`, because the player cannot observe the calls
-    /// and events of real daemons.
+    /// Runs the next step on real daemons. Unlike `start_step`, it does not count events for
+    /// `on_event`, because the player cannot observe the calls and events of real daemons.
     pub fn start_unobserved_step(&mut self, nodes: &mut dyn Nodes) {
         if let Some(step) = self.reach_step(nodes) {
             self.carry_out(nodes, step);
         }
     }
 
-    /// Advances the cluster to the time of the scenario's next step, and returns that step for the
-    /// caller to apply. Returns `None` after the last step.
+    /// Advances the cluster to the time of the next step, and returns that step for the caller to
+    /// apply. Returns `None` after the last step.
     ///
     /// If the previous step is unfinished, it continues that step instead and returns `None`. It
-    /// then checks that step's `expect`, or retries or fails its wait for `connected` or `check`.
+    /// then checks that step's `expect`, or retries or fails its condition.
     fn reach_step(&mut self, cluster: &mut dyn Nodes) -> Option<&'a Step> {
         if let Awaiting::Idle(_) = self.state {
             self.verify(cluster);
@@ -550,8 +495,8 @@ impl<'a> ScenarioPlayer<'a> {
         Some(step)
     }
 
-    /// Advances the cluster until the scenario's next step is due. It runs one event at a time and
-    /// counts after each, because the step may be waiting for that event (`on_event`).
+    /// Advances the cluster until the next step is due. It counts after each event, because that
+    /// event may be the step's trigger.
     fn run_until_event(&mut self, cluster: &mut Cluster) {
         self.observe(cluster);
         while matches!((cluster.next_event_at(), self.due()), (Some(next), Due::At(at)) if next <= at)
@@ -561,11 +506,8 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Applies the operation of a scenario's step, such as a kill or a partition, and checks the
-    /// step's `expect` against the nodes' state.
-    ///
-    /// The check is normally made at once. If the step has waited for an idle cluster to apply its
-    /// operation, the check waits until the cluster is idle again.
+    /// Applies a step's operation, and checks its `expect`. If the step has waited for an idle
+    /// cluster to apply its operation, the check waits until the cluster is idle again.
     fn carry_out(&mut self, cluster: &mut dyn Nodes, step: &'a Step) {
         self.state = Awaiting::Idle(step);
         if let Some(operation) = &step.operation {

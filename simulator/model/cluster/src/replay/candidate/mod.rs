@@ -26,17 +26,16 @@ use crate::cluster::{Cluster, Output, OutputKind};
 use crate::node::ids;
 use crate::services::notifications::notification_text;
 
-/// The minimum pause between two events in the scenario that a replay generates from a real node's
-/// log. It counts from when the simulated cluster has finished reacting to the first event.
+/// The minimum pause between two events of the resulting scenario. It counts from when the cluster
+/// is quiescent after the first event.
 ///
 /// The pause keeps the events in order when the scenario later runs with programs, whose activity
 /// changes the simulation's random decisions.
 const STEP_GAP: Duration = Duration::from_millis(300);
-/// The delay before each check of votes and members in the scenario that a replay generates from a
-/// real node's log. It counts from when the simulated cluster has finished reacting to the event
-/// whose result is checked.
+/// The delay before each step that expects a view. It counts from when the cluster is quiescent
+/// after the event.
 const VIEW_DELAY: Duration = Duration::from_millis(250);
-/// How long past the recorded time a replay waits for a change that no operation explains. Such a
+/// How long past the recorded time the replay waits for a change that no operation explains. Such a
 /// change must come from a timer of votequorum, which may expire later in the simulation than on
 /// the real node.
 const TIMER_TOLERANCE: Duration = Duration::from_millis(500);
@@ -49,95 +48,70 @@ struct TimeOffset {
 }
 
 impl TimeOffset {
-    /// Returns the virtual time that corresponds to a time of the recording.
     fn simulated(self, recorded: Duration) -> Duration {
         self.simulated + recorded.saturating_sub(self.recorded)
     }
 }
 
-/// The scenario steps, and the differences from the recording, that all explanations (candidates)
-/// of a replay have accumulated. They are kept outside the candidates so that cloning a candidate
-/// stays cheap. Candidates with a common ancestor share its entries.
+/// The steps and deviations that all candidates have accumulated. They are kept outside the
+/// candidates so that cloning a candidate stays cheap. Candidates with a common ancestor share its
+/// entries.
 #[derive(Debug, Default)]
 pub(super) struct Archive(Vec<ArchiveEntry>);
 
-/// What one attempt to reproduce a recording (a candidate) has added for one recorded event: the
-/// scenario steps that cause the event, and the differences from the recording that remained.
-/// Entries are chained, so that attempts with a common beginning share them.
+/// What one candidate has added for one recorded event.
 #[derive(Debug)]
 struct ArchiveEntry {
-    /// The index in the `Archive` of the preceding entry, which holds the scenario steps for the
-    /// previous event of the real node's log. `None` for the first event. The entries thus form a
-    /// linked list with all steps of one attempt to reproduce that log.
+    /// The index of the entry for the previous event, or `None` for the first event.
     parent: Option<usize>,
     steps: Vec<Step>,
     deviations: Vec<Deviation>,
 }
 
 /// The part of a simulated node's state that can affect how the rest of a recording is reproduced.
-/// Two explanations (candidates) whose nodes have equal summaries are equally good from here on, so
-/// only one is kept.
 #[derive(PartialEq, Eq, Debug)]
 pub(super) struct NodeSummary {
     daemon: Option<DaemonState>,
-    /// Identifies the network partition that this node is in, by the lowest node id in it. `None`
-    /// if the node is in the same partition as the node on which the recording was made.
+    /// The lowest node id in this node's partition, or `None` if the recorded node is in that
+    /// partition.
     side: Option<u32>,
-    /// What the node's votequorum reports, without the ring's id.
+    /// The node's view, without the ring's id.
     view: Option<View>,
-    /// The sequence number of the simulated node's ring modulo 4, or `None` if the node is down. A
-    /// replay can raise that number by any multiple of 4 to match the real node's log. So two
-    /// simulations with the same remainder can match the log equally well.
+    /// The sequence number of the node's ring modulo 4, or `None` if the node is down. The replay
+    /// can raise that number by any multiple of 4, so only the remainder matters.
     seq: Option<u64>,
 }
 
-/// One possible explanation of a recording so far: a simulated cluster, and the operations that
-/// have led to its state.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
     pub(super) cluster: Cluster,
-    /// The node on which the recording was made.
+    /// The recorded node.
     node: NodeId,
-    /// Converts the recording's timestamps to the simulated cluster's time. `None` until the
-    /// cluster has been set up to match the first state in the recording.
+    /// `None` until the cluster has been set up to match the first state in the recording.
     offset: Option<TimeOffset>,
-    /// The earliest virtual time for the operations that reproduce the next recorded event. It lies
-    /// `STEP_GAP` after the cluster has finished reacting to the previous event.
+    /// The earliest time for the operations that reproduce the next recorded event.
     earliest: Duration,
-    /// The nodes that the simulation has cut off from the node on which the recording was made.
-    /// Each id maps to the number of the network partition that the node is in.
+    /// The nodes that are cut off from the recorded node, each with the number of its partition.
     separated: BTreeMap<u32, usize>,
-    /// How many network partitions this simulation has created so far. It supplies a fresh
-    /// partition number for each set of nodes that is cut off, which is stored in `separated`.
+    /// Supplies fresh partition numbers for `separated`.
     partition_count: usize,
-    /// The simulated stand-in for `quorate record`: a votequorum client on the recorded node, whose
-    /// notifications are compared with the recording. `None` while that node is down.
+    /// The client that stands in for the recorder. `None` while the recorded node is down.
     observer: Option<ClientId>,
     /// The operations that produce the state in which the recording begins.
     pub(super) setup: Vec<Operation>,
-    /// The scenario steps, such as a kill, by which this simulation reproduces the latest event of
-    /// the real node's log. [`archive`](Self::archive) moves them to shared storage after each
-    /// event.
+    /// The steps for the latest event, until [`archive`](Self::archive) moves them out.
     steps: Vec<Step>,
-    /// The newest differences between this simulation and the recording. [`archive`](Self::archive)
-    /// moves them out after each recorded event.
+    /// The deviations of the latest event, which are archived with its steps.
     deviations: Vec<Deviation>,
-    /// The head of a linked list in the shared [`Archive`]: the index of this simulation's newest
-    /// entry, or `None` if it has none. The list holds the scenario steps that it has generated for
-    /// earlier events of the real node's log, and its differences from that log.
+    /// The index of this candidate's newest entry in the [`Archive`].
     last_entry: Option<usize>,
-    /// How many differences between this simulation and the recording have been moved to the
-    /// [`Archive`]. They still count when the candidates are ranked.
     archived_deviations: usize,
-    /// How many simulated rings could not be given the sequence number that the real ring had.
-    /// Among candidates that reproduce the recording equally well otherwise, the lowest count wins.
+    /// How many rings could not be given the sequence number that the real ring had.
     mismatched_rings: usize,
 }
 
 impl Candidate {
-    /// Creates the starting point for all attempts (candidates) to reproduce a recording: a
-    /// simulated cluster with all nodes down and no operations. `node` is the node on which the
-    /// recording was made, and `added` lists the nodes that reloads of corosync.conf will add.
+    /// Creates a candidate with all nodes down. `added` lists the nodes that reloads will add.
     pub(super) fn new(
         config: ClusterConfig,
         compat: Compat,
@@ -164,16 +138,12 @@ impl Candidate {
         }
     }
 
-    /// Returns a score by which the attempts to reproduce a recording are ranked, the lowest being
-    /// best. It is the number of differences from the recording, and then the number of rings with
-    /// a wrong sequence number.
+    /// The candidate with the lowest cost is the best.
     pub(super) fn cost(&self) -> (usize, usize) {
         let deviations = self.archived_deviations + self.deviations.len();
         (deviations, self.mismatched_rings)
     }
 
-    /// Returns a summary of each simulated node's state, by which the replay recognizes
-    /// explanations that have reached the same state in different ways.
     pub(super) fn state(&self) -> Vec<NodeSummary> {
         let mut lowest = BTreeMap::new();
         for (node, partition) in &self.separated {
@@ -199,9 +169,8 @@ impl Candidate {
         self.cluster.nodes().map(state).collect()
     }
 
-    /// Moves this candidate's newest scenario steps, and its newest differences from the recording,
-    /// to the `archive` that all candidates share. Also discards its cluster's log. A candidate is
-    /// cloned for every cause that is tried, so it must not grow with the recording.
+    /// Moves the newest steps and deviations to the `archive`, and discards the cluster's log. A
+    /// candidate is cloned for every cause that is tried, so it must not grow with the recording.
     pub(super) fn archive(&mut self, archive: &mut Archive) {
         self.cluster.forget_past();
         self.archived_deviations += self.deviations.len();
@@ -213,9 +182,7 @@ impl Candidate {
         });
     }
 
-    /// Collects from the `archive` all scenario steps by which this candidate reproduces the
-    /// recording, and all differences that remain between its simulation and the recording. Both
-    /// lists have the oldest first.
+    /// Returns all archived steps and deviations of this candidate, the oldest first.
     pub(super) fn history(&self, archive: &Archive) -> (Vec<Step>, Vec<Deviation>) {
         let entries = std::iter::successors(self.last_entry, |at| archive.0[*at].parent);
         let entries: Vec<_> = entries.map(|at| &archive.0[at]).collect();
@@ -225,9 +192,8 @@ impl Candidate {
         (steps.collect(), deviations.collect())
     }
 
-    /// Tries each plausible cause of the next recorded `event`, such as a kill or a partition, on a
-    /// copy of this candidate's simulated cluster, and returns the copies. There is always at least
-    /// one. `rest` is the remaining recording, beginning with `event`.
+    /// Returns one candidate for each plausible cause of `event`, and always at least one. `rest`
+    /// is the remaining recording, beginning with `event`.
     pub(super) fn after(&self, event: &RecordedEvent, rest: &[RecordedEvent]) -> Vec<Self> {
         // Events before the first observation are ignored, because the cluster's state is unknown.
         let Some(offset) = self.offset else {
@@ -248,19 +214,15 @@ impl Candidate {
         }
     }
 
-    /// Returns what votequorum reports on the simulated counterpart of the recorded node, or `None`
-    /// if that node is down.
+    /// Returns the simulated view of the recorded node, or `None` if that node is down.
     fn view(&self) -> Option<View> {
         self.cluster.engine(self.node).map(View::of)
     }
 
-    /// Tries out a guess that `operations` have caused an `event` in a real node's log. Returns a
-    /// copy of this simulation in which they have run, and have been added to the generated
-    /// scenario.
+    /// Returns a copy of this candidate in which `operations` have run as the cause of `event`.
     ///
-    /// They run early enough for their effect to show at the event's time, which `offset` converts
-    /// to virtual time. `observation` is what the real node saw. If it is given, the copy notes how
-    /// the simulation differs from it.
+    /// They run early enough for their effect to show at the event's time. If an `observation` is
+    /// given, the copy notes its deviations from that observation.
     fn perform(
         &self,
         offset: TimeOffset,
@@ -317,11 +279,8 @@ impl Candidate {
         next
     }
 
-    /// Measures how long `operations` take to have an effect, by running them on a clone of the
-    /// cluster. The caller can then start them early enough to match a real node's log.
-    ///
-    /// Returns the time until votequorum notifies its client on the node whose log is replayed, and
-    /// the sequence number of that node's ring afterwards.
+    /// Runs `operations` on a clone of the cluster. Returns the time until the observer is
+    /// notified, and the sequence number of the recorded node's ring afterwards.
     fn probe(&self, operations: &[Operation]) -> (Duration, u64) {
         let mut cluster = self.cluster.clone();
         cluster.run_until(self.earliest);
@@ -344,9 +303,7 @@ impl Candidate {
         (notified.saturating_sub(begin), number)
     }
 
-    /// Subscribes a simulated client to votequorum's notifications, on the node whose log is being
-    /// replayed. `quorate record` did the same on the real node, so the client's notifications can
-    /// be compared with those in the log.
+    /// Connects the observer, and subscribes it to votequorum's notifications as the recorder did.
     fn observe(&mut self) {
         self.cluster.take_outputs();
         self.observer = self.cluster.connect(self.node).ok();
@@ -359,14 +316,10 @@ impl Candidate {
         }
     }
 
-    /// Compares the simulated node's notifications and votes with those that the real node had in
-    /// one recorded change (`observation`), and stores the differences. If the recording has
-    /// votequorum's state after that change, also adds a step to the generated scenario that
-    /// expects the simulated state.
+    /// Stores the deviations from `observation`. If the observation has a view, also adds a step
+    /// that expects the simulated view.
     fn compare_view(&mut self, event: &RecordedEvent, observation: &Observation) {
         let now = self.cluster.now();
-        // Collect the notifications of the client that stands in for `quorate record`, as the same
-        // texts that a recording contains.
         let outputs = self.cluster.take_outputs().into_iter();
         let notifications = outputs.filter_map(|output| match output.kind {
             OutputKind::Notify {
@@ -377,7 +330,6 @@ impl Candidate {
             _ => None,
         });
         let notifications: Vec<String> = notifications.collect();
-        // Compare them, and the simulated votequorum's state, with the recording.
         let view = self.view();
         let found = (now, notifications.as_slice(), view.as_ref());
         self.deviations
