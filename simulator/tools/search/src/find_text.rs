@@ -1,7 +1,8 @@
-//! Writes the text of a find: a scenario that `quorate run --scenario FILE` replays without further
-//! options.
+//! Writes the text of a find: a scenario that `quorate run --scenario FILE` replays. A replay can
+//! also need `--real`, `--corosync` or `--allow-users`, which a scenario cannot express, so the
+//! command in the find's first comment includes them.
 //!
-//! A *find* is a failing history that a search has discovered. Its text begins like this:
+//! The text begins like this:
 //!
 //! ```text
 //! # <the failure>.
@@ -26,17 +27,14 @@ use crate::failed_run::FailedRun;
 use crate::histories::History;
 use crate::options::Options;
 
-/// The name and version of this release, which a saved failing scenario stores in its key
-/// `found_by`.
+/// The value of a find's key `found_by`.
 pub const RELEASE: &str = concat!("quorate ", env!("CARGO_PKG_VERSION"));
 
-/// The comment line that says how to replay a saved failing scenario. Every release writes it, so
-/// it also marks a file as the output of a search.
+/// Every release writes this line, so it also marks a file as a find.
 const RUN: &str = "#   quorate run --scenario FILE";
 
-/// Returns the release of Quorate whose search has saved this failing scenario, or `None` if no
-/// search has written it. Release 0.1.0 wrote no key `found_by`, so its files are recognized by a
-/// comment in their `text`.
+/// Returns the release that has written a find, or `None` if the scenario is no find. Release 0.1.0
+/// wrote no key `found_by`, so its finds are recognized by a comment in their `text`.
 #[must_use]
 pub fn release_of(scenario: &Scenario, text: &str) -> Option<String> {
     let is_find = text.lines().any(|line| line.starts_with(RUN));
@@ -46,18 +44,15 @@ pub fn release_of(scenario: &Scenario, text: &str) -> Option<String> {
         .or(is_find.then(|| "quorate 0.1.0".to_owned()))
 }
 
-/// Returns the text of the scenario file that replays a failed run, with the failure in its first
-/// comment. `file` is where the text will be saved, or `None` if it is printed.
+/// Returns the text of a find. `file` is where the text will be saved, or `None` if it is printed.
 #[must_use]
 pub fn of_failure(options: &Options, found: &FailedRun, file: Option<&Path>) -> String {
     let why = found.failure.to_string();
     text(options, &found.history, &why, Some(found), file)
 }
 
-/// Returns the text of a scenario file that replays `history` (a generated scenario). Comments at
-/// its top say `why` it was kept and how to run it. `found` is the failed run, if the history has
-/// failed, and adds details such as a backtrace. `file` is where the text will be saved, or `None`
-/// if it is printed.
+/// Like `of_failure`, but also for a history that has not failed. `why` becomes the first comment,
+/// and `found` adds details such as a backtrace.
 pub fn text(
     options: &Options,
     history: &History,
@@ -65,8 +60,6 @@ pub fn text(
     found: Option<&FailedRun>,
     file: Option<&Path>,
 ) -> String {
-    // Begin with the keys that a replay needs besides the history: the release, the working
-    // directory and, for a hang, the timeout.
     let hangs = found.is_some_and(|it| it.verdict.has_timed_out());
     let mut text = format!("found_by = \"{RELEASE}\"\n");
     if let Some(directory) = working_directory(history, file) {
@@ -88,7 +81,6 @@ pub fn text(
         );
     }
     let text = printable(Scenario::without_defaults(&text));
-    // Put the comments on top. Suggest real daemons only if the scenario can run on them.
     let mut real = String::new();
     if !options.is_real && scenario.is_some_and(|it| it.simulated_only().is_none()) {
         let timeout = if hangs { " --timeout 600" } else { "" };
@@ -102,8 +94,6 @@ pub fn text(
     )
 }
 
-/// Returns `#` comment lines that explain a failure at the top of its saved scenario: which threads
-/// or child processes the run delays on purpose, and the backtrace or a sanitizer's report.
 fn report_comment(found: &FailedRun) -> String {
     let delays = found.synopsis().delays;
     let crash = found.crash_report().trim_end().lines();
@@ -111,8 +101,6 @@ fn report_comment(found: &FailedRun) -> String {
     String::from_iter(lines.map(|line| format!("# {}", escape(line)).trim_end().to_owned() + "\n"))
 }
 
-/// Returns the message that tells the user in which `file` a failing scenario is saved, and which
-/// command replays it.
 pub fn replay_hint(options: &Options, file: &Path) -> String {
     let name = quoted(&file.into());
     format!(
@@ -121,7 +109,6 @@ pub fn replay_hint(options: &Options, file: &Path) -> String {
     )
 }
 
-/// Returns the `quorate run` shell command that runs the failing scenario saved in `file` again.
 #[must_use]
 pub fn replay_command(options: &Options, file: &Path) -> String {
     format!(
@@ -131,8 +118,7 @@ pub fn replay_command(options: &Options, file: &Path) -> String {
     )
 }
 
-/// Returns the text to append to a printed `quorate run` command so that it replays a failure of
-/// this search: the required options, each quoted for the shell and preceded by a space.
+/// Each option is preceded by a space.
 fn replay_options(options: &Options) -> String {
     options
         .replay_options
@@ -141,9 +127,9 @@ fn replay_options(options: &Options) -> String {
         .collect()
 }
 
-/// Returns the path that a saved scenario records as the working directory of its programs. The
-/// path is relative to the directory of `file`, in which the scenario is saved. If `file` is
-/// `None`, the scenario is printed, and the user is assumed to save it in the current directory.
+/// Returns the value of the key `directory`, which is relative to the directory of `file`. If
+/// `file` is `None`, the find is printed, and the user is assumed to save it in the current
+/// directory.
 fn working_directory(history: &History, file: Option<&Path>) -> Option<String> {
     let here = std::env::current_dir().ok()?;
     let from = match file {
@@ -151,7 +137,6 @@ fn working_directory(history: &History, file: Option<&Path>) -> Option<String> {
         None => here.clone(),
     };
     let here = history.settings().directory.as_deref().unwrap_or(&here);
-    // Climb from the find's directory to the common ancestor, and descend from there.
     let common = from
         .ancestors()
         .find(|ancestor| here.starts_with(ancestor))?;
@@ -165,11 +150,10 @@ fn working_directory(history: &History, file: Option<&Path>) -> Option<String> {
     Some(if path.is_empty() { "." } else { path }.to_owned())
 }
 
-/// Makes a scenario's TOML safe for a terminal, by rewriting each string that contains control
-/// characters with escapes in double quotes. Otherwise printing would alter those strings, and a
-/// printed scenario would not mean the same as a saved one.
+/// Rewrites each string that contains control characters with escapes in double quotes. Otherwise
+/// printing to a terminal would alter those strings, and a printed find would not mean the same as
+/// a saved find.
 fn printable(mut text: String) -> String {
-    // Collects every key and string below `value`, with its position in the text.
     fn strings(value: &DeValue<'_>, span: Range<usize>, all: &mut Vec<(Range<usize>, String)>) {
         match value {
             DeValue::String(string) => all.push((span, string.to_string())),

@@ -5,9 +5,8 @@
 //! 1. Their first failures are [alike](Failure::is_like). For example, the same invariant fails, or
 //!    the same program ends with the same signal.
 //! 2. If they are crashes, they happen at the same place in the program.
-//! 3. Their *signatures* are equal: the first twelve words of the message, without the words that
-//!    contain digits. The message is the first line of a failed command, the end of a Python
-//!    traceback, or the last line of a program.
+//! 3. Their signatures are equal. A signature comes from the first line of a failed command, the
+//!    end of a Python traceback, or the last line of a program.
 //! 4. Unless they are crashes, the new history has all
 //!    [effects](crate::histories::History::effects) that the shrunk history of the find needs. An
 //!    effect is a kind of damage, such as a change of the membership or lost writes.
@@ -23,23 +22,18 @@ use quorate_scenario::Failure;
 
 use crate::failed_run::FailedRun;
 
-/// The most failing scenarios that are saved for one kind of failure and place of a crash. Further
-/// such failures are counted as repetitions of the first. Without a limit, a command that prints
-/// other words in every run would look like a new bug each time.
+/// The most finds for one kind of failure and place of a crash. Without a limit, a command that
+/// prints other words in every run would look like a new bug each time.
 const MAX_VARIANTS: usize = 8;
 
 /// The most words in the name of a find's directory, before the hash.
 const NAME_WORDS: usize = 5;
 
-/// The features of a failure by which a search decides whether two failures show the same bug.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
     pub(crate) failure: Failure,
-    /// The words of the failure's message that stay the same in every run.
     pub(crate) signature: String,
     pub(crate) crash_site: Option<String>,
-    /// Coarse labels for what the generated steps of the failing scenario do to the cluster, such
-    /// as `lost_member`.
     pub(crate) effects: BTreeSet<String>,
 }
 
@@ -54,12 +48,9 @@ impl Identity {
         }
     }
 
-    /// Searches the already saved failures in `known` for one that shows the same bug as this
-    /// failure. The caller pairs each with a value, such as a reference to it, and gets back the
-    /// value of the first match.
+    /// Returns the value that `known` pairs with the first find that explains this failure.
     pub(crate) fn explained_by<T>(&self, known: impl Iterator<Item = (Self, T)>) -> Option<T> {
-        // The filter applies rules 1 and 2 of the list at the top of this file, and `explains`
-        // applies rules 3 and 4.
+        // The filter applies rules 1 and 2 of the header, and `explains` applies rules 3 and 4.
         let mut variants = Vec::from_iter(known.filter(|(other, _)| {
             other.failure.is_like(&self.failure) && other.crash_site == self.crash_site
         }));
@@ -72,9 +63,8 @@ impl Identity {
         Some(variants.swap_remove(index).1)
     }
 
-    /// Returns the name of the directory in which this failure is saved: a few words from its
-    /// description, and a hash of its features. Searches that find the same bug choose the same
-    /// name, so their results can be merged by copying directories.
+    /// Returns the name of the find's directory: a few words and a hash. Searches that find the
+    /// same bug choose the same name, so their results can be merged by copying directories.
     pub(crate) fn name(&self) -> String {
         let failure = self.failure.to_string();
         let mut parts = vec![&failure, &self.signature];
@@ -85,8 +75,6 @@ impl Identity {
         // End each part with a zero byte, so that the boundaries affect the hash too.
         let bytes = parts.into_iter().flat_map(|text| text.bytes().chain([0]));
         let hash = hash(bytes);
-        // Take the words from the place of the crash or the message, or else from the kind of
-        // failure.
         let detail = self.crash_site.as_deref().unwrap_or(&self.signature);
         let text = match (&self.failure, detail) {
             (Failure::Program { name, end }, "") => format!("{name} {end}"),

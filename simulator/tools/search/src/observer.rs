@@ -25,14 +25,12 @@ pub trait Progress: Sync {
 /// The purpose of a run, which the progress display names.
 #[derive(Clone, Copy, Debug)]
 pub enum Activity {
-    /// The run tries a random history.
     Exploring,
-    /// The run tries to shorten a failing history that has this number of steps.
+    /// The value is the number of steps of the history that is being shrunk.
     Shrinking(usize),
-    /// The run is one of this number of replays of a failure.
+    /// The value is the total number of replays.
     Replaying(usize),
-    /// The run repeats a saved failing scenario with another seed and timing. The value is the
-    /// total number of such runs.
+    /// The value is the total number of variants.
     Retrying(usize),
 }
 
@@ -40,44 +38,40 @@ pub enum Activity {
 /// occur.
 #[derive(Clone, Copy)]
 pub enum Event<'a> {
-    /// A failing scenario that an earlier search has saved was tried again. Its `status` has the
-    /// result.
+    /// A stored find was tried again. Its `status` has the result.
     Tried(&'a Find),
     /// The programs fail in the user's scenario alone, before any random step is added.
     FailsWithoutSteps(&'a FailedRun),
-    /// The search begins to run randomly generated scenarios.
+    /// The random histories begin.
     Exploring,
-    /// A scenario has timed out, probably because the machine was busy, and has not failed when it
+    /// A history has timed out, probably because the machine was busy, and has not failed when it
     /// was repeated.
     Slow {
         origin: &'a str,
         history: &'a History,
     },
-    /// The search has stopped running randomly generated scenarios, and their statistics can be
-    /// shown.
+    /// The random histories have ended.
     Explored(&'a Explored),
-    /// Follows `Explored` if no failure has stopped the search, so that the overall result can be
-    /// shown: how many of the generated scenarios have failed, and what was never tried.
+    /// Follows `Explored` if no failure has stopped the search.
     Completed(&'a Explored, &'a Generator),
-    /// A run has shown a failure that is not known yet. The search will now try to reduce its
-    /// scenario to fewer steps.
+    /// A run has shown a failure that is not known yet, and will now be shrunk.
     Failed(&'a FailedRun),
     /// The scenario of `--retry` has failed.
     RetryFailed(&'a FailedRun),
     /// Shrinking has reduced a history `from` one number of steps `to` another, in this number of
     /// `runs`.
-    Shrunk { from: usize, to: usize, runs: usize },
-    /// The shrunk history has been replayed, to see how reliably it fails.
+    Shrunk {
+        from: usize,
+        to: usize,
+        runs: usize,
+    },
     Replayed(Replays),
-    /// The shrunk history has been tried on real daemons.
     Confirmed(&'a Confirmation),
     /// The failure that ends the search has been shrunk and replayed, and can be shown.
     Reduced(&'a FailedRun),
-    /// The event log or the timelines of a saved failure could not be created. The text says why.
+    /// The artifacts of a find could not be created. The text says why.
     Incomplete(&'a str),
-    /// A find has been stored.
     Saved(&'a Find),
-    /// The list of saved failing scenarios has changed to this one, so the HTML page that lists
-    /// them has to be written again.
+    /// The list of finds has changed, so the overview has to be written again.
     Changed(&'a [Find]),
 }

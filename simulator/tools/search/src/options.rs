@@ -7,26 +7,21 @@ use std::time::Duration;
 
 use crate::time_limit::TimeLimit;
 
-/// The options of `quorate search` that say how many scenarios run, for how long and on what, as
-/// opposed to which random steps they contain.
+/// The options of `quorate search` that say how histories run, as opposed to which steps they
+/// contain.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The seed of the first run.
     pub seed: u64,
     /// The number of runs of all shards together, or `None` for no limit.
     pub runs: Option<u64>,
-    /// The share of the runs that this process makes, according to `--shard`.
     pub shard: Shard,
-    /// The limit of the search's real time, from `--duration`.
     pub time: Option<TimeLimit>,
-    /// The number of parallel runs.
     pub jobs: usize,
-    /// The real time after which a run counts as hanging.
+    /// The real time without progress after which a run counts as hanging.
     pub timeout: Duration,
-    /// Whether the histories run on real daemons.
     pub is_real: bool,
-    /// `--confirm`: whether a scenario that fails in the simulation is also tried on real corosync
-    /// daemons.
+    /// Whether `--confirm` is given.
     pub confirms: bool,
     /// The options that `quorate run` needs to replay a find.
     pub replay_options: Vec<OsString>,
@@ -35,20 +30,17 @@ pub struct Options {
 }
 
 impl Options {
-    /// Returns whether the search runs new histories, which it does unless `--runs` is 0.
     #[must_use]
     pub fn explores(&self) -> bool {
         self.runs != Some(0)
     }
 
-    /// Returns the limit of `--duration` if it must be divided between generating new scenarios and
-    /// working on saved failures (rerunning and shortening them). Returns `None` if there is
-    /// nothing to divide: `--duration` is absent, or `--runs 0` asks for no new scenarios.
+    /// Returns the limit of `--duration` if it must be divided between new histories and finds, and
+    /// otherwise `None`.
     pub(crate) fn shared_time(&self) -> Option<TimeLimit> {
         if self.explores() { self.time } else { None }
     }
 
-    /// Returns the number of runs that this shard makes, or `None` if the runs are unlimited.
     #[must_use]
     pub fn own_runs(&self) -> Option<u64> {
         self.runs.map(|runs| self.shard.share(runs))

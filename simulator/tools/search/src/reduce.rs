@@ -1,15 +1,11 @@
 //! Shrinks a history that fails, and replays the result.
 //!
-//! To *shrink* a history (a scenario with random steps) is to remove the steps that its failure
-//! does not need. A history is *seeded* if its threads are scheduled from a seed, so that its runs
-//! nearly always repeat. *Shortcuts* make the runs cheaper, by skipping properties that cannot show
-//! the failure.
-//!
 //! `histories::shrink` proposes shorter histories, and this module runs them. A shorter history may
 //! fail only by chance, and would then be useless as a find. So the result is always replayed. A
-//! seeded history is first shrunk with one run for each proposal. If fewer than half of the replays
-//! fail, shrinking starts over from the original history: first without shortcuts, if it has
-//! taken any, and then demanding two failures of each proposal.
+//! history with a seeded schedule nearly always repeats, so it is first shrunk with one run for
+//! each proposal. If fewer than half of the replays fail, shrinking starts over from the original
+//! history: first without shortcuts, if it has taken any, and then demanding two failures of each
+//! proposal.
 
 use std::ffi::OsString;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -26,25 +22,20 @@ use crate::runner::IsObsolete;
 use crate::shortcuts::{self, Shortcuts};
 use crate::statistics::Replays;
 
-/// How often a failure is replayed, to see how reliably it appears.
 const REPLAYS: usize = 10;
-/// How often a failure is replayed if each run takes long, because it hangs or uses real daemons.
+/// The number of replays of a run that hangs, and of the runs on real daemons for `--confirm`.
 pub(crate) const SLOW_REPLAYS: usize = 3;
 
-/// Says how closely the failure of a shortened scenario must match the original failure to count as
-/// the same bug.
+/// How closely the failure of a shorter history must match the original failure.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Likeness {
-    /// A shortened history still shows the bug if the same invariant, expectation or program fails
-    /// in it as in the original. The message may differ.
+    /// The same invariant, expectation or program must fail. The message may differ.
     Failure,
-    /// The same thing must fail, with the same message apart from words that vary between runs, and
-    /// with any crash at the same place.
+    /// The signature and the place of any crash must match too.
     Symptom,
 }
 
-/// Says how often a shorter history must fail, and within how many runs, to be accepted. A history
-/// that has failed only by chance would not replay.
+/// How often a shorter history must fail, and within how many runs, to be accepted.
 #[derive(Clone, Copy)]
 struct Evidence {
     failures: usize,
@@ -52,47 +43,40 @@ struct Evidence {
 }
 
 impl Evidence {
-    /// Accepts a shortened scenario if it fails in a single run. This is for scenarios whose runs
-    /// repeat exactly or take very long.
+    /// For histories whose runs repeat exactly or take very long.
     const EXACT: Self = Self {
         failures: 1,
         runs: 1,
     };
-    /// Accepts a shortened scenario if it fails twice in a row. This is for scenarios that fail
-    /// reliably but not deterministically.
+    /// For histories that fail reliably but not deterministically.
     const REPEATED: Self = Self {
         failures: 2,
         runs: 2,
     };
-    /// Accepts a shortened scenario if it fails in two of five runs. This is for scenarios that
-    /// fail only sometimes.
+    /// For histories that fail only sometimes.
     const FLAKY: Self = Self {
         failures: 2,
         runs: 5,
     };
 }
 
-/// Runs shorter versions of a failing history, and keeps the shortest version that still fails.
 struct Shrinker<'a> {
     cx: Context<'a>,
-    /// The best result so far: the shortest scenario that still fails, with the outcome of its run.
-    /// Each simpler scenario that fails replaces it.
+    /// The best result so far. Each simpler history that fails replaces it.
     found: &'a mut FailedRun,
     likeness: Likeness,
     evidence: Evidence,
     shortcuts: Shortcuts,
     progress: Box<dyn Progress>,
-    /// The number of shortened scenarios that have been tried, for the report to the user. Parallel
-    /// runs whose result was not needed are left out, so the count does not depend on `--jobs`.
+    /// The number of histories that have been tried. Parallel runs whose result was not needed are
+    /// left out, so the count does not depend on `--jobs`.
     candidates: usize,
-    /// The error, such as Ctrl-C, that has ended the attempts to shorten the failing scenario. Once
-    /// it is set, no further candidate runs, and each is treated as if it had passed.
+    /// The error that has ended the shrinking. Once it is set, no further candidate runs, and each
+    /// is treated as if it had passed.
     error: Option<SearchError>,
 }
 
 impl Shrinker<'_> {
-    /// Runs shorter histories, keeps the first that shows the original failure, and returns its
-    /// index.
     fn first_failing(&mut self, histories: &[History]) -> Option<usize> {
         if self.error.is_some() {
             return None;
@@ -117,12 +101,8 @@ impl Shrinker<'_> {
         })
     }
 
-    /// Runs `histories`, shortened versions of a failing scenario, and returns the first that
-    /// fails, with its index.
-    ///
-    /// To save time, these runs skip the user's test commands (properties) that cannot show the
-    /// failure. One extra run tests whether this skipping changes the known failing run. If it
-    /// does, skipping is turned off and `histories` run again. Otherwise skipping stays on.
+    /// Like `run`, with one extra run that tests whether shortcuts change the known failure. If
+    /// they do, they are turned off and `histories` run again.
     fn run_and_try_shortcuts(
         &mut self,
         histories: &[History],
@@ -146,9 +126,8 @@ impl Shrinker<'_> {
         self.run(histories)
     }
 
-    /// Tests whether `history`, a shortened scenario, still shows the original failure, and if so
-    /// returns its last failed run. `self.evidence` says how many runs must fail, and how many may
-    /// be made. Returns `None` if too few fail.
+    /// Returns the last failed run if `history` shows the original failure as often as
+    /// `self.evidence` demands.
     fn failure_of(
         &self,
         history: &History,
@@ -165,7 +144,6 @@ impl Shrinker<'_> {
             Shortcuts::Off => Vec::new(),
             Shortcuts::OnTrial | Shortcuts::On => shortcuts::options(history, known),
         };
-        // Give up as soon as the remaining runs cannot supply the missing failures.
         while runs >= failures {
             runs -= 1;
             let failed =
@@ -181,9 +159,8 @@ impl Shrinker<'_> {
     }
 }
 
-/// Replaces `found` by the shortest history that still fails in the same way, as `likeness` defines
-/// it. Then replays the result, and returns how often it has failed again. After an error, `found`
-/// is the shortest history so far.
+/// Replaces `found` by the shortest history that still fails in the same way, and replays it. After
+/// an error, `found` is the shortest history so far.
 pub(crate) fn shrink_and_replay(
     cx: Context<'_>,
     found: &mut FailedRun,
@@ -196,8 +173,6 @@ pub(crate) fn shrink_and_replay(
     // it hangs, and so takes the whole timeout.
     if found.hangs() || (found.history.is_seeded() && !cx.options.is_real) {
         let original = found.clone();
-        // Shrink with shortcuts first, if there are invariants to skip. If the result does not
-        // replay well, shrink the original again without them.
         let may_skip = found.history.has_invariants() && !found.hangs();
         let trial = may_skip.then_some(Shortcuts::OnTrial);
         for shortcuts in trial.into_iter().chain([Shortcuts::Off]) {
@@ -232,11 +207,11 @@ pub(crate) fn is_explained_by_load(found: &FailedRun, replays: Replays) -> bool 
     found.verdict.may_be_load() && replays.failed == 0
 }
 
-/// Runs `history` (a generated scenario), and returns its result. A timeout that a busy machine may
-/// have caused counts as a failure only if a repetition fails too. If all repetitions pass, the
-/// user is told that the scenario is slow, in a message that calls it `origin`.
+/// Runs `history`. A timeout that a busy machine may have caused counts as a failure only if a
+/// repetition fails too. If all repetitions pass, the user is told that the history is slow, in a
+/// message that calls it `origin`.
 ///
-/// This is for runs that will not be shortened and repeated anyway.
+/// This is for callers that take the verdict as final. A failure that is shrunk is replayed anyway.
 pub(crate) fn run_and_rule_out_load(
     cx: Context<'_>,
     history: &History,
@@ -259,13 +234,7 @@ pub(crate) fn run_and_rule_out_load(
     Ok(verdict)
 }
 
-/// Replaces the failed run `found` by a simpler one that still fails. Removes the steps that the
-/// failure does not need, lets fewer files lose writes in a power cut, and replaces waits for calls
-/// or events by fixed delays if it can. `likeness` says how similarly a simpler scenario must fail,
-/// and `evidence` how often.
-///
-/// Returns the final state of `shortcuts`, which says whether the runs have skipped properties to
-/// save time.
+/// Replaces `found` by a simpler run that still fails, and returns the final state of `shortcuts`.
 fn shrink_failure(
     mut cx: Context<'_>,
     found: &mut FailedRun,
@@ -306,7 +275,7 @@ fn shrink_failure(
         &shrinker.found.verdict.observations.waits,
     );
     shrinker.first_failing(timed.as_slice());
-    // Shrinking has tried to switch the scheduler's delays off, so any that remain are needed.
+    // Shrinking has tried to switch stalls and slow children off, so any that remain are needed.
     shrinker.found.needs_delays =
         shrinker.error.is_none() && shrinker.found.history.has_added_delays();
     drop(shrinker.progress);
@@ -318,7 +287,6 @@ fn shrink_failure(
     shrinker.error.map_or(Ok(shrinker.shortcuts), Err)
 }
 
-/// Runs a history, and returns the run if one of its failures is like the `known` failure.
 fn fails_like(
     cx: Context<'_>,
     history: &History,
@@ -330,7 +298,6 @@ fn fails_like(
     Ok(known.recurrence(history, verdict))
 }
 
-/// Replays a failing history several times, and counts how often the same failure appears.
 pub(crate) fn replay(cx: Context<'_>, found: &FailedRun) -> Result<Replays, SearchError> {
     let runs = if found.hangs() { SLOW_REPLAYS } else { REPLAYS };
     let progress = cx.observer.begin(None);

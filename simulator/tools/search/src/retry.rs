@@ -1,9 +1,8 @@
-//! Tests a fix with the *variants* of a stored history: the same steps with other seeds and
-//! timings.
+//! Tests a fix by running the variants of a find.
 //!
-//! One passing run of a saved failing scenario proves little, because any edit of a program changes
-//! the order in which its threads run, and may merely hide a race. So a fix counts only once many
-//! variants have passed.
+//! One passing run of a find proves little, because any edit of a program changes the order in
+//! which its threads run, and may merely hide a race. So a fix counts only once many variants have
+//! passed.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -19,47 +18,39 @@ use crate::histories::{History, Stalls};
 use crate::observer::Activity;
 use crate::{parallel, reduce};
 
-/// The number of reruns with other seeds and timings that must pass before a saved failure counts
-/// as fixed, if its scenario uses `stalls`. That setting briefly suspends threads. Races that only
-/// appear with it are the rarest, and so need the most reruns.
+/// The number of variants that must pass if the find has stalls. Races that only appear with stalls
+/// are the rarest.
 const STALLED_VARIANTS: usize = 500;
-/// The number of reruns with other seeds and timings that must pass before a saved failure counts
-/// as fixed, if its programs are scheduled deterministically and without `stalls`.
+/// The number for a seeded schedule without stalls.
 const SEEDED_VARIANTS: usize = 100;
-/// The number of reruns with other seeds and timings that must pass before a saved failure counts
-/// as fixed, if its programs are not scheduled deterministically. The seed then decides little.
+/// The number for a plain schedule, where the seed decides little.
 const PLAIN_VARIANTS: usize = 20;
-/// The number of reruns that must pass on real corosync daemons before a saved failure counts as
-/// fixed. The seed decides nothing there.
+/// The number on real daemons, where the seed decides nothing.
 const REAL_VARIANTS: usize = 3;
 
-/// The name by which messages refer to the run of a saved failing scenario with its original seed,
-/// as opposed to the runs with other seeds.
+/// The name by which messages refer to the run of a find with its own seed.
 pub(crate) const OWN_SEED: &str = "the stored scenario";
 
-/// The result of `--retry` if the saved failing scenario now passes, as after a fix.
+/// The result of `--retry` if the find now passes.
 pub struct Passed {
-    /// The number of runs with other seeds and timings that have passed too.
+    /// The number of variants that have passed too.
     pub variants: usize,
-    /// The checks that were skipped when the saved scenario ran with its original seed, and about
-    /// which its passing therefore says nothing.
+    /// The checks that the run with the find's own seed has skipped.
     pub skipped: Vec<String>,
 }
 
-/// The results of running a stored history with other seeds and timings.
 #[derive(Default)]
 pub(crate) struct Variants {
-    /// The first rerun that has shown the failure which the caller looks for.
+    /// The first variant that has shown the failure which the caller looks for.
     pub(crate) wanted: Option<FailedRun>,
-    /// The reruns that have failed, but not in the way that the caller looks for.
+    /// The variants that have failed in another way.
     pub(crate) others: Vec<FailedRun>,
     pub(crate) passed: usize,
-    /// Whether the search's time limit was reached before all reruns had been made.
+    /// Whether the time limit was reached before all variants had run.
     pub(crate) is_cut_short: bool,
 }
 
-/// Returns how many runs with other seeds and timings must pass before the bug of a saved failing
-/// history counts as fixed.
+/// Returns how many variants must pass before a find counts as fixed.
 pub(crate) fn thorough_count(cx: Context<'_>, history: &History) -> usize {
     match history.base_scenario().schedule {
         _ if cx.options.is_real => REAL_VARIANTS,
@@ -69,13 +60,12 @@ pub(crate) fn thorough_count(cx: Context<'_>, history: &History) -> usize {
     }
 }
 
-/// Reruns the saved failing scenario `history` with other seeds and timings, until `is_wanted`
-/// accepts a failure. There is one rerun for each N in `numbers`, which uses the search's seed plus
-/// N.
+/// Runs variants until `is_wanted` accepts a failure. There is one variant for each N in `numbers`,
+/// which uses the search's seed plus N.
 ///
-/// Half of the reruns turn on `stalls`, which briefly suspends threads. If such a rerun fails,
-/// further reruns look for the same failure without stalls, which is preferred. Real daemons cannot
-/// run a scenario with stalls, and confirming its fix takes five times as many runs.
+/// With a seeded schedule, half of the variants turn on stalls. If such a variant fails, further
+/// variants look for the same failure without stalls, which is preferred: real daemons cannot run a
+/// find with stalls, and confirming its fix takes five times as many runs.
 pub(crate) fn run_variants(
     cx: Context<'_>,
     history: &History,
@@ -115,8 +105,6 @@ pub(crate) fn run_variants(
     Ok(variants)
 }
 
-/// A series of reruns of one saved failing scenario, each with another seed and timing. The
-/// callback `is_wanted` says which failure the caller looks for, and so ends the series.
 struct Series<'a> {
     cx: Context<'a>,
     history: &'a History,
@@ -124,9 +112,7 @@ struct Series<'a> {
 }
 
 impl Series<'_> {
-    /// Reruns the saved scenario up to `count` times, with varied timings and with seeds from
-    /// `first_seed` on. Stops at the first failure that `is_wanted` accepts. Returns that failure,
-    /// any other failures, and how many reruns have passed.
+    /// Runs up to `count` variants, with seeds from `first_seed` on.
     fn run(&self, first_seed: u64, count: usize, stalls: Stalls) -> Result<Variants, SearchError> {
         let progress = self.cx.observer.begin(None);
         let passed = AtomicUsize::new(0);

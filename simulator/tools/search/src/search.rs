@@ -23,8 +23,7 @@ pub struct Search<'a> {
     /// The directory of `--finds`, if given. The search then stores each distinct failure and
     /// continues.
     campaign: Option<Campaign>,
-    /// The statistics of the runs of randomly generated scenarios, or `None` if the search has not
-    /// got that far.
+    /// `None` if the search has not got as far as the random histories.
     pub explored: Option<Explored>,
     /// The failure that has ended a search without `--finds`, as far as it has been shrunk.
     pub found: Option<FailedRun>,
@@ -55,7 +54,6 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Returns the stored and the new finds of `--finds`.
     #[must_use]
     pub fn finds(&self) -> &[Find] {
         self.campaign
@@ -63,14 +61,13 @@ impl<'a> Search<'a> {
             .map_or(&[], |campaign| &campaign.finds)
     }
 
-    /// Returns how many runs have passed only with more real time than `--timeout`.
     #[must_use]
     pub fn long_runs(&self) -> LongRuns {
         self.cx.runner.long_runs()
     }
 
-    /// Returns whether the search must report a failure: a history has failed, a stored find still
-    /// fails or could not be examined, or the random histories have tested nothing.
+    /// A stored find that could not be examined counts as a failure, and so do random histories
+    /// that have tested nothing.
     #[must_use]
     pub fn has_failure(&self) -> bool {
         self.found.is_some()
@@ -81,13 +78,13 @@ impl<'a> Search<'a> {
                 .is_some_and(Explored::has_tested_nothing)
     }
 
-    /// Carries out the search. Runs the user's scenario without random steps, then the failing
-    /// scenarios that earlier searches have saved, and then new ones from `generator`. A scenario
-    /// that fails is reduced to the steps that its failure needs.
+    /// Runs the history without random steps, then the stored finds, and then new histories from
+    /// `generator`.
     ///
     /// # Errors
     ///
-    /// If a signal or a fault of the machine ends the search early.
+    /// If a signal, a fault of the machine or a command that cannot be executed ends the search
+    /// early.
     pub fn run(&mut self, mut generator: Generator) -> Result<(), SearchError> {
         let cx = self.cx;
         // The history without steps runs first, because it reveals a mistyped command at once.
@@ -95,7 +92,6 @@ impl<'a> Search<'a> {
         if let Some(campaign) = &mut self.campaign {
             campaign.try_stored(cx, &generator)?;
         }
-        // If the programs fail without any random step, there is nothing to explore or to shrink.
         if let Some(found) = without_steps {
             if let Some(campaign) = &mut self.campaign {
                 return campaign.add(cx, found);
@@ -119,9 +115,9 @@ impl<'a> Search<'a> {
         save_node_files(cx, found)
     }
 
-    /// Implements `--retry`, which tests a fix: runs a saved history as it is, and then with up to
-    /// `count` other seeds and timings until a run fails. Without `count`, the number depends on
-    /// the schedule. The result goes into `found` or `passed`.
+    /// Implements `--retry`: runs a find as it is, and then up to `count` variants until a run
+    /// fails. Without `count`, the number depends on the schedule. The result goes into `found` or
+    /// `passed`.
     pub fn retry(&mut self, history: &History, count: Option<usize>) -> Result<(), SearchError> {
         let cx = self.cx;
         let own = reduce::run_and_rule_out_load(cx, history, retry::OWN_SEED, &|| false)?;
@@ -150,8 +146,8 @@ impl<'a> Search<'a> {
         save_node_files(cx, found)
     }
 
-    /// Runs the programs without random steps, and returns the run if it fails. If it passes, the
-    /// generator learns which calls the programs make.
+    /// Returns the run if it fails. If it passes, the generator learns which calls the programs
+    /// make.
     fn run_without_steps(
         &self,
         generator: &mut Generator,
@@ -198,8 +194,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Runs random histories, and reports their statistics. With `--finds`, every distinct failure
-    /// is stored and the runs continue. Otherwise the first failure ends the runs.
+    /// With `--finds`, every distinct failure is stored and the runs continue. Otherwise the first
+    /// failure ends the runs.
     fn explore(&mut self, generator: &Generator) -> Result<(), SearchError> {
         let cx = self.cx;
         cx.observer.notify(Event::Exploring);
@@ -236,7 +232,6 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Runs the failing history once more to save the nodes' files, if `--keep` asks for them.
 fn save_node_files(cx: Context<'_>, found: &FailedRun) -> Result<(), SearchError> {
     if let Some(directory) = &cx.options.keep {
         let options = ["--keep".into(), directory.into()];

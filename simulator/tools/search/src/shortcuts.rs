@@ -14,22 +14,16 @@ use crate::error::SearchError;
 use crate::failed_run::FailedRun;
 use crate::histories::History;
 
-/// Whether the search saves time, while it shortens a failing scenario, by skipping the user's test
-/// commands (properties) that cannot show the failure. For example, a crash is reproduced without
-/// running any `invariant`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shortcuts {
     Off,
-    /// Test commands that cannot show the failure are skipped, but it is not known yet whether that
-    /// is harmless. If a comparison shows that skipping changes the failure or the programs'
-    /// output, the runs are repeated with all commands.
+    /// Shortcuts are taken, but it is not known yet whether they are harmless.
     OnTrial,
     On,
 }
 
-/// Returns options that make `quorate run` faster for `history`, a shortened version of the failed
-/// run `known`. They skip the user's test commands, such as `invariant`, wherever these cannot show
-/// that failure.
+/// Returns the options of `quorate run` that take the shortcuts for `history`, which is a shorter
+/// version of `known`.
 pub(crate) fn options(history: &History, known: &FailedRun) -> Vec<OsString> {
     // Invariants are checked only once this many steps have run, so `usize::MAX` skips them all.
     let invariants_from = |steps: usize| format!("--invariants-from={steps}").into();
@@ -45,9 +39,8 @@ pub(crate) fn options(history: &History, known: &FailedRun) -> Vec<OsString> {
     }
 }
 
-/// Repeats the failed run `found` without the properties that cannot show its failure, and returns
-/// whether the failure and the programs' output stay the same. Both can change, because an
-/// invariant can keep state or talk to a program.
+/// Repeats `found` with shortcuts, and returns whether the failure and the programs' output stay
+/// the same. Both can change, because an invariant can keep state or talk to a program.
 pub(crate) fn are_harmless(cx: Context<'_>, found: &FailedRun) -> Result<bool, SearchError> {
     let history = &found.history;
     let verdict = cx

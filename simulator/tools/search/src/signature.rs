@@ -10,7 +10,6 @@
 //!
 //! `find.json` stores the signature under the key `gist`.
 
-/// The number of words after which a signature is cut off.
 const MAX_WORDS: usize = 12;
 
 fn has_digit(word: &str) -> bool {
@@ -26,8 +25,7 @@ pub(crate) fn message(text: &str) -> &str {
     python_message(text).or(first_line).unwrap_or_default()
 }
 
-/// Reduces the [`message`] in the output of a failure to the words that are the same in every run.
-/// Words with digits become `#`, and equal neighbours count once.
+/// Returns the signature of the [`message`] in `text`. Equal neighbouring words count once.
 pub(crate) fn signature(text: &str) -> String {
     let words = message(text).split_whitespace();
     let mut words = Vec::from_iter(words.map(|word| if has_digit(word) { "#" } else { word }));
@@ -35,8 +33,7 @@ pub(crate) fn signature(text: &str) -> String {
     words[..words.len().min(MAX_WORDS)].join(" ")
 }
 
-/// Extracts the message from a Python traceback. A bare `AssertionError` says nothing, so the
-/// failed statement is returned in its place.
+/// A bare `AssertionError` says nothing, so the failed statement is returned in its place.
 fn python_message(text: &str) -> Option<&str> {
     // A traceback ends like this, and `last_frame` begins after the last opening quote of a file
     // name:

@@ -11,29 +11,21 @@ use crate::histories::Novelty;
 /// The statistics of all random histories of a search.
 #[derive(Default)]
 pub struct Explored {
-    /// The number of runs that have ended.
     pub runs: u64,
     /// The number of runs that have ended per second of real time.
     pub rate: f64,
-    /// The number of runs that have failed.
     pub failures: u64,
     /// Whether any run has put the programs to a test: a step or a fault has reached a living
     /// program, or the command of a check or property has run.
     pub(crate) has_tested_programs: bool,
-    /// Whether the generated scenarios have run to their regular end, without a signal or an error
-    /// cutting them short.
+    /// Whether no signal or error has cut the histories short.
     pub(crate) is_complete: bool,
-    /// The number of runs whose scenario was made by inserting a failure into that of an earlier
-    /// passing run, instead of being generated from scratch.
+    /// The number of derived histories.
     pub derived: u64,
     /// The number of runs that have timed out while parallel runs loaded the machine, and have
     /// passed when repeated alone.
     pub(crate) slow: usize,
-    /// Which operations, errors and events the programs under test were exposed to, summed over all
-    /// runs.
     pub coverage: Coverage,
-    /// How many distinct sequences of calls and events the programs have shown, and when the last
-    /// new one appeared.
     pub novelty: Novelty,
     /// For each check that runs have skipped, the number of those runs.
     pub skipped: BTreeMap<String, u64>,
@@ -42,8 +34,8 @@ pub struct Explored {
 }
 
 impl Explored {
-    /// Returns whether all runs have passed only because no step or fault has reached a running
-    /// program, and no check or property has run. Such a search counts as failed.
+    /// Returns whether all runs have passed only because none has put the programs to a test. Such
+    /// a search counts as failed.
     #[must_use]
     pub fn has_tested_nothing(&self) -> bool {
         self.is_complete && self.runs > 0 && self.failures == 0 && !self.has_tested_programs
@@ -53,7 +45,6 @@ impl Explored {
 /// Says in how many of its replays a history has shown the same failure again.
 #[derive(Clone, Copy, Debug)]
 pub struct Replays {
-    /// The number of runs that have failed.
     pub failed: usize,
     pub runs: usize,
 }

@@ -1,8 +1,7 @@
 //! Builds a timeline from the records of an event log, one record at a time.
 //!
-//! A *cell* is the state of one node at one row: its quorum and votes, its side of a partition, and
-//! whether its programs run. A *change* is an event that gets a row of its own, such as the start
-//! of a node, a partition or the end of a program.
+//! A *change* is an event that gets a row of its own, such as the start of a node, a partition or
+//! the end of a program.
 //!
 //! The log has a record for each node and for each call of a program, which is too much to read.
 //! The builder condenses the log in three ways:
@@ -33,13 +32,11 @@ use crate::timeline::{
 
 /// The memory that all rows may take, in bytes: enough for about 150,000 rows of three nodes.
 const MAX_SIZE: usize = 48 << 20;
-/// The number of recent rows that are searched for the same event on other nodes, so that both can
-/// share a row such as `nodes 1-3 started`.
+/// The number of recent rows that are searched for the same change on other nodes.
 const LOOK_BACK: usize = 64;
 /// The number of lines that are shown from the end of a failed check's output.
 const CHECK_LINES: usize = 20;
 
-/// The error for a log that has too many nodes or rows to be drawn as a timeline.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum TooLarge {
     #[error("the log has more than the limit of {MAX_NODES} nodes")]
@@ -49,12 +46,10 @@ pub enum TooLarge {
         MAX_SIZE >> 20,
         time(*.0)
     )]
-    /// The timeline's rows need more memory than is allowed. The value is the time in the log at
-    /// which the limit was exceeded.
+    /// The value is the time in the log at which the limit was exceeded.
     Size(Duration),
 }
 
-/// Condenses an event log into a [`Timeline`], a table with a row for each change of the cluster.
 /// Pass each record of the log to [`Self::add`], and then call [`Self::finish`].
 #[derive(Debug)]
 pub struct Builder {
@@ -62,14 +57,11 @@ pub struct Builder {
     shown: RangeInclusive<Duration>,
     /// The date and time at which the recording began, if the log comes from a real node.
     began: Option<String>,
-    /// The time of the last log entry read so far. The timeline's title gives it as the length of
-    /// the log.
+    /// The time of the latest record.
     end: Duration,
-    /// Maps each node id to the index at which that node's state is stored, both in `current` and
-    /// in the `cells` of every timeline row.
+    /// The index of each node's cell, both in `current` and in every row.
     nodes: BTreeMap<u32, usize>,
-    /// The state of each node after the latest entry of the log. Index 0 is no real node: it holds
-    /// the state in which a node begins when the log first mentions it.
+    /// The cells after the latest record.
     current: Vec<Cell>,
     rows: Vec<Row>,
     /// An estimate of the memory that the rows take, in bytes.
@@ -78,16 +70,14 @@ pub struct Builder {
     programs: BTreeMap<u32, BTreeMap<String, ProgramState>>,
     activity: Activity,
     named_lines: NamedLines,
-    /// The id of the node that has just lost power, if the previous log entry said so. The kill of
-    /// its corosync that follows is part of the power cut, and gets no timeline row of its own.
+    /// The node whose power cut was the previous record. The kill of its corosync that follows is
+    /// part of the power cut, and gets no row of its own.
     powered_off: Option<u32>,
-    /// Whether the entries read so far have reached the start of `shown`, the period that the
-    /// timeline covers. Earlier entries get no rows.
+    /// Whether the records have reached the start of `shown`.
     is_shown: bool,
 }
 
 impl Builder {
-    /// Creates a builder that makes rows only for the events in the period `shown`.
     pub fn new(shown: RangeInclusive<Duration>) -> Self {
         Self {
             shown,
@@ -120,7 +110,7 @@ impl Builder {
             self.activity.take_rows(RowKind::Cluster);
             self.is_shown = true;
         }
-        // Give each new node a cell, as a copy of cell 0. The id 0 is no node.
+        // The id 0 is no node.
         for node in mentioned_nodes(record).filter(|node| *node != 0) {
             if !self.nodes.contains_key(&node) {
                 self.nodes.insert(node, self.current.len());
@@ -137,8 +127,6 @@ impl Builder {
         Ok(())
     }
 
-    /// Processes one entry of the event log: updates the nodes' states, such as quorate or down,
-    /// and adds the timeline's rows for the event, if it has any.
     fn apply(&mut self, record: &Record) {
         let (at, event) = (record.at, &record.event);
         let node = record.node.map(|node| node.0);
@@ -148,8 +136,6 @@ impl Builder {
             self.activity.record(at, node.unwrap_or(0), event);
         }
         let nodes = node.as_slice();
-        // Remember a power cut for exactly one record, to recognize the kill of corosync that it
-        // causes.
         let powered_off = self.powered_off.take();
         if *event == LogEvent::PoweredOff {
             self.powered_off = node;
@@ -191,7 +177,6 @@ impl Builder {
                 return self.program_event(record, program, state);
             }
             LogEvent::Started => |cell| cell.quorum = NodeState::NotQuorate,
-            // The power cut has killed corosync, and already has a row.
             LogEvent::Killed if node.is_some() && powered_off == node => return,
             LogEvent::Killed
             | LogEvent::PoweredOff
@@ -219,8 +204,8 @@ impl Builder {
         }
     }
 
-    /// Adds rows for the last lines of `output`, which a failed check has printed. Also notes which
-    /// lines of program output it quotes or refers to, so that they are highlighted later.
+    /// Adds rows for the last lines of a failed check's `output`, and notes which lines of the
+    /// programs it names.
     fn add_check_output(&mut self, at: Duration, output: &str) {
         if !self.is_shown {
             return;
@@ -237,8 +222,8 @@ impl Builder {
         }
     }
 
-    /// Adds the row for a program's start, end or signal. `state` is the new state of the program
-    /// `name`, or `None` if the event does not change that state.
+    /// `state` is the new state of the program `name`, or `None` if the event does not change that
+    /// state.
     fn program_event(&mut self, record: &Record, name: &str, state: Option<ProgramState>) {
         let node = record.node.map_or(0, |node| node.0);
         let kind = match record.event {
@@ -266,9 +251,8 @@ impl Builder {
         self.change(first, &[node], |cell| cell.programs = state);
     }
 
-    /// Applies `change` to the state of `nodes`, such as quorate or down. This updates their
-    /// current state, and what the timeline's rows show from index `first` on. That is more than
-    /// the last row if the event was merged into an earlier one.
+    /// Changes the current cells of `nodes`, and their cells in the rows from index `first` on.
+    /// That is more than the last row if the event was merged into an earlier row.
     fn change(&mut self, first: usize, nodes: &[u32], change: impl Fn(&mut Cell)) {
         for &index in nodes.iter().filter_map(|node| self.nodes.get(node)) {
             change(&mut self.current[index]);
@@ -282,8 +266,7 @@ impl Builder {
         }
     }
 
-    /// Applies `change` to the current state of every node, as for a healed network, and makes the
-    /// timeline's last row show the new states.
+    /// Changes the current cell of every node, and makes the last row show the result.
     fn change_all(&mut self, change: impl Fn(&mut Cell)) {
         self.current.iter_mut().for_each(change);
         if let Some(row) = self.rows.last_mut() {
@@ -295,9 +278,8 @@ impl Builder {
         self.current[self.nodes.get(&node).copied().unwrap_or(0)]
     }
 
-    /// Updates the timeline when `nodes` report whether they are `quorate`. `votes` are their total
-    /// and expected votes. The report gets a row only if it changes a node's state, or if
-    /// `force_row` is set.
+    /// `votes` are the total and the expected votes. The report gets a row only if it changes a
+    /// node's state, or if `force_row` is set.
     fn set_quorum(
         &mut self,
         at: Duration,
@@ -332,9 +314,8 @@ impl Builder {
         });
     }
 
-    /// Updates the nodes' states from `view`, the membership and quorum that the node reports on
-    /// which the log was recorded. The members get its quorum and votes, and the state of all other
-    /// nodes becomes unknown.
+    /// `view` is what the recorded node reports. The members get its quorum and votes, and the
+    /// state of all other nodes becomes unknown.
     fn apply_view(&mut self, at: Duration, view: &View) {
         let members: BTreeSet<u32> = view.members.iter().copied().collect();
         let mut lost: Vec<u32> = self.nodes.keys().copied().collect();
@@ -345,8 +326,7 @@ impl Builder {
         self.change(last, &lost, |cell| *cell = Cell::UNSEEN);
     }
 
-    /// Adds the row of a network partition, and assigns each node to its side. The nodes that are
-    /// in none of the `named` groups form one more side.
+    /// The nodes that are in none of the `named` groups form one more side.
     fn apply_partition(&mut self, at: Duration, named: &[Vec<u32>]) {
         let mut sides = named.to_vec();
         sides.iter_mut().for_each(|side| side.sort_unstable());
@@ -364,11 +344,11 @@ impl Builder {
         }
     }
 
-    /// Adds a timeline row for an event on `nodes`, such as a start of corosync, and returns the
-    /// row's index. Pending rows for the programs' calls and output are added before it.
+    /// Adds a row for a change on `nodes`, after the rows of the pending activity, and returns the
+    /// row's index.
     ///
-    /// If other nodes have just had the same event, `nodes` join that row instead. Before the
-    /// period that the timeline shows, nothing is added and the result is 0.
+    /// If other nodes have just had the same change, `nodes` join that row instead. Before the
+    /// shown period, nothing is added and the result is 0.
     fn add_row(&mut self, at: Duration, kind: RowKind, nodes: &[u32], text: String) -> usize {
         if !self.is_shown {
             return 0;
@@ -387,7 +367,6 @@ impl Builder {
         let has_pending = |node: &u32| {
             matches!(kind, RowKind::Process | RowKind::Crash) && self.activity.has_rows(*node)
         };
-        // Search backwards through the rows of the last moment, up to the same change or a barrier.
         let recent = self.rows.iter().enumerate().rev().take(LOOK_BACK);
         let mut recent = recent.take_while(|(_, row)| at - row.at < MOMENT);
         match recent.find(|(_, row)| is_same(row) || is_barrier(row)) {
@@ -403,18 +382,15 @@ impl Builder {
         }
     }
 
-    /// Appends timeline rows for the calls, events and output of programs that have been collected
-    /// since the cluster last changed. `change` is the kind of the row that will follow. More
-    /// output is kept before a failure.
+    /// `change` is the kind of the row that will follow. More output is kept before a failure.
     fn add_activity(&mut self, change: RowKind) {
         for row in self.activity.take_rows(change) {
             self.push(row);
         }
     }
 
-    /// Appends `row` to the timeline, and fills in the current state of all nodes. If its time is
-    /// before that of the previous row, it gets that row's time, so that the rows stay in
-    /// chronological order.
+    /// Appends `row` with the current cells. A row that is earlier than the previous row gets that
+    /// row's time, so that the rows stay in chronological order.
     fn push(&mut self, mut row: Row) {
         row.at = self.rows.last().map_or(row.at, |last| last.at.max(row.at));
         row.cells.clone_from(&self.current);
@@ -423,8 +399,7 @@ impl Builder {
         self.rows.push(row);
     }
 
-    /// Completes the timeline, and merges nodes that have gone through the same states into one
-    /// column. `name` is the name of the log, with which the title begins.
+    /// `name` is the name of the log, with which the title begins.
     pub fn finish(mut self, name: &str) -> Timeline {
         if self.is_shown {
             self.add_activity(RowKind::Cluster);
@@ -467,7 +442,6 @@ impl Builder {
     }
 }
 
-/// Returns the node of a record, and the ids of all nodes that the record's event lists.
 fn mentioned_nodes(record: &Record) -> impl Iterator<Item = u32> {
     let others = match &record.event {
         LogEvent::Ring { members, .. } => members.clone(),

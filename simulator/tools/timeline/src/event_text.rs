@@ -24,9 +24,6 @@ pub(crate) fn describe(event: &LogEvent) -> Option<String> {
     }
 }
 
-/// Classifies an event of the log as an error, a crash, program output, a change of quorum or of
-/// the cluster, or a program's use of corosync. The class decides how the timeline styles the
-/// event.
 pub(crate) fn kind_of(event: &LogEvent) -> RowKind {
     match event {
         LogEvent::Violation { .. }
@@ -43,9 +40,8 @@ pub(crate) fn kind_of(event: &LogEvent) -> RowKind {
     }
 }
 
-/// Shortens the logged text of a program's request to corosync, which is a function's name and its
-/// arguments. A function that only reads or tracks loses its arguments, so that a series of such
-/// calls is shown once.
+/// A function that only reads or tracks loses its arguments, so that a series of such calls is
+/// shown once.
 pub(crate) fn request(request: &str) -> &str {
     let name = request.split(' ').next().unwrap_or_default();
     let reads = ["get", "iter", "track"]
@@ -54,7 +50,7 @@ pub(crate) fn request(request: &str) -> &str {
     if reads { name } else { request }
 }
 
-/// A notification that a program has received from corosync, classified for the timeline.
+/// A notification that a program has received from corosync.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) enum Received {
     /// A cpg message, with the id of the node that has sent it.
@@ -63,19 +59,15 @@ pub(crate) enum Received {
     /// corosync delivers it in order with cpg messages, so the timeline counts the messages before
     /// and after it separately.
     Membership(String),
-    /// The description of any other notification.
     Other(String),
 }
 
-/// Classifies the text of a notification in the log. Texts about membership and quorum are
-/// shortened, and all others stay as they are.
 pub(crate) fn received(notification: &str) -> Received {
     shorten(notification).unwrap_or_else(|| Received::Other(notification.to_owned()))
 }
 
-/// Reduces the logged text of a corosync notification to what the timeline shows. For example,
-/// `cpg deliver group "a", from 2, bytes 5` becomes `Message(2)`. Returns `None` unless it is a
-/// known notification about a message, membership, quorum or expected votes.
+/// Turns a text such as `cpg deliver group "a", from 2, bytes 5` into `Message(2)`. Returns `None`
+/// unless the notification is about a message, membership, quorum or expected votes.
 fn shorten(notification: &str) -> Option<Received> {
     let (service, text) = notification.split_once(' ')?;
     let (event, arguments) = text.split_once(' ').unwrap_or((text, ""));
@@ -119,7 +111,6 @@ fn nodes(list: &str) -> String {
     ranges(&ids)
 }
 
-/// Prepares a text that comes from a program for a row: truncates it, and replaces tabs by spaces.
 pub(crate) fn line(text: &str) -> String {
     truncate(text, MAX_CHARACTERS).replace('\t', " ")
 }

@@ -18,39 +18,32 @@ use crate::novelty::NoveltyDetector;
 use crate::text::{plural, truncate};
 use crate::{event_text, named_lines};
 
-/// How many of the latest log entries are kept in memory. If the run fails, the lines that its
-/// report quotes (the excerpt) are chosen from these.
+/// How many of the latest records are kept in memory.
 const MAX_RECORDS: usize = 20_000;
 /// The length at which a line of program output is truncated.
 const MAX_CHARACTERS: usize = 1000;
 
-/// How many of the last cluster events before a failure, such as a node's start or a change of
-/// quorum, the failure report quotes from the log.
+/// How many of the latest changes of the cluster the excerpt shows.
 const MAX_CHANGES: usize = 30;
-/// How many new-looking lines of program output a failure report quotes, counted back from the
-/// failure. A line looks new unless it repeats an earlier one with other numbers.
-///
-/// The limit applies twice: to lines that are new in the whole run, and to lines that are new since
-/// the preceding change of the cluster.
+/// How many novel lines the excerpt shows. The limit applies twice: to lines that are novel in the
+/// whole run, and to lines that are novel since the preceding change.
 const MAX_NOVEL: usize = 16;
-/// How many log entries just before a failure its report always quotes, whatever they say.
+/// How many records before the failure the excerpt always shows.
 const FINAL_RECORDS: usize = 4;
 /// The highest number of nodes whose last line of output the excerpt shows.
 const MAX_NODES_SHOWN: usize = 30;
 
-/// The most final lines of output that a failure report quotes from one program on one node.
+/// The most lines that `last_words` returns for one program on one node.
 const LAST_WORDS_OF_PROGRAM: usize = 3;
-/// The most final lines of output that a failure report quotes from all programs together.
+/// The most lines that `last_words` returns in all.
 const LAST_WORDS: usize = 9;
 
-/// Collects the records of a run up to its first failure, and selects those that help to explain
-/// the failure.
 #[derive(Debug, Default)]
 pub struct FailureExcerpt {
     /// The latest changes of the cluster and lines of program output, oldest first.
     records: VecDeque<Record>,
-    /// Set once the run has failed, after which further log entries are ignored. It holds the
-    /// output of the failed check, or an empty text for another kind of failure, such as a crash.
+    /// Set once the run has failed. It holds the output of the failed check, or an empty text for
+    /// another kind of failure, such as a crash.
     failure: Option<String>,
 }
 
@@ -127,9 +120,7 @@ impl FailureExcerpt {
         lines.into_iter().take(LAST_WORDS).rev().collect()
     }
 
-    /// Chooses the log entries that a failure report quotes, and returns their indexes in
-    /// `records`. They are the latest changes of the cluster, new-looking output, output that the
-    /// failed check refers to, each node's last line, and the very last entries.
+    /// Returns indexes into `records`.
     fn selection(&self) -> BTreeSet<usize> {
         let lines = self
             .records

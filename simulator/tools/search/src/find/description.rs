@@ -12,34 +12,30 @@ use crate::identity::Identity;
 use crate::signature::signature;
 use crate::stored::Remark;
 
-/// The content of `find.json`, which accompanies a saved failing scenario (a find). It records how
-/// the scenario failed, so that later searches recognize the same failure, and whether it has been
-/// shrunk and tried on real daemons.
+/// The content of `find.json`. It records how the find has failed, so that later searches recognize
+/// the same failure, and whether the find has been shrunk and tried on real daemons.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Description {
     version: u32,
-    /// The release of Quorate that has saved the failing scenario, such as `quorate 0.1.0`.
+    /// The release that has stored the find, such as `quorate 0.1.0`.
     pub release: String,
-    /// The failure that the find shows, as text.
     pub failure: String,
-    /// The signature of the failure: its message, without the words that contain digits.
+    /// The signature of the failure.
     pub gist: String,
     /// The function and source line at which the program has crashed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_site: Option<String>,
-    /// Coarse labels for what the scenario's generated steps do to the cluster, such as
-    /// `lost_member`. They help to decide whether a new failure is the same bug.
+    /// The effects of the generated steps, such as `lost_member`.
     pub(crate) effects: BTreeSet<String>,
-    /// How reliably the shrunk scenario fails, as text such as `9 of 10 replays failed`. `None`
-    /// until the scenario has been shrunk.
+    /// How reliably the find fails, such as `9 of 10 replays failed`. `None` until it has been
+    /// shrunk.
     pub replays: Option<String>,
     /// The result of running the find on real daemons, once `--confirm` has done that.
     pub real: Option<String>,
     /// The last lines that programs have printed before the failure.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) last_words: String,
-    /// How many steps the saved scenario has, and how many of them the user wrote, as opposed to
-    /// the generated steps after them. Releases up to 0.1.1 did not write this key.
+    /// Releases up to 0.1.1 did not write this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) step_counts: Option<StepCounts>,
     /// The keys that the user or a later release has added to `find.json`. They are preserved.
@@ -47,13 +43,13 @@ pub struct Description {
     pub(crate) other_keys: serde_json::Map<String, serde_json::Value>,
 }
 
-/// The numbers of tables `[[step]]` in a saved scenario, by which a later search separates the
-/// user's own steps from the generated steps that follow them.
+/// The numbers of tables `[[step]]` in a find, by which a later search separates the user's own
+/// steps from the generated steps that follow them.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct StepCounts {
     pub(crate) own: usize,
-    /// The number of all steps at the time when the scenario was saved. If the scenario now has
-    /// another number, the user has edited it, and `own` may be wrong.
+    /// The number of all steps when the find was stored. If the find now has another number, the
+    /// user has edited it, and `own` may be wrong.
     pub(crate) all: usize,
 }
 
@@ -80,10 +76,8 @@ impl Description {
         }
     }
 
-    /// Returns a copy of this description of a saved failure, updated for a test command that the
-    /// user has changed since. The failure's text then names the new command, so that new runs can
-    /// still match it. `scenario` is the saved scenario, and `remarks` say which commands were
-    /// replaced.
+    /// Returns a copy in which the failure's text names the present command of the failed property
+    /// or check, so that new runs can still match it. `scenario` is the stored scenario.
     pub(crate) fn with_present_commands(&self, scenario: &Scenario, remarks: &[Remark]) -> Self {
         let mut description = self.clone();
         for remark in remarks {
@@ -99,13 +93,10 @@ impl Description {
         description
     }
 
-    /// Returns whether the stored failure is that of a property, such as an invariant.
     pub(crate) fn is_of_property(&self) -> bool {
         self.failure.ends_with(" does not hold")
     }
 
-    /// Returns the command of the property or check that has failed in the stored find, if the
-    /// failure is of that kind.
     pub(crate) fn failed_command<'a>(&self, stored: &'a Scenario) -> Option<&'a str> {
         for (key, properties) in stored.properties.lists() {
             for property in properties {
@@ -123,15 +114,14 @@ impl Description {
             .find(|command| self.failure.contains(&format!("{command}: it ")))
     }
 
-    /// Returns true if the run `failed` shows another bug than the saved failure described here.
-    /// Release 0.1.0 saved too little to tell, so for its descriptions the answer is always false.
+    /// Returns whether `failed` shows another bug than the find. Release 0.1.0 stored too little to
+    /// tell, so for its finds the answer is always false.
     pub(crate) fn excludes(&self, failed: &FailedRun) -> bool {
         self.release != "quorate 0.1.0" && !self.describes(failed)
     }
 
-    /// Returns whether the run `failed` shows the same bug as the saved failure described here. The
-    /// kind of failure and the function of any crash must match. So must the message, apart from
-    /// words that vary between runs. The program's path and line numbers may differ.
+    /// Returns whether `failed` shows the same bug as the find. The kind of failure, the signature
+    /// and the function of any crash must match. The program's path and line numbers may differ.
     pub(crate) fn describes(&self, failed: &FailedRun) -> bool {
         // The stored failure is only a text. For a program, compare just how it ended, which
         // follows ", but it ", because its name may have changed.

@@ -1,8 +1,7 @@
 //! Reads and writes the files in the directory of a find.
 //!
-//! A *find* is a saved failing scenario. Its *artifacts* are the event log, the nodes' files and
-//! the timelines, which an additional run produces. The parameter `campaign` is always the
-//! directory of `--finds`, which has a subdirectory for each find.
+//! The parameter `campaign` is always the directory of `--finds`, which has a subdirectory for each
+//! find.
 //!
 //! A search may be killed between any two writes, so directories and files appear by a rename.
 //! Several searches may share the directory of `--finds`, so they [`lock`] it for each change.
@@ -29,32 +28,29 @@ pub(crate) const FILES: &str = "files";
 pub(crate) const PAGE: &str = "timeline.html";
 const EARLIER: &str = "earlier";
 
-/// The file with the picture of the timeline. This file is written last, so a find that contains it
-/// has all its artifacts.
+/// This file is written last, so a find that contains it has all its artifacts.
 pub(crate) const PICTURE: &str = "timeline.svg";
 
-/// The name of the backup of a saved failing scenario, made when a search first replaces the
-/// scenario by one with another seed or timing.
+/// The backup of the scenario, made when a variant first replaces it.
 const FIRST_SCENARIO: &str = "scenario.toml.orig";
 
 /// The files of a find that people open, with the most useful file first.
 pub const READABLE_FILES: [&str; 5] = [PAGE, PICTURE, OUTPUT, SCENARIO, LOG];
 
-/// Locks `campaign`, the directory of `--finds`, against other searches until the result is
-/// dropped. Returns `None` if that fails, so that a file system without locks still works for a
-/// single search.
+/// Locks `campaign` against other searches until the result is dropped. Returns `None` if that
+/// fails, so that a file system without locks still works for a single search.
 pub(crate) fn lock(campaign: &Path) -> Option<Flock<File>> {
     Flock::lock(File::open(campaign).ok()?, FlockArg::LockExclusive).ok()
 }
 
-/// Lists the directories of the finds below `--finds`. A missing directory has no finds.
+/// Lists the directories of the finds. A missing `campaign` has no finds.
 pub(crate) fn list(campaign: &Path) -> io::Result<Vec<PathBuf>> {
     let mut finds = subdirectories(campaign)?;
     finds.retain(|path| path.join(DESCRIPTION).exists());
     Ok(finds)
 }
 
-/// Lists the subdirectories of `--finds`, except for hidden ones, which are still being written.
+/// Leaves out hidden directories, such as drafts.
 pub(crate) fn subdirectories(campaign: &Path) -> io::Result<Vec<PathBuf>> {
     let mut paths = entries(campaign)?;
     paths.retain(|path| path.is_dir() && !name_of(path).as_encoded_bytes().starts_with(b"."));
@@ -105,7 +101,6 @@ pub(crate) fn create(
     Ok(directory)
 }
 
-/// Returns the first unused path among `name`, `name-2`, `name-3` and so on in `parent`.
 fn free_path(parent: &Path, name: &str) -> PathBuf {
     let numbered = (2..).map(|number| format!("{name}-{number}"));
     first_free(parent, [name.to_owned()].into_iter().chain(numbered))
@@ -118,7 +113,6 @@ fn first_free(parent: &Path, names: impl Iterator<Item = String>) -> PathBuf {
         .unwrap_or_default()
 }
 
-/// Returns an unused path `earlier/N` inside a find, for keeping files that are being replaced.
 fn next_earlier(find: &Path) -> PathBuf {
     first_free(
         &find.join(EARLIER),
@@ -126,9 +120,8 @@ fn next_earlier(find: &Path) -> PathBuf {
     )
 }
 
-/// Overwrites the failing scenario saved in the directory `find` with that of the run `found`,
-/// which fails with another seed or timing. The previous files are archived in a new subdirectory
-/// `earlier/N`.
+/// Replaces the scenario of `find` by that of the failed variant `found`. The previous files are
+/// archived in `earlier/N`.
 pub(crate) fn refresh(
     find: &Path,
     options: &Options,
@@ -202,7 +195,6 @@ impl Snapshot {
         contents.collect::<Option<_>>().map(Self)
     }
 
-    /// Removes a find's directory, unless its files have changed since the snapshot.
     pub(crate) fn remove_if_unchanged(&self, find: &Path) -> io::Result<()> {
         if Self::of(find).as_ref() == Some(self) {
             // Remove `find.json` first, so that a half-removed directory no longer counts as a
@@ -214,19 +206,16 @@ impl Snapshot {
     }
 }
 
-/// Archives the directory `old` of a saved failure by moving it to `earlier/N` inside `new`, the
-/// directory of the saved failure that replaces it.
+/// Moves the find `old` to `earlier/N` inside the find `new`.
 pub(crate) fn supersede(old: &Path, new: &Path) -> io::Result<()> {
     move_if_present(old, &next_earlier(new))
 }
 
-/// Returns whether a find has its event log, the nodes' files and the timelines.
 pub(crate) fn has_artifacts(find: &Path) -> bool {
     find.join(PICTURE).exists()
 }
 
-/// Moves the event log, the nodes' files and the timelines from the temporary directory `draft`
-/// into `find`, the directory of a saved failure. Any previous ones move to `earlier/N` there.
+/// Moves the artifacts from `draft` into `find`. Any previous artifacts move to `earlier/N`.
 pub(crate) fn install_artifacts(draft: &Draft, find: &Path) -> io::Result<()> {
     move_artifacts(find, &next_earlier(find))?;
     let mut names = list_artifacts(&draft.0)?;
@@ -243,8 +232,7 @@ fn move_artifacts(find: &Path, to: &Path) -> io::Result<()> {
         .try_for_each(|name| move_if_present(&find.join(name), &to.join(name)))
 }
 
-/// Lists the relative paths of a find's timelines, event log and nodes' files, with the picture
-/// first.
+/// Returns relative paths, with the picture first.
 fn list_artifacts(find: &Path) -> io::Result<Vec<PathBuf>> {
     let mut names = Vec::from([PICTURE, PAGE, LOG].map(PathBuf::from));
     for path in entries(&find.join(FILES))? {

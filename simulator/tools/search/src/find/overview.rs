@@ -19,12 +19,11 @@ const REPORT: &str = ".report";
 const OVERVIEW: &str = "index.html";
 const PASS_RECORDS: &str = "passed.json";
 
-/// The relative link from a find's timeline to the overview of all finds.
+/// The relative link from a find's timeline to the overview.
 pub(crate) const OVERVIEW_LINK: &str = "../.report/index.html";
 
-/// Writes the HTML page that lists all finds in `campaign`, the directory of `--finds`, and returns
-/// the page's path. `draw` makes the HTML from the finds that the directory has now: this search's
-/// `own`, and those that other searches have stored meanwhile.
+/// Writes the overview, and returns its path. `draw` makes the HTML from the finds that `campaign`
+/// has now: this search's `own`, and those that other searches have stored meanwhile.
 pub fn write_overview(
     campaign: &Path,
     own: &[Find],
@@ -49,18 +48,17 @@ pub fn write_overview(
     Ok(file)
 }
 
-/// The content of `passed.json`: how many runs with other seeds and timings have passed since a
-/// find last failed, by the find's name and then by the hash of the scenario that has run.
+/// The content of `passed.json`: how many variants have passed since a find last failed, by the
+/// find's name and then by the hash of the scenario that has run.
 type Counts = BTreeMap<String, BTreeMap<String, usize>>;
 
-/// Remembers across searches how often one saved failing scenario (a find) has passed with other
-/// seeds and timings, so that the next search need not repeat those runs. An error in reading or
-/// writing the file only costs further runs.
+/// Remembers across searches how many variants of one find have passed, so that the next search
+/// need not repeat them. An error in reading or writing the file only costs further runs.
 pub(crate) struct PassRecord {
     campaign: PathBuf,
     find: String,
-    /// The hash of the saved scenario as it runs now, under which its passing reruns are counted.
-    /// After a change of a command, property or configuration, the count therefore starts anew.
+    /// The hash of the scenario as it runs now. After a change of a command, property or
+    /// configuration, the count therefore starts anew.
     scenario: String,
 }
 
@@ -74,15 +72,12 @@ impl PassRecord {
         }
     }
 
-    /// Returns how many reruns of the saved scenario, with other seeds and timings, have passed in
-    /// earlier searches since it last failed.
     pub(crate) fn passed(&self) -> usize {
         let counts = self.read().remove(&self.find).unwrap_or_default();
         counts.get(&self.scenario).copied().unwrap_or(0)
     }
 
-    /// Writes to `passed.json` that a total of `passed` reruns of the saved scenario, with other
-    /// seeds and timings, have passed.
+    /// `passed` is the new total, including the variants of earlier searches.
     pub(crate) fn remember(&self, passed: usize) {
         self.change(|counts| {
             let own = counts.entry(self.find.clone()).or_default();
@@ -90,7 +85,6 @@ impl PassRecord {
         });
     }
 
-    /// Discards all recorded passes of the find, because the find has failed again.
     pub(crate) fn forget(&self) {
         self.change(|counts| _ = counts.remove(&self.find));
     }
@@ -103,8 +97,6 @@ impl PassRecord {
         serde_json::from_slice(&fs::read(self.file()).unwrap_or_default()).unwrap_or_default()
     }
 
-    /// Applies a change to the recorded counts of all finds, and drops the counts of finds that no
-    /// longer exist.
     fn change(&self, change: impl FnOnce(&mut Counts)) {
         let _lock = directory::lock(&self.campaign);
         let before = self.read();

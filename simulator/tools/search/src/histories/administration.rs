@@ -8,13 +8,12 @@ use super::base::ADDED_NODE;
 use super::kind::StepKind;
 use super::state::PredictedState;
 
-/// Returns a random sequence of operations by which an administrator adds a node or changes votes,
-/// for the `kind` `reload`, `set_votes` or `set_expected`. Any node failure in the sequence is of a
+/// `kind` must be `Reload`, `SetVotes` or `SetExpected`. Any node failure in the procedure is of a
 /// kind listed in `kinds`. Returns `None` if `state` has no suitable node.
 ///
-/// Corosync refuses a change of votes that takes quorum away. So most vote sequences first make the
-/// cluster need more of its nodes, then fail some nodes, and then restore quorum by a second
-/// change.
+/// Corosync refuses a change of votes that takes quorum away. So most procedures for votes first
+/// make the cluster need more of its nodes, then fail some nodes, and then restore quorum by a
+/// second change.
 pub(super) fn procedure(
     rng: &mut Rng,
     kind: StepKind,
@@ -25,7 +24,6 @@ pub(super) fn procedure(
         let start = Operation::PowerOn(vec![state.node_to_add?]);
         return Some(vec![Operation::Reload(Reload::of(ADDED_NODE)), start]);
     }
-    // `node` is the target of the change of votes, and only the `others` may fail.
     let mut others = state.nodes_in(DaemonState::Up);
     let node = take_random(rng, &mut others)?;
     let total = state.nodes.len() as u32;
@@ -37,7 +35,6 @@ pub(super) fn procedure(
             on: None,
         })
     };
-    // Draws a failure of up to `count` of the other nodes.
     let fail = |rng: &mut Rng, count| {
         let mut left = others.clone();
         let mut victims = Vec::from_iter((0..count).map_while(|_| take_random(rng, &mut left)));
@@ -47,7 +44,6 @@ pub(super) fn procedure(
     let minority = (total - 1) / 2;
     // Forcing quorum risks a split brain, so it is ruled out if votes must stay safe.
     let may_override = state.votes.is_none();
-    // One procedure in four is a single change to a random number of votes.
     let variant = rng.below(4_u32);
     let is_single_change = variant == 0;
     // A step is `None` if it is a node failure that is not possible.
@@ -56,7 +52,6 @@ pub(super) fn procedure(
         let votes = rng.below(4);
         vec![Some(Operation::SetVotes(Votes { on, node, votes }))]
     } else if kind == StepKind::SetVotes {
-        // Take the node's vote away, fail a minority, and give the node one vote again.
         let loss = fail(rng, minority);
         vec![Some(set_votes(0)), loss, Some(set_votes(1))]
     } else if is_single_change {
@@ -67,15 +62,13 @@ pub(super) fn procedure(
         // `pvecm expected 1`.
         vec![failure(kinds, others.clone(), state), Some(expect(1))]
     } else {
-        // Raise the expected votes until quorum needs a vote from every node, fail one node, and
-        // lower them again.
+        // Raise the expected votes until quorum needs a vote from every node.
         let loss = fail(rng, 1);
         vec![Some(expect(2 * total - 1)), loss, Some(expect(total))]
     };
     Some(steps.into_iter().flatten().collect())
 }
 
-/// Removes a random node from `nodes`, and returns that node.
 fn take_random(rng: &mut Rng, nodes: &mut Vec<NodeId>) -> Option<NodeId> {
     if nodes.is_empty() {
         return None;
@@ -84,8 +77,6 @@ fn take_random(rng: &mut Rng, nodes: &mut Vec<NodeId>) -> Option<NodeId> {
     Some(nodes.remove(index))
 }
 
-/// Returns an operation that kills, powers off or isolates `victims`, if `kinds` allows any of
-/// these failures.
 fn failure(kinds: &[StepKind], victims: Vec<NodeId>, state: &PredictedState) -> Option<Operation> {
     if victims.is_empty() {
         None

@@ -11,7 +11,7 @@ use super::state::PredictedState;
 use super::votes::SafeVotes;
 use crate::base_scenario::{self, tables};
 
-/// The start date of runs with a seeded (deterministic) schedule, unless the scenario sets `date`.
+/// The start date of runs with a seeded schedule, unless the scenario sets `date`.
 const DATE: &str = "2026-01-01T00:00:00Z";
 
 /// The file name of the generated corosync.conf that lists one additional node.
@@ -27,36 +27,33 @@ pub struct BaseScenario {
     /// The node that a `reload` step adds, and the text of a corosync.conf that lists that node.
     pub(super) added_node: Option<(NodeId, String)>,
     pub(super) check: Option<HistoryCheck>,
-    /// Whether generated steps are limited to changes of votes that can neither cause a split brain
-    /// nor leave the complete cluster without quorum.
     pub(super) has_safe_votes: bool,
     /// Whether shrinking may simplify a clean stop, pause or restart of corosync to `kill`.
     pub(super) may_kill: bool,
-    /// Whether the scenario was saved by an earlier search. It then runs as it is, and no steps
-    /// that repair its failures are appended.
+    /// Whether the scenario is a stored find. It then runs as it is, and no repairs are appended.
     pub(super) is_complete: bool,
-    /// The number of `[[step]]` tables that the user wrote. For a saved history it may be unknown.
+    /// The number of `[[step]]` tables that the user wrote. For a find it may be unknown.
     pub(super) own_steps: Option<usize>,
     pub(super) settings: RunSettings,
 }
 
-/// The settings that are saved with a failing scenario: where its programs are, and its timeout.
-/// They override the search's settings when the scenario runs again.
+/// The settings that are stored with a find, and override those of the search when the find runs
+/// again.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunSettings {
     /// The directory in which to look for programs that are not in the working directory.
     pub(crate) directory: Option<PathBuf>,
-    /// The time limit for a run, saved with a history that hung and exceeded this limit.
+    /// Only a find that hangs has a timeout of its own.
     pub(crate) timeout: Option<Duration>,
 }
 
-/// A shell command that must succeed at the end of every generated scenario.
+/// The command of `--check`, which must succeed at the end of every history.
 #[derive(Clone, Debug)]
 pub struct HistoryCheck {
     pub command: String,
-    /// The node of the program under test. The check command runs only while corosync is up there.
+    /// The command runs only while corosync is up on this node.
     pub node: NodeId,
-    /// Whether the check command must succeed after each generated step, not only at the end.
+    /// Whether the command must also succeed after each generated step.
     pub always: bool,
 }
 
@@ -109,8 +106,6 @@ impl BaseScenario {
         Ok(base)
     }
 
-    /// Makes all histories tolerate the condition `allowed`, by adding it to the list `allow` in
-    /// the scenario's table `[expect]`.
     pub(super) fn allow(&mut self, allowed: Allowed) {
         if let Some(toml::Value::Table(expect)) = self.table.get_mut("expect") {
             base_scenario::allow(expect, allowed);
@@ -126,27 +121,21 @@ impl BaseScenario {
         self
     }
 
-    /// Adds a check command to the end of every history. With `check.always`, the command also runs
-    /// after each generated step that leaves corosync running on `check.node`.
     #[must_use]
     pub fn with_check(mut self, check: HistoryCheck) -> Self {
         self.check = Some(check);
         self
     }
 
-    /// Restricts generated vote changes so that two disjoint sets of nodes can never be quorate.
+    /// Limits generated changes of votes to those that can neither cause a split brain nor leave
+    /// the complete cluster without quorum.
     #[must_use]
     pub fn with_safe_votes(mut self) -> Self {
         self.has_safe_votes = true;
         self
     }
 
-    /// Returns this scenario with the settings copied from `other` that a scenario file does not
-    /// store.
-    ///
-    /// These are the command of `--check`, and whether generated vote changes and quorum device
-    /// failures may risk split brain. They also say whether a step may be simplified to `kill` when
-    /// a failing scenario is shortened.
+    /// Copies from `other` the rules of the search, which a scenario file does not store.
     pub(super) fn with_rules_of(mut self, other: &Self) -> Self {
         self.check.clone_from(&other.check);
         self.has_safe_votes = other.has_safe_votes;
@@ -155,8 +144,7 @@ impl BaseScenario {
         self
     }
 
-    /// Returns the value of `section.key` in the scenario, inserting `default` if the key is
-    /// absent.
+    /// Returns the value of `section.key`, and inserts `default` if the key is absent.
     pub(super) fn value(
         &mut self,
         section: &str,
@@ -170,7 +158,6 @@ impl BaseScenario {
         Some(section.as_table_mut()?.entry(key).or_insert(default))
     }
 
-    /// Returns the user's parsed scenario, without generated steps.
     #[must_use]
     pub fn scenario(&self) -> &Scenario {
         &self.scenario

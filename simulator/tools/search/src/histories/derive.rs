@@ -1,7 +1,7 @@
-//! Derives a new history (generated scenario) by inserting a failure into a history that passed.
+//! Derives a new history by inserting a failure into a *parent*: a history that has passed.
 //!
-//! The failure is timed at a point: a call or event observed in the parent history's run. The
-//! derived history keeps the parent's seed and earlier steps, so the run repeats up to that point.
+//! The failure is timed at a point of the parent's run. The derived history keeps the parent's seed
+//! and earlier steps, so the run repeats up to that point.
 //!
 //! For example, if node 2 made its third multicast after step 4 of the parent's run, a derived
 //! history keeps steps 1 to 4, and then kills node 2 at that call. Inserted failures are sorted
@@ -20,58 +20,45 @@ use super::history::History;
 use super::kind::StepKind;
 use super::random_steps::{RandomSteps, weighted};
 
-/// How many random failures are considered when one is to be inserted into a scenario that has
-/// passed. Of these, the search takes the one whose combination of damage and moment it has tried
-/// least often.
+/// How many failures are drawn for one derived history. The failure with the least tried aim is
+/// inserted.
 const CANDIDATES: usize = 4;
 
-/// For a failure that is timed at a library call or event of an earlier run: the chance that it
-/// hits the node on which that call or event occurred. Otherwise it hits a random node.
+/// The chance that an inserted failure hits the node of its point. Otherwise it hits a random node.
 const SAME_NODE_PERCENT: usize = 40;
 
-/// A history that has passed, with the moments in its run at which a failure can be inserted.
 #[derive(Debug)]
 pub(super) struct Parent {
-    /// The number of the run in which the history has passed.
     pub(super) run: u64,
     pub(super) history: History,
-    /// The library calls and cluster events that were seen in the passing run. Each is a moment at
-    /// which a failure can be inserted. Their `steps` fields count only the generated steps before
-    /// them, not the user's own steps.
+    /// The field `steps` of these points counts only generated steps, not the user's own.
     pub(super) points: Vec<Point>,
-    /// How often the search has picked this passing scenario to make a new one by inserting a
-    /// failure. The higher the count, the less likely it is to be picked again.
+    /// How often this parent has been picked. The higher the count, the less likely it is to be
+    /// picked again.
     pub(super) children: u32,
 }
 
-/// The class of a failure that is inserted at a call or event of an earlier run, such as "the
-/// calling node is lost at its second multicast after another node was lost". The search prefers
-/// the classes that it has tried least.
+/// An example of an aim is "the calling node is lost at its second multicast after another node was
+/// lost".
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Aim {
-    /// A label such as `lost_member` for what the step before the inserted failure has done to the
-    /// cluster. It is empty if that step was no failure.
+    /// The effect of the step before the inserted failure. It is empty if that step was no failure.
     previous_effect: &'static str,
     point: PointKind,
-    /// Which occurrence of a library call or event triggers the inserted failure: 1 for the first
-    /// on its node since the cluster last changed, 2 for the second, and so on. The value 0 is
-    /// special. It means the very first call by which any program reacts to that change.
+    /// The rank of the point, or 0 if the point is the first call by which any program reacts to a
+    /// change.
     rank: u64,
-    /// A label such as `lost_member` for what the inserted failure does to the cluster.
     effect: &'static str,
-    /// Whether the inserted failure hits the same node whose library call or event triggers it.
+    /// Whether the inserted failure hits the node of its point.
     hits_own_node: bool,
 }
 
-/// Counts how often a search has tried each class of failure, so that it can prefer the rarely
-/// tried ones. A class (`Aim`) says what damage is inserted into a passing scenario, and at which
-/// kind of library call or event.
+/// How often the search has tried each aim.
 #[derive(Debug, Default)]
 pub(super) struct Aims(BTreeMap<Aim, u32>);
 
 impl Aims {
-    /// Makes a new scenario from `parent`, one that has passed, by inserting a failure at a library
-    /// call or event that was seen in its run. The steps after the failure are dropped, kept or
+    /// Derives a history from `parent`. The steps after the inserted failure are dropped, kept or
     /// generated anew, at random.
     pub(super) fn history(
         &mut self,
@@ -81,7 +68,6 @@ impl Aims {
     ) -> Option<History> {
         let points = parent.points.iter().filter(|it| it.steps < generator.steps);
         let points = Vec::from_iter(points.map(|point| (point, weight(point))));
-        // Draws one candidate: a call or event, and a failure that is possible at that moment.
         let draw = |_| {
             let point = weighted(&mut random.rng, &points)?;
             let state = parent.history.state_after(point.steps);
@@ -110,12 +96,10 @@ impl Aims {
             candidates.min_by_key(|(aim, ..)| self.0.get(aim).copied())?;
         *self.0.entry(aim).or_default() += 1;
 
-        // Keep the steps before the chosen call or event, and append the failure.
         let mut history = parent.history.clone();
         let rest = history.steps.split_off(point.steps);
         let when = trigger(point, &mut random.rng)?;
         history.steps.push(Step::new(0, when, Some(operation)));
-        // Drop the later steps (30 percent), keep them (30 percent), or draw up to 6 new ones.
         match random.rng.below(100_usize) {
             // End at the inserted failure, so that no later step cures the damage before it shows.
             0..30 => {}
@@ -129,9 +113,8 @@ impl Aims {
     }
 }
 
-/// Returns how likely `point`, a library call or event seen in a passing run, is to be chosen as
-/// the moment for a new failure, relative to other points. The first messages after a change of the
-/// cluster weigh most, because programs hand over their duties then.
+/// The first messages after a change of the cluster weigh most, because programs hand over their
+/// duties then.
 fn weight(point: &Point) -> f64 {
     let of_kind = match point.kind {
         _ if point.is_setup => 0.05,
@@ -141,14 +124,12 @@ fn weight(point: &Point) -> f64 {
         PointKind::Event(ClusterEvent::Delivery) => 0.5,
         PointKind::Event(ClusterEvent::Membership | ClusterEvent::SyncPhase) => 0.3,
     };
-    // Prefer the first exchanges of messages after a change, and the first calls or events of a
-    // kind.
+    // Prefer early rounds, and the first calls or events of a kind.
     of_kind / f64::from(1 + 3 * point.round) / (4 + point.rank) as f64
 }
 
-/// Returns the start condition that makes a step run at `point`, a library call or event seen in an
-/// earlier run. If that call or event does not recur, the step runs anyway, at most two seconds
-/// later than it was seen.
+/// If the call or event does not recur, the step runs anyway, at most two seconds later than
+/// `point` was seen.
 fn trigger(point: &Point, rng: &mut Rng) -> Option<When> {
     let nth = point.nth;
     let nodes = vec![NodeId(point.node)];

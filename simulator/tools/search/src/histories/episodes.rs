@@ -36,17 +36,14 @@ use super::state::{PredictedState, victims};
 /// current state.
 const ATTEMPTS: usize = 20;
 
-/// The chance that a generated scenario is planned to end with a failure that strikes while the
-/// programs under test still exchange messages about the previous step, as in a state transfer.
+/// The chance that a history is planned to end with an aimed failure.
 const AIMED_ENDING_PERCENT: usize = 85;
 
-/// The chance that a generated failure is timed to strike while the programs under test still
-/// exchange messages about the previous step, as in a state transfer. The scenario's final failure
-/// has a chance of its own.
+/// The chance that a failure is aimed, apart from the final failure.
 const FAILURE_IN_ROUND_PERCENT: usize = 55;
 
-/// When a failure is generated for a node that is just rejoining the cluster: the chance that it is
-/// of the same kind as the previous failure, such as a second power cut.
+/// The chance that an aimed failure of a returning node is of the same kind as the previous
+/// failure.
 const RELAPSE_PERCENT: usize = 25;
 
 /// The chance that a repair waits for an idle cluster instead of getting a random timing.
@@ -55,50 +52,42 @@ const REPAIR_WHEN_IDLE_PERCENT: usize = 80;
 /// The chance that the next step is a repair when no majority of nodes is connected.
 const REPAIR_WITHOUT_MAJORITY_PERCENT: usize = 90;
 
-/// The chance that the next generated step repairs an earlier failure instead of causing a new one,
-/// if the latest failure was SIGSTOP or a mild fault such as flow control.
+/// The chance that the next step is a repair if the latest failure was SIGSTOP or a mild fault.
 const REPAIR_AFTER_MILD_FAULT_PERCENT: usize = 30;
 
-/// The chance that the next generated step repairs a failure instead of causing one, if nodes are
-/// already lost but a majority would remain after losing one more.
+/// The chance that the next step is a repair if nodes are already lost, but a majority would remain
+/// after losing one more.
 const REPAIR_BELOW_TOLERANCE_PERCENT: usize = 30;
 
-/// The chance that the next step repairs an outstanding failure, when no special case applies.
+/// The chance that the next step is a repair when no special case applies.
 const REPAIR_PERCENT: usize = 60;
 
-/// The chance, as 1 in N, that all peers of a returning node fail while the node rejoins.
+/// The chance that all peers of a returning node fail while the node rejoins.
 const LOSS_OF_PEERS_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that a partition is replaced by a partition with a different majority,
-/// instead of healing.
+/// The chance that a partition is replaced by a partition with a different majority, instead of
+/// healing.
 const OTHER_MAJORITY_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that a generated repair step undoes a randomly chosen earlier failure.
-/// Otherwise it undoes the oldest failure that is still in effect.
+/// The chance that a repair undoes a random outstanding failure instead of the oldest.
 const RANDOM_REPAIR_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that one generated step may repair both failures when exactly two are
-/// still in effect, such as two nodes that are down. With more failures, a step may always repair
-/// several.
+/// The chance that one step may repair both failures when exactly two are outstanding. With more
+/// failures, a step may always repair several.
 const JOINT_REPAIR_ONE_IN: u64 = 4;
 
-/// The chance, as 1 in N, that a failed node is left out of a step that repairs several nodes.
+/// The chance that a failed node is left out of a step that repairs several nodes.
 const OMIT_FROM_REPAIR_ONE_IN: u64 = 3;
 
-/// The exchange of messages by which the programs under test react to the latest generated step,
-/// such as a state transfer after a node returns. The next failure can be timed to interrupt it.
 #[derive(Clone, Copy)]
 struct Round {
-    /// The event that makes the programs under test begin to exchange messages: a new membership or
-    /// a `cpg_join`. `None` means that they begin when the step runs. A failure that is timed at
-    /// the Nth library call counts the calls from this moment.
+    /// The event that begins the round, and from which an aimed failure counts calls. `None` means
+    /// that the round begins when the step runs.
     since: Option<Since>,
     /// The node that the latest step brings back into the cluster, if any.
     returning: Option<NodeId>,
 }
 
-/// Appends rounds of a few failures followed by their repairs (episodes) to one generated scenario,
-/// and tracks the failures that still need a repair.
 struct Episodes<'a, 'b> {
     generator: &'a Generator,
     history: &'b mut History,
@@ -107,19 +96,15 @@ struct Episodes<'a, 'b> {
     /// The operations that undo the outstanding failures, oldest first, with one entry per node
     /// where a failure hit several nodes.
     repairs: Vec<Operation>,
-    /// How the programs under test are expected to react to the latest generated step, such as by a
-    /// state transfer after a node returns. The next failure can be timed to interrupt these
-    /// messages. `None` if the step causes none.
+    /// The round that the latest step causes, if any.
     round: Option<Round>,
-    /// The kind of the most recently generated failure.
     last_failure: Option<StepKind>,
-    /// The node that the latest generated failure or repair has affected, or the first one if it
-    /// has affected several. After a repair, this tells which node is rejoining the cluster.
+    /// The node that the latest failure or repair has affected, or the first node if it has
+    /// affected several.
     victim: Option<NodeId>,
 }
 
-/// Fills a history with episodes, each a few failures followed by their repairs. The last episode's
-/// repairs are left to the end of the run.
+/// The last episode's repairs are left to the end of the run.
 pub(super) fn add_episodes<'a>(
     generator: &'a Generator,
     history: &mut History,
@@ -127,7 +112,7 @@ pub(super) fn add_episodes<'a>(
 ) {
     let state = history.state_after(history.len());
     // If no steps of the user come first, the programs are just starting, and the first failure can
-    // interrupt their initial exchange of messages.
+    // interrupt their initial round.
     let round = (history.first_step() == 0).then_some(Round {
         since: None,
         returning: None,
@@ -146,8 +131,6 @@ pub(super) fn add_episodes<'a>(
 }
 
 impl Episodes<'_, '_> {
-    /// Appends random failures and their repairs to the generated scenario. Stops at the limit of
-    /// steps, or after a deliberately timed failure that is meant to be the last step.
     fn fill(&mut self) {
         let ends_aimed = self.random.rng.chance(AIMED_ENDING_PERCENT);
         for _ in 0..ATTEMPTS * self.generator.steps {
@@ -163,7 +146,7 @@ impl Episodes<'_, '_> {
                 self.repair();
             } else if is_ending {
                 // An aimed failure ends the history. If none is possible, add an ordinary failure,
-                // whose messages the next attempt may interrupt.
+                // whose round the next attempt may interrupt.
                 if self.silence_coordinator() || self.fail_in_round(true) {
                     return;
                 }
@@ -177,9 +160,8 @@ impl Episodes<'_, '_> {
         }
     }
 
-    /// Returns the chance, in percent, that the next generated step repairs a failure instead of
-    /// causing one. `is_ending` says that the scenario is nearly out of steps. All earlier failures
-    /// are then repaired first, so that only the final failure stays in effect.
+    /// `is_ending` says that the history is nearly out of steps. All earlier failures are then
+    /// repaired first, so that only the final failure stays in effect.
     fn repair_percent(&self, is_ending: bool) -> usize {
         match self.last_failure {
             _ if self.repairs.is_empty() || self.random.has_plan() => 0,
@@ -188,14 +170,12 @@ impl Episodes<'_, '_> {
             Some(kind) if kind.is_mild_fault() || kind == StepKind::Sigstop => {
                 REPAIR_AFTER_MILD_FAULT_PERCENT
             }
-            // Repair less often while the cluster can lose another node and keep its majority.
             _ if self.state.is_below_tolerance() => REPAIR_BELOW_TOLERANCE_PERCENT,
             _ => REPAIR_PERCENT,
         }
     }
 
-    /// Appends a step with `operation` to the generated scenario, and updates the list of failures
-    /// that still need a repair. `when` says when the step runs, and `None` chooses that at random.
+    /// Appends a step. If `when` is `None`, the timing is random.
     fn add(&mut self, when: Option<When>, operation: Operation) {
         let rng = &mut self.random.rng;
         let previous = self.history.last_operation();
@@ -216,10 +196,7 @@ impl Episodes<'_, '_> {
         self.history.steps.push(Step::new(0, when, Some(operation)));
     }
 
-    /// Returns the exchange of messages by which programs will react to `operation`, if any.
     fn round_after(&self, operation: &Operation) -> Option<Round> {
-        // `since` is the event that begins the exchange, and `returns` says whether the operation
-        // brings a node or program back.
         let (since, returns) = match operation {
             Operation::Up(_)
             | Operation::PowerOn(_)
@@ -246,24 +223,20 @@ impl Episodes<'_, '_> {
         })
     }
 
-    /// Returns whether every program under test is restarted automatically after SIGKILL, because
-    /// it has `restart_after`. Programs marked as `client` only drive the test, and are ignored.
+    /// Returns whether every program, apart from clients, restarts by itself after SIGKILL.
     fn restart_themselves(&self) -> bool {
         let mut programs = self.generator.scenario().programs.iter();
         programs.all(|it| it.is_client || it.restart_after.is_some())
     }
 
-    /// Returns the operations that would undo every failure that is still in effect after the steps
-    /// generated so far. A repair of several nodes is split into one operation per node. Programs
-    /// that restart by themselves get none.
+    /// Returns the repairs of all outstanding failures, with one operation per node. Programs that
+    /// restart by themselves get no repair.
     fn due_repairs(&self) -> Vec<Operation> {
         let programs = &self.generator.scenario().programs;
         let mut all = Vec::new();
         for mut repair in self.state.repairs(programs, true) {
             let is_needless = matches!(&repair, Operation::StartProgram(target)
                 if self.restart_themselves() && !self.state.terminated.contains(&target.node));
-            // Take the list of nodes out of the repair, and make a copy of the repair for each
-            // node. A repair without such a list stays whole.
             let Some(nodes) = repair.nodes_mut().map(std::mem::take) else {
                 all.extend((!is_needless).then_some(repair));
                 continue;
@@ -279,13 +252,13 @@ impl Episodes<'_, '_> {
         all
     }
 
-    /// Tries to end the generated scenario with a failure that keeps the programs' likely
-    /// coordinator from sending its first message after the previous step. That is the lowest node
-    /// id in the largest connected group. Returns whether a failure was added.
+    /// Tries to add a final failure that keeps the programs' likely coordinator from sending its
+    /// first message of the round. The coordinator is the lowest node id in the largest connected
+    /// group. Returns whether a failure was added.
     ///
-    /// Only scenarios with an even seed get this ending. Successive even seeds use a pause,
-    /// SIGKILL, flow control and a power cut in turn. A scenario has only one final failure, so
-    /// with random choices a short search would miss some of these kinds.
+    /// Only histories with an even seed get this ending, and successive even seeds cycle through
+    /// `KINDS`. A history has only one final failure, so with random choices a short search would
+    /// miss some of these kinds.
     fn silence_coordinator(&mut self) -> bool {
         const KINDS: [StepKind; 4] = [
             StepKind::Pause,
@@ -293,7 +266,6 @@ impl Episodes<'_, '_> {
             StepKind::FlowControl,
             StepKind::PowerOff,
         ];
-        // Seeds 0, 2, 4 and 6 get the four kinds in order, and so on.
         let seed = self.history.seed;
         let kind = KINDS[(seed / 2 % 4) as usize];
         if seed % 2 != 0 || !self.generator.kinds().contains(&kind) || self.random.has_plan() {
@@ -315,11 +287,8 @@ impl Episodes<'_, '_> {
         true
     }
 
-    /// Tries to append a failure that strikes while the programs under test still exchange messages
-    /// about the previous step, as in a state transfer. Returns whether a failure was added.
-    ///
-    /// If a node is rejoining, the failure sometimes hits all of its peers. `is_last` marks the
-    /// scenario's final step, and rules that choice out.
+    /// Tries to add an aimed failure, and returns whether it has. `is_last` marks the history's
+    /// final step, which is never a loss of a returning node's peers.
     fn fail_in_round(&mut self, is_last: bool) -> bool {
         if self.random.has_plan() {
             return false;
@@ -349,8 +318,7 @@ impl Episodes<'_, '_> {
                 return true;
             }
         }
-        // Half of the failures hit the lowest id, which programs commonly make their coordinator.
-        // A further 30 percent hit the returning node, if there is one.
+        // Programs commonly make the lowest id their coordinator.
         let percentile = random.rng.below(100_u32);
         let node = match round.returning {
             _ if percentile < 50 => lowest,
@@ -365,15 +333,12 @@ impl Episodes<'_, '_> {
                 self.add_in_round(round, node, kind, operation);
                 return true;
             }
-            // Only the first attempt repeats the previous kind.
             wanted_kind = None;
         }
         false
     }
 
-    /// Appends the failure `operation` to the generated scenario, timed to strike at a library call
-    /// or event on `node`. It thus interrupts `round`, the messages by which the programs under
-    /// test react to the previous step.
+    /// Adds a failure that is timed at a call or event of `node` in `round`.
     fn add_in_round(&mut self, round: Round, node: NodeId, kind: StepKind, operation: Operation) {
         let rng = &mut self.random.rng;
         let timing = self.generator.timing(rng);
@@ -382,9 +347,7 @@ impl Episodes<'_, '_> {
         self.add(Some(when), operation);
     }
 
-    /// Appends a random failure to the generated scenario, without aiming it at a particular
-    /// message of the programs. Appends nothing if the chosen failure is impossible in the
-    /// cluster's state.
+    /// Adds a failure that is not aimed, or nothing if the drawn failure is impossible.
     fn fail(&mut self) {
         let drawn = self.random.next_failure(self.last_failure, &self.state);
         let Some((kind, operation)) = drawn else {
@@ -393,16 +356,14 @@ impl Episodes<'_, '_> {
         let is_unnoticed = self
             .round
             .is_some_and(|round| round.returning.is_none() && round.since.is_some());
-        // In 40 percent of the cases, fail before the cluster has detected the previous failure, so
-        // that both failures cause a single membership change.
+        // Sometimes fail before the cluster has detected the previous failure, so that both
+        // failures cause a single membership change.
         let follows_at_once = self.random.rng.below(100_u32) < 40;
         let when = (follows_at_once && is_unnoticed).then_some(When::After(Duration::ZERO));
         self.last_failure = kind;
         self.add(when, operation);
     }
 
-    /// Appends a step that undoes an earlier failure, usually the oldest that is still in effect.
-    /// Sometimes a network partition is replaced by another partition instead of healing.
     fn repair(&mut self) {
         if self.repairs == [Operation::Heal] && self.random.rng.one_in(OTHER_MAJORITY_ONE_IN) {
             if let Some(partition) = self.random.other_majority(&self.state) {
@@ -431,7 +392,6 @@ impl Episodes<'_, '_> {
                 nodes.sort_unstable();
             }
         }
-        // Usually delay the repair until the cluster is idle and has noticed the previous step.
         let when = rng.chance(REPAIR_WHEN_IDLE_PERCENT).then_some(When::Idle);
         self.add(when, repair);
     }

@@ -1,8 +1,7 @@
 //! Defines the `[[fault]]` tables that generated steps switch on and off. Each table can be rebuilt
 //! from the fault's name alone.
 //!
-//! Such a fault makes the simulated corosync misbehave towards programs while it is switched on. A
-//! step stores only the name, for example:
+//! A step stores only the name, for example:
 //!
 //! ```text
 //! slow                       replies come 50 ms late
@@ -18,29 +17,24 @@ use quorate_random::Rng;
 use quorate_scenario::api::SERVICES;
 use quorate_scenario::fault::Function;
 
-/// The injected faults that make corosync reply late or send events late. Each entry has the
-/// fault's name, and the TOML keys of its `[[fault]]` table.
+/// The faults that delay replies or events, each with its name and the keys of its table.
 const DELAYS: [(&str, &str); 3] = [
     ("slow", "delay = \"50ms\""),
     ("very slow", "delay = \"5s\"\nnth = \"1-2\""),
     ("late events", "hold_events = true"),
 ];
 
-/// The name of an injected fault that imitates a busy corosync: the first calls of every library
-/// function that corosync can refuse are refused. A fault that is named after a function refuses
-/// only that function.
+/// The fault that imitates a busy corosync. A fault that is named after a function refuses only
+/// that function.
 const BUSY: &str = "refuse requests";
 
-/// The suffix in the name of an injected fault that refuses the first 25 calls of a function
-/// instead of the first 3, and so outlasts a program that retries only a few times.
+/// The suffix of a fault that outlasts a program which retries only a few times.
 const FOR_LONG: &str = " for long";
 
-/// The chance, as 1 in N, that a randomly chosen injected fault makes corosync send its replies or
-/// events late, instead of refusing library calls.
+/// The chance that a random fault is a delay instead of a refusal.
 const DELAY_ONE_IN: u64 = 3;
 
-/// Randomly chooses an injected fault that imitates a busy or starting corosync, and returns its
-/// name. `services` are the corosync services that the programs under test use.
+/// Returns the name of a random fault. `services` are those that the programs use.
 pub(super) fn draw(rng: &mut Rng, services: &[Service]) -> String {
     if rng.one_in(DELAY_ONE_IN) {
         rng.pick(&DELAYS).0.to_owned()
@@ -49,12 +43,9 @@ pub(super) fn draw(rng: &mut Rng, services: &[Service]) -> String {
     }
 }
 
-/// Randomly chooses an injected fault by which corosync refuses requests or connections, and
-/// returns its name. Refused connections are usually those to `services`, which the programs under
-/// test are known to use. Any other service may be chosen too, because programs may need further
-/// services after a failure.
+/// Refused connections are usually those to `services`. Any other service may be chosen too,
+/// because programs may need further services after a failure.
 pub(super) fn draw_refusal(rng: &mut Rng, services: &[Service]) -> String {
-    // Two draws in five refuse requests, and the others refuse connections.
     match rng.below(5_u32) {
         0 => BUSY.to_owned(),
         1 => format!("{BUSY}{FOR_LONG}"),
@@ -73,9 +64,8 @@ pub(super) fn narrower(name: &str) -> Vec<String> {
     names
 }
 
-/// Returns the library functions whose calls fail while the injected fault `name` is on. Multicasts
-/// are not among them, because they have no reply that a fault could replace. The step
-/// `flow_control` refuses those.
+/// Multicasts are not among the result, because they have no reply that a fault could replace. The
+/// step `flow_control` refuses multicasts.
 fn refused_by(name: &str) -> impl Iterator<Item = Function> {
     let name = name.strip_suffix(FOR_LONG).unwrap_or(name);
     Function::all().filter(move |function| {
@@ -97,13 +87,10 @@ pub(super) fn as_late_reader(name: &str) -> Option<(&str, &str)> {
     name.strip_prefix("late ")?.split_once(" on ")
 }
 
-/// Returns whether `name` is a fault name that the search generates.
 pub(super) fn is_generated(name: &str) -> bool {
     !tables(name).is_empty()
 }
 
-/// Returns the TOML `[[fault]]` tables that define the injected fault `name`, such as
-/// `refuse requests`, for a generated scenario. The fault is off until a step turns it on.
 pub(super) fn tables(name: &str) -> Vec<String> {
     let table = |keys: &str| format!("[[fault]]\nname = \"{name}\"\non = false\n{keys}\n");
     if let Some((service, node)) = as_late_reader(name) {

@@ -1,4 +1,4 @@
-//! Generates a history from a seed, by adding random failures and repairs to the user's scenario.
+//! Generates a history from a seed.
 
 use quorate_random::Rng;
 use quorate_scenario::{Losses, Operation, Step};
@@ -10,32 +10,29 @@ use super::kind::StepKind;
 use super::random_steps::RandomSteps;
 use super::timing::Timing;
 
-/// The chance that a deterministic history consists of episodes: a few failures, followed by their
-/// repairs.
+/// The chance that a repeatable history consists of episodes.
 const EPISODES_PERCENT: usize = 90;
 
-/// The chance that a generated scenario with a `progress` property loses its last steps, so that it
-/// ends on a failure which leaves a majority running. Later repairs would hide most hangs.
+/// The chance that a history with a `progress` property loses its last steps, so that it ends on a
+/// failure which leaves a majority running.
 const END_WITHOUT_MINORITY_PERCENT: usize = 50;
 
-/// The chance that a generated scenario's last step is changed from signalling a program to cutting
-/// the power of its node. A killed program would restart before the `progress` command tests
-/// whether the others work without it, but a node without power stays down.
+/// The chance that a final signal to a program becomes a power cut of its node. A killed program
+/// would restart before `progress` tests whether the others work without it, but a node without
+/// power stays down.
 const FINAL_POWER_CUT_PERCENT: usize = 50;
 
-/// The chance, as 1 in N, that a generated scenario turns on `stalls`: Quorate's scheduler then
-/// briefly suspends threads of the programs under test, to expose races. This applies only to
-/// scenarios that run deterministically.
+/// The chance that a repeatable history has stalls. Not all do, because some bugs need programs to
+/// be fast.
 const STALLS_ONE_IN: u64 = 2;
 
 impl Generator {
-    /// Generates the history that `seed` determines. The seed also drives the simulated cluster.
+    /// The seed also drives the simulated cluster.
     #[must_use]
     pub fn history(&self, seed: u64) -> History {
         let mut history = self.nothing();
         // Limit the seed to 63 bits, because TOML integers are signed.
         history.seed = seed & i64::MAX as u64;
-        // Delay threads in only half of the histories, because some bugs need programs to be fast.
         // The inverted seed makes this draw independent of the draws for the steps.
         history.stalls = self.is_repeatable() && Rng::new(!seed).one_in(STALLS_ONE_IN);
         // Delay child processes only if SIGSTOP steps are enabled: a program that need not survive
@@ -54,11 +51,8 @@ impl Generator {
         self.finish(history, &mut random)
     }
 
-    /// Appends up to `count` random failures and repairs to `history`, a generated scenario.
-    ///
-    /// If programs are scheduled deterministically, each call uses its own random subset of the
-    /// kinds of steps. In a simulated cluster, it then also uses its own mix of waits and delays
-    /// before the steps.
+    /// Appends up to `count` random steps. With a seeded schedule, each call draws its own subset
+    /// of the kinds of steps, and in a simulated cluster also its own timing.
     pub(super) fn extend(&self, history: &mut History, random: &mut RandomSteps<'_>, count: usize) {
         let mut kinds = self.kinds.clone();
         if self.scenario().schedule.is_seeded() {
@@ -86,11 +80,9 @@ impl Generator {
         }
     }
 
-    /// Makes a generated scenario ready to run. Removes the steps that are impossible or exceed the
-    /// step limit, and makes power cuts lose unsynced writes if the search asks for that.
-    ///
-    /// If a `progress` command tests that the programs still work, the scenario is sometimes also
-    /// cut off after a failure, because later repairs could hide a hang.
+    /// Makes a history ready to run: removes the steps that are impossible or exceed the limit,
+    /// sometimes gives the history an ending that suits `progress`, and makes power cuts lose
+    /// writes if the search asks for that.
     pub(super) fn finish(&self, history: History, random: &mut RandomSteps<'_>) -> History {
         let mut history = history.made_valid();
         history.steps.truncate(self.steps);
@@ -107,13 +99,11 @@ impl Generator {
         history.made_valid()
     }
 
-    /// Cuts off `history`, a generated scenario, so that it ends with a failure that leaves a
-    /// majority of nodes connected. A final signal to a program is sometimes changed to a power cut
-    /// of its node.
+    /// Cuts off `history`, so that it ends with a failure that leaves a majority of nodes
+    /// connected.
     ///
-    /// The `progress` command, which tests that the programs still work, is most likely to detect a
-    /// hang after such an ending. A later repair or program start would make the programs exchange
-    /// messages anew, which cures most hangs.
+    /// `progress` is most likely to detect a hang after such an ending. A later repair or program
+    /// start would make the programs exchange messages anew, which cures most hangs.
     fn end_without_minority(&self, history: &mut History, random: &mut RandomSteps<'_>) {
         let is_good_end = |count: &usize| {
             let state = history.state_after(*count);
@@ -126,8 +116,6 @@ impl Generator {
         if self.scenario().progress_while_ended {
             return;
         }
-        // Sometimes replace a final signal by a power cut, because a killed program starts again
-        // unless its node is down.
         let mut state = history.state_after(history.len());
         let Some(last) = history.steps.last_mut() else {
             return;

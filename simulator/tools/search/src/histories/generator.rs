@@ -13,24 +13,21 @@ use super::history::History;
 use super::kind::StepKind;
 use super::timing::Timing;
 
-/// Generates histories: copies of a base scenario with random failures and repairs added.
 #[derive(Clone, Debug)]
 pub struct Generator {
     pub(super) base: Arc<BaseScenario>,
     pub(super) kinds: Vec<StepKind>,
     /// The maximum number of random steps in a history.
     pub(super) steps: usize,
-    /// The corosync library functions at whose calls a generated step may be timed. One is picked
-    /// at random, so a function is listed several times to make it more likely.
+    /// The functions at whose calls a step may be timed. A function is listed several times to make
+    /// it more likely.
     functions: Vec<Function>,
-    /// The corosync services to which the programs under test connect.
+    /// The services to which the programs connect.
     pub(super) services: Vec<Service>,
     pub(super) is_for_real_daemons: bool,
 }
 
 impl Generator {
-    /// Creates a generator that adds up to `steps` steps of the given kinds to a scenario.
-    ///
     /// If the steps can change votes without restriction, violations of the cluster's invariants
     /// are permitted by default: lowering expected votes in one partition can make two partitions
     /// quorate.
@@ -55,7 +52,6 @@ impl Generator {
         }
     }
 
-    /// Returns the user's scenario, to which the generator adds steps.
     #[must_use]
     pub fn scenario(&self) -> &quorate_scenario::Scenario {
         self.base.scenario()
@@ -95,14 +91,13 @@ impl Generator {
         }
     }
 
-    /// Returns the kinds of steps that the generator may add.
     #[must_use]
     pub fn kinds(&self) -> &[StepKind] {
         &self.kinds
     }
 
-    /// Returns the name of each enabled kind of step, such as `kill` or `fault_on`, as the search's
-    /// coverage report counts it. `History::operations` uses the same names.
+    /// Returns the name of each enabled kind of step, as the coverage report counts it.
+    /// `History::operations` uses the same names.
     pub fn operations(&self) -> impl Iterator<Item = String> {
         self.kinds.iter().map(|kind| match kind {
             StepKind::Fault => "fault_on".to_owned(),
@@ -110,7 +105,7 @@ impl Generator {
         })
     }
 
-    /// Returns a history that consists of the base scenario, without random steps.
+    /// Returns the history without random steps.
     #[must_use]
     pub fn nothing(&self) -> History {
         History::of(Arc::clone(&self.base))
@@ -122,8 +117,6 @@ impl Generator {
         self.scenario().schedule.is_seeded() && !self.is_for_real_daemons
     }
 
-    /// Returns random settings for when generated steps run, such as the percentage of steps that
-    /// wait for a library call, and how long they wait at most.
     pub(super) fn timing(&self, rng: &mut Rng) -> Timing<'_> {
         let totem = self.scenario().config.timing();
         let mut timing = Timing::draw(rng, &self.functions, totem.token + totem.consensus);

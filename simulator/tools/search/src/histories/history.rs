@@ -1,4 +1,4 @@
-//! Defines a history, which is a scenario with added random steps, and writes it as TOML.
+//! Defines a history, and writes it as TOML.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,23 +15,20 @@ use crate::base_scenario::{table_of, tables};
 /// The time allowed for corosync to shut down cleanly before the next step may run.
 pub(super) const STOPPING: Duration = Duration::from_millis(100);
 
-/// One test case of a search: the user's cluster scenario with added random steps, such as node
-/// failures and their repairs.
+/// A base scenario with random steps.
 ///
-/// Repair steps follow the last random step, so that programs can finish. Paused nodes resume, and
-/// injected faults are switched off. Corosync starts on the node that runs the command of
-/// `--check`. If the scenario declares programs, all nodes and programs start and the network
-/// heals. With a `progress` or `eventually` property, `quorate run` makes such repairs itself.
+/// Repairs follow the last random step, so that programs can finish. Paused nodes resume, and
+/// faults are switched off. Corosync starts on the node that runs the command of `--check`. If the
+/// scenario declares programs, all nodes and programs start and the network heals. With a
+/// `progress` or `eventually` property, `quorate run` makes such repairs itself.
 #[derive(Clone, Debug)]
 pub struct History {
     pub(super) base: Arc<BaseScenario>,
     /// The seed for the simulated cluster's random choices.
     pub(super) seed: u64,
-    /// Whether the scheduler sometimes holds a thread in the middle of its work. A `stalls` key in
-    /// the scenario takes precedence.
+    /// A `stalls` key in the scenario takes precedence.
     pub(super) stalls: bool,
-    /// Whether the scheduler deliberately delays the start of some child processes of the programs
-    /// under test. A `slow_children` key in the scenario takes precedence.
+    /// A `slow_children` key in the scenario takes precedence.
     pub(super) slow_children: bool,
     /// The files that lose unsynced writes in a power cut. `None` keeps the scenario's
     /// `lose_writes` setting.
@@ -40,7 +37,6 @@ pub struct History {
 }
 
 impl History {
-    /// Creates a history that consists of the base scenario, without random steps.
     pub(super) fn of(base: Arc<BaseScenario>) -> Self {
         Self {
             seed: base.scenario().seed,
@@ -52,7 +48,6 @@ impl History {
         }
     }
 
-    /// Returns the seed for the simulated cluster's random choices.
     #[must_use]
     pub fn seed(&self) -> u64 {
         self.seed
@@ -64,7 +59,6 @@ impl History {
         self.steps.len()
     }
 
-    /// Returns whether the history adds no random steps to the base scenario.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.steps.is_empty()
@@ -76,7 +70,6 @@ impl History {
         self.base.scenario().steps.len()
     }
 
-    /// Returns the operation of the last random step.
     pub(super) fn last_operation(&self) -> Option<&Operation> {
         self.steps.last()?.operation.as_ref()
     }
@@ -85,14 +78,13 @@ impl History {
         !self.base.scenario().properties.invariants.is_empty()
     }
 
-    /// Returns whether the search has enabled delays of threads or child processes that the user's
-    /// scenario does not ask for.
+    /// Returns whether the search has enabled stalls or slow children that the user's scenario does
+    /// not ask for.
     pub(crate) fn has_added_delays(&self) -> bool {
         let is_unset = |key| !self.base.table.contains_key(key);
         (self.stalls && is_unset("stalls")) || (self.slow_children && is_unset("slow_children"))
     }
 
-    /// Returns whether the scenario schedules programs deterministically, from a seed.
     pub(crate) fn is_seeded(&self) -> bool {
         self.base.scenario().schedule.is_seeded()
     }
@@ -108,8 +100,7 @@ impl History {
         shorter
     }
 
-    /// Returns a name, such as `kill`, for each generated step of this scenario, for the search's
-    /// statistics on what was tested.
+    /// Returns a name for each random step, for the coverage report.
     ///
     /// The name is usually the step's TOML key. Signals, withheld events and qnetd failures are
     /// named as in `--operations`. Each power cut that loses unsynced writes also yields
@@ -128,8 +119,8 @@ impl History {
         names.chain(cuts.map(|_| "lose_writes".to_owned()))
     }
 
-    /// Returns coarse labels for the failures that this scenario's steps cause. A label says what
-    /// programs on other nodes see, such as `lost_member` when a node drops out of the cluster.
+    /// Returns the effects of the history's failures. An effect says what programs on other nodes
+    /// see, such as `lost_member` when a node drops out of the cluster.
     #[must_use]
     pub fn effects(&self) -> BTreeSet<&'static str> {
         let steps = if self.base.is_complete {
@@ -142,21 +133,19 @@ impl History {
         kinds.chain(losses).map(StepKind::effect).collect()
     }
 
-    /// Returns the state of nodes, programs and faults after the first `count` random steps.
     pub(super) fn state_after(&self, count: usize) -> PredictedState {
         let mut state = self.base.state();
         operations_of(&self.steps[..count]).for_each(|operation| state.carry_out(operation));
         state
     }
 
-    /// Returns whether each generated step is written as exactly one `[[step]]` table in the
-    /// scenario's TOML, so that measurements of a run can be matched to steps by index. The answer
-    /// is false with `--always`, which can add a table with a check command after a step.
+    /// Returns whether each generated step becomes exactly one step of the parsed scenario, so that
+    /// the measurements of a run can be matched to steps by index. With `--always`, a step's table
+    /// can also have a check, which parses as a second step.
     pub(super) fn has_plain_steps(&self) -> bool {
         self.base.check.as_ref().is_none_or(|check| !check.always)
     }
 
-    /// Returns whether power cuts in this history discard writes that were not synced to disk.
     #[must_use]
     pub fn loses_writes(&self) -> bool {
         if let Some(losses) = &self.losses {
@@ -166,9 +155,9 @@ impl History {
         setup.any(|operation| matches!(operation, Operation::LoseWrites(_)))
     }
 
-    /// Returns the history without the random steps that the state of the nodes makes impossible,
-    /// such as killing a node that is down. A step that must not overlap the previous step, such as
-    /// a reload, is retimed to wait until the cluster is idle.
+    /// Removes the random steps that are impossible, such as killing a node that is down. A step
+    /// that must not overlap the previous step, such as a reload, is retimed to wait until the
+    /// cluster is idle.
     pub(super) fn made_valid(mut self) -> Self {
         let mut state = self.base.state();
         // Track the time since a node began a clean shutdown. Assume that the base scenario's last
@@ -192,8 +181,8 @@ impl History {
                 step.when = When::Idle;
             }
             state.carry_out(&operation);
-            // Add this step's delay. A wait for a call or event may take no time at all, and any
-            // other wait is taken to outlast the shutdown.
+            // A wait for a call or event may take no time at all, and any other wait is taken to
+            // outlast the shutdown.
             stopping = match (&step.when, stopping) {
                 (When::After(wait), Some(since)) => Some(since + *wait),
                 (When::Call(_) | When::Event(_), since) => since,
@@ -222,10 +211,8 @@ impl History {
         self
     }
 
-    /// Returns the history as the text of a scenario file for `quorate run`.
     #[must_use]
     pub fn to_toml(&self) -> String {
-        // Define each fault that the random steps switch on or off.
         let used: BTreeSet<_> = operations_of(&self.steps)
             .filter_map(switch)
             .map(|(name, _)| name)
@@ -235,8 +222,6 @@ impl History {
             .flat_map(|name| faults::tables(name))
             .collect();
         let check = self.base.check.as_ref();
-        // Write the random steps and the final repairs. The command of `--check` runs at the end,
-        // and with `--always` also after each step that leaves its node up.
         let command = check.map(|check| toml::Value::from(check.command.as_str()));
         let mut state = self.base.state();
         let mut steps = Vec::new();
@@ -256,9 +241,8 @@ impl History {
         self.scenario_with(&fault_tables.join("\n"), &steps.join("\n"))
     }
 
-    /// Returns the text of a scenario file: the user's scenario, plus the generated TOML in
-    /// `faults` and `steps`, plus this history's seed and other random settings. If the user has
-    /// set `stalls` or `slow_children`, those values stay.
+    /// Returns the text of the base scenario, with the TOML in `faults` and `steps` and with this
+    /// history's settings.
     fn scenario_with(&self, faults: &str, steps: &str) -> String {
         let mut base = (*self.base).clone();
         // Limit the seed to 63 bits, because TOML integers are signed.
@@ -311,9 +295,8 @@ impl History {
         text
     }
 
-    /// Returns the steps that end a generated scenario by repairing the cluster, so that the
-    /// programs can finish. Injected faults end and paused nodes resume. Depending on the scenario,
-    /// the network also heals and nodes start; the documentation of `History` has the rules.
+    /// Returns the repairs that follow the last random step. The documentation of `History` has the
+    /// rules.
     fn ending(&self) -> Vec<Step> {
         if self.base.is_complete {
             return Vec::new();
@@ -321,8 +304,7 @@ impl History {
         let scenario = self.base.scenario();
         let check = self.base.check.as_ref();
         if scenario.properties.follow_repairs() && check.is_none() {
-            // No repair steps are needed: the run repairs the cluster itself when the scenario has
-            // a `progress` or `eventually` property.
+            // The run repairs the cluster itself.
             return Vec::new();
         }
         let state = self.state_after(self.len());

@@ -59,17 +59,14 @@ pub enum StepKind {
 }
 
 impl StepKind {
-    /// Every kind of step, in the order of declaration.
     pub const ALL: [Self; Self::VARIANTS.len()] = *Self::VARIANTS.first_chunk().unwrap();
 
-    /// Parses the name of a step kind, as written in `--operations`.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         name.parse().ok()
     }
 
-    /// Returns the kind of failure that `operation` causes, or `None` for an operation that is no
-    /// failure, such as a node start.
+    /// Returns `None` for an operation that is no failure, such as a node start.
     pub(super) fn of_failure(operation: &Operation) -> Option<Self> {
         Some(match operation {
             Operation::Kill(_) => Self::Kill,
@@ -99,9 +96,8 @@ impl StepKind {
         })
     }
 
-    /// Returns a coarse label for what programs on other nodes see of this kind of step:
-    /// `lost_member`, `late_member`, `votes`, or else the kind's own name. Kinds with the same
-    /// label commonly expose the same bugs.
+    /// An *effect* is a coarse label for what programs on other nodes see of a step. Kinds with the
+    /// same effect commonly expose the same bugs.
     pub(super) fn effect(self) -> &'static str {
         match self {
             Self::Kill
@@ -119,8 +115,8 @@ impl StepKind {
         }
     }
 
-    /// Returns a message for the user if a search cannot add this kind of step to `scenario`, such
-    /// as a failure of a quorum device that the cluster lacks. Returns `None` if it can.
+    /// Returns the reason why a search cannot add this kind of step to `scenario`, or `None` if it
+    /// can.
     #[must_use]
     pub fn obstacle(self, scenario: &Scenario) -> Option<&'static str> {
         let config = &scenario.config;
@@ -152,7 +148,6 @@ impl StepKind {
         }
     }
 
-    /// Returns whether this kind of step is possible only in a scenario that declares programs.
     #[must_use]
     pub fn requires_programs(self) -> bool {
         matches!(
@@ -161,8 +156,7 @@ impl StepKind {
         )
     }
 
-    /// Returns whether this kind of step is a mild fault, such as flow control or delayed events,
-    /// which does little harm alone but makes the next failure harder to handle.
+    /// A *mild fault* does little harm alone, but makes the next failure harder to handle.
     pub(super) fn is_mild_fault(self) -> bool {
         matches!(
             self,
@@ -170,9 +164,8 @@ impl StepKind {
         )
     }
 
-    /// Returns this kind's weight in the random choice of a failure that is to strike at an exact
-    /// library call or cluster event. Kinds that act at once weigh most. Kinds whose timing hardly
-    /// matters weigh 0, and are never chosen.
+    /// Returns this kind's weight in the draw of an aimed failure. Kinds that act at once weigh
+    /// most. Kinds whose timing hardly matters weigh 0, and are never chosen.
     pub(super) fn aimed_weight(self) -> f64 {
         match self {
             Self::Pause | Self::Sigkill | Self::FlowControl => 6.0,
@@ -194,24 +187,21 @@ impl StepKind {
         }
     }
 
-    /// Returns whether this kind of step affects a node's disk or wall clock.
     pub(super) fn concerns_machine(self) -> bool {
         matches!(self, Self::LoseWrites | Self::DiskError | Self::ClockStep)
     }
 
-    /// Returns whether this kind of step changes a node's votes or the expected votes.
     #[must_use]
     pub fn changes_votes(self) -> bool {
         matches!(self, Self::SetVotes | Self::SetExpected)
     }
 
-    /// Returns whether this kind of step works only in a simulated cluster, not with real corosync.
     #[must_use]
     pub fn is_simulated_only(self) -> bool {
         self.is_mild_fault() || self.concerns_machine()
     }
 
-    /// Returns whether a search of `scenario` uses this kind of step when `--operations` is absent.
+    /// Returns whether a search uses this kind of step when `--operations` is absent.
     #[must_use]
     pub fn is_default(self, scenario: &Scenario) -> bool {
         match self {
@@ -227,7 +217,6 @@ impl StepKind {
         }
     }
 
-    /// Returns the relative frequency of this kind of step in random draws.
     pub(super) const fn weight(self) -> u64 {
         match self {
             Self::Up => 5,

@@ -1,14 +1,13 @@
-//! Generates histories (cluster scenarios with random failures and repairs), and shrinks the
-//! histories that make a test fail.
+//! Generates histories, and shrinks those that fail.
 //!
 //! A [`Generator`] adds random steps to a [`BaseScenario`]. A seed always gives the same steps, and
 //! each step is possible in the state that the earlier steps leave. [`shrink`] removes and
 //! simplifies steps for as long as the history still fails.
 //!
-//! With a seeded (deterministic) schedule, most histories consist of episodes: a few failures,
-//! followed by their repairs. Each remaining history draws its own timing and a few kinds of steps
-//! (swarm testing; Groce and others, 2012). With all kinds mixed, one failure often repairs the
-//! damage of another before the damage shows.
+//! With a seeded schedule, most histories consist of episodes: a few failures, followed by their
+//! repairs. Each remaining history draws its own timing and a few kinds of steps (swarm testing;
+//! Groce and others, 2012). With all kinds mixed, one failure often repairs the damage of another
+//! before the damage shows.
 //!
 //! | module | job |
 //! |---|---|

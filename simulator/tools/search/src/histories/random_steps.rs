@@ -5,9 +5,9 @@
 //! is impossible in the cluster's predicted state returns `None`, and the caller draws again.
 //!
 //! An *aimed* failure hits a node that the caller has chosen, at a moment that the caller will
-//! choose. A *mild fault*, such as flow control, does little harm alone. A *planned* sequence is a
-//! series of operations that belong together, and that are handed out before anything new is drawn.
-//! Some draws also set `keeps_target`, which makes the next choice of a node repeat the last one.
+//! choose. A *planned* sequence is a series of operations that belong together, and that are handed
+//! out before anything new is drawn. Some draws also set `keeps_target`, which makes the next
+//! choice of a node repeat the last one.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -28,8 +28,8 @@ use super::generator::Generator;
 use super::kind::StepKind;
 use super::state::{PredictedState, programs_on, resume_programs, start_programs};
 
-/// Stands for "all" in the random choice of how many kinds of failure one generated scenario uses.
-/// The number only has to be large enough to cover all kinds.
+/// Stands for "all" in the draw of how many kinds of failure one history uses. The number only has
+/// to be large enough to cover all kinds.
 const ALL_FAILURES: usize = 16;
 
 /// The sizes of jumps of a node's wall clock, in milliseconds: values below and above common
@@ -43,117 +43,100 @@ const DURATIONS: [u64; 4] = [50, 2000, 12_000, 30_000];
 /// The chance that a step deliberately targets the previous step's node again.
 const SAME_TARGET_PERCENT: usize = 35;
 
-/// The chance that a step is applied to the lowest node id instead of a random node, unless it hits
-/// the previous step's node again. Programs commonly give that node a special role.
+/// The chance that a step targets the lowest node id, unless it hits the previous step's node
+/// again. Programs commonly give that node a special role.
 const LOWEST_NODE_PERCENT: usize = 25;
 
-/// The chance that a generated `late_reader` step lets corosync deliver the events that an earlier
-/// step has withheld from a program. Otherwise the step begins to withhold events.
+/// The chance that a `late_reader` step releases the events that an earlier step has withheld.
 const RELEASE_EVENTS_PERCENT: usize = 50;
 
-/// In a search on real corosync daemons: the chance that a network cut separates a node from only
-/// one peer instead of from all.
+/// The chance that a cut on real daemons separates a node from only one peer instead of from all.
 const PARTIAL_CUT_PERCENT: usize = 50;
 
-/// The chance that a one-way network cut blocks a node's outgoing traffic, not its incoming
-/// traffic.
+/// The chance that a one-way cut blocks a node's outgoing traffic, not its incoming traffic.
 const OUTGOING_CUT_PERCENT: usize = 50;
 
-/// The chance that a generated `sigkill` or `sigterm` step starts programs again that an earlier
-/// step has ended, if there are any. Otherwise the step sends its signal to a program.
+/// The chance that a `sigkill` or `sigterm` step starts programs that an earlier step has ended,
+/// instead of sending its signal.
 const START_PROGRAM_PERCENT: usize = 50;
 
 /// The chance that each further node is included in a step that targets several nodes.
 const EXTRA_TARGET_PERCENT: usize = 50;
 
-/// The chance, as 1 in N, that `next_failure` considers a step that raises corosync's ring sequence
-/// number to just below 2^32. Once considered, that step is chosen before all others, so without
-/// this limit every generated scenario would contain it.
+/// The chance that `next_failure` considers a `ring_seq` step. Once considered, that step is chosen
+/// before all others, so without this limit every history would contain it.
 const RING_SEQ_ONE_IN: u64 = 8;
 
-/// The chance, as 1 in N, that a failure of all of a node's peers kills their corosync instead of
-/// cutting their power.
+/// The chance that a loss of all of a node's peers kills their corosync instead of cutting their
+/// power.
 const KILL_PEERS_ONE_IN: u64 = 2;
 
-/// The chance, as 1 in N, that a given mild fault, such as flow control, is among the kinds of
-/// steps that one history may use.
+/// The chance that a given mild fault is among the kinds of steps that one history may use.
 const MILD_FAULT_ONE_IN: u64 = 3;
 
 /// The chance that a node's corosync is paused before the node's clock jumps back.
 const PAUSE_BEFORE_CLOCK_STEP_PERCENT: usize = 60;
 
-/// The chance, as 1 in N, that the next step makes a node's wall clock jump, at the moments when
-/// that matters most: as the first step, or right after a pause, SIGSTOP or a partition.
+/// The chance that a node's clock jumps at the moments when that matters most: as the first step,
+/// or right after a pause, SIGSTOP or a partition.
 const CLOCK_STEP_ONE_IN: u64 = 2;
 
-/// The chance, as 1 in N, that SIGKILL or a power cut is chosen to follow a disk error.
+/// The chance that SIGKILL or a power cut follows a disk error.
 const RESTART_AFTER_DISK_ERROR_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that a node is hit again by the next step after its program was frozen by
-/// SIGSTOP or had corosync's events withheld. The program may then lose its unread events.
+/// The chance that the step after `sigstop` or `late_reader` hits the same node, whose program may
+/// then lose its unread events.
 const HIT_LAGGING_NODE_ONE_IN: u64 = 2;
 
-/// The chance, as 1 in N, that the generator keeps a randomly chosen mild fault, such as flow
-/// control, if the previous step was a mild fault too. Otherwise it chooses again.
+/// The chance that a mild fault is kept if the previous step was a mild fault too.
 const REPEATED_MILD_FAULT_ONE_IN: u64 = 4;
 
-/// The chance, as 1 in N, that a step that could repair a failure causes another failure instead.
+/// The chance that a step that could repair a failure causes another failure instead.
 const FURTHER_FAILURE_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that a power cut is widened to all nodes when the generator was asked for
-/// a failure of one particular node.
+/// The chance that an aimed power cut hits all nodes.
 const AIMED_FULL_POWER_CUT_ONE_IN: u64 = 8;
 
-/// The chance, as 1 in N, that an ordinary random power cut hits all nodes at once. A replicated
-/// service would recover data that only a few nodes have lost.
+/// The chance that any other power cut hits all nodes. A replicated service would recover data that
+/// only a few nodes have lost.
 const FULL_POWER_CUT_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that a network cut blocks both directions although a one-way cut is
-/// possible.
+/// The chance that a cut blocks both directions although a one-way cut is possible.
 const TWO_WAY_CUT_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that a network partition distributes the nodes over three groups instead
-/// of two.
+/// The chance that a partition has three groups instead of two.
 const THREE_GROUPS_ONE_IN: u64 = 4;
 
-/// The chance, as 1 in N, that corosync on all nodes refuses the programs' requests while a failed
-/// node rejoins the cluster.
+/// The chance that corosync on all nodes refuses requests while a failed node rejoins.
 const REFUSALS_ONE_IN: u64 = 6;
 
-/// The duration of a generated step that makes corosync on all nodes refuse the programs' requests
-/// while a failed node rejoins. It is enough for the rejoin and a few retries.
+/// How long those refusals last if they come from flow control. This is enough for the rejoin and a
+/// few retries.
 ///
 /// Each further second makes every program retry more, which slows the run. Longer refusals are
 /// therefore left to the ordinary `flow_control` step.
 const REFUSALS_DURATION: Duration = Duration::from_secs(6);
 
-/// Draws the random failures and repairs of one history (generated scenario). It remembers what
-/// later draws depend on, such as the node that was hit last.
+/// Draws the steps of one history, and remembers what later draws depend on.
 pub(super) struct RandomSteps<'a> {
     pub(super) rng: Rng,
     /// All kinds of steps enabled for the search. A single history may use only a subset.
     all_kinds: &'a [StepKind],
     programs: &'a [Program],
     services: &'a [Service],
-    /// Whether the programs under test are scheduled deterministically, from a seed. Only then do
-    /// the random choices favour certain nodes and sequences of steps.
+    /// Only with a seeded schedule do the draws favour certain nodes and sequences of steps.
     is_seeded: bool,
-    /// Whether a network cut may separate a node from only some peers, which needs real daemons.
+    /// Whether a cut may separate a node from only some peers, which needs real daemons.
     cuts_partly: bool,
-    /// Whether a network cut may drop packets in only one direction.
     cuts_one_way: bool,
-    /// The node that was most recently chosen to be failed or repaired. The next step may hit it
-    /// again.
+    /// The node that was most recently chosen to be failed or repaired.
     target: Option<NodeId>,
-    /// Whether the step that is being generated must reuse `target`, the node that was last failed
-    /// or repaired. An example is a SIGKILL on the node whose disk has just failed.
-    /// This has an effect only if programs are scheduled deterministically.
+    /// Whether the next choice of a node must be `target`, as for a SIGKILL on the node whose disk
+    /// has just failed. This has an effect only with a seeded schedule.
     keeps_target: bool,
     has_raised_ring: bool,
-    /// True while `aimed_failure` generates a failure of one given node. Repairs are then ruled
-    /// out, and temporary faults last long.
+    /// True during `aimed_failure`. Repairs are then ruled out, and temporary faults last long.
     is_aimed: bool,
-    /// The remaining operations of a sequence, such as an administrator's steps to add a node.
     planned: VecDeque<Operation>,
 }
 
@@ -177,12 +160,8 @@ impl<'a> RandomSteps<'a> {
         }
     }
 
-    /// Randomly generates the operation of a scenario's next step, such as `kill = 1`, and returns
-    /// it with its kind. `kinds` are the kinds to choose from, and `previous` is that of the step
-    /// before. Returns `None` if the operation is impossible in the cluster's `state`.
-    ///
-    /// Some choices take several steps, such as adding and then starting a node. Their remaining
-    /// operations are returned first, one per call and without a kind.
+    /// Draws the next operation, and returns it with its kind. `previous` is the kind of the step
+    /// before. The remaining operations of a planned sequence come first, and have no kind.
     pub(super) fn next(
         &mut self,
         kinds: &[StepKind],
@@ -209,31 +188,23 @@ impl<'a> RandomSteps<'a> {
         }
     }
 
-    /// Returns whether operations are queued for the scenario's next steps. That is so in the
-    /// middle of a choice that takes several steps, such as adding and then starting a node.
     pub(super) fn has_plan(&self) -> bool {
         !self.planned.is_empty()
     }
 
-    /// Randomly generates a failure of any enabled kind for a scenario's next step, and returns its
-    /// kind and operation. `previous` is the kind of the last failure. Returns `None` if the random
-    /// choice turns out to be a repair, or is impossible in the cluster's `state`.
-    ///
-    /// If a sequence of steps is unfinished, such as adding and then starting a node, its next
-    /// operation is returned instead.
+    /// Like `next`, but draws from all enabled kinds, and returns `None` for a repair unless it is
+    /// planned. `previous` is the kind of the last failure.
     pub(super) fn next_failure(
         &mut self,
         previous: Option<StepKind>,
         state: &PredictedState,
     ) -> Option<(Option<StepKind>, Operation)> {
         let mut kinds = self.all_kinds.to_vec();
-        // Raising the ring number is chosen first whenever it is on offer, so offer it rarely, or
-        // every history would contain it.
         if !self.rng.one_in(RING_SEQ_ONE_IN) {
             kinds.retain(|kind| *kind != StepKind::RingSeq);
         }
-        // Double the weight of reloads. Most failures are drawn elsewhere, timed at an exchange of
-        // messages, and those draws never give a reload.
+        // Double the weight of reloads, because most failures are aimed, and those are never
+        // reloads.
         if kinds.contains(&StepKind::Reload) {
             kinds.push(StepKind::Reload);
         }
@@ -242,9 +213,8 @@ impl<'a> RandomSteps<'a> {
             .filter(|(_, it)| is_planned || StepKind::of_failure(it).is_some())
     }
 
-    /// Generates a random failure of `node`, never a repair or a brief fault. Returns its kind and
-    /// operation, or `None` if the result is impossible in `state`. The kind is `kind`, or a random
-    /// one if that is absent or cannot target a node. A power cut sometimes hits all nodes.
+    /// Draws a failure of `node`, never a repair or a brief fault. The kind is `kind`, or a random
+    /// kind if that is absent or cannot be aimed. A power cut sometimes hits all nodes.
     pub(super) fn aimed_failure(
         &mut self,
         kind: Option<StepKind>,
@@ -256,7 +226,6 @@ impl<'a> RandomSteps<'a> {
         let kind = kind
             .filter(|kind| kind.aimed_weight() > 0.0)
             .or_else(|| weighted(&mut self.rng, &kinds))?;
-        // For this one draw, make `operation` choose `node` and never a repair.
         self.target = Some(node);
         self.keeps_target = true;
         self.is_aimed = true;
@@ -266,8 +235,7 @@ impl<'a> RandomSteps<'a> {
         Some((kind, state.possible(&operation?)?))
     }
 
-    /// Draws a kill or a power cut of all running nodes except `node`. Returns `None` if the drawn
-    /// failure is disabled or impossible.
+    /// Draws a kill or a power cut of all running nodes except `node`.
     pub(super) fn loss_of_peers(
         &mut self,
         node: NodeId,
@@ -285,9 +253,8 @@ impl<'a> RandomSteps<'a> {
             .then_some((kind, state.possible(&operation)?))
     }
 
-    /// Sometimes returns a step that makes corosync on all running nodes refuse the programs'
-    /// requests for a while, by flow control or by a fault, whichever is enabled. Usually returns
-    /// `None`.
+    /// Sometimes returns a step that makes corosync on all running nodes refuse requests, by flow
+    /// control or by a fault.
     pub(super) fn refusals(&mut self, state: &PredictedState) -> Option<(StepKind, Operation)> {
         let mut kinds = vec![StepKind::FlowControl, StepKind::Fault];
         kinds.retain(|kind| self.all_kinds.contains(kind));
@@ -308,8 +275,7 @@ impl<'a> RandomSteps<'a> {
         Some((kind, state.possible(&operation)?))
     }
 
-    /// Returns whether corosync's flow control can affect the programs under test, which is the
-    /// case if they use a service with requests that it refuses.
+    /// Returns whether the programs use a service whose requests flow control refuses.
     fn meets_flow_control(&self) -> bool {
         let refused = Function::all().filter(|it| it.is_flow_controlled());
         refused
@@ -317,9 +283,8 @@ impl<'a> RandomSteps<'a> {
             .any(|it| self.services.contains(&it))
     }
 
-    /// Returns a network partition that moves the majority to other nodes: it cuts off the largest
-    /// possible minority, taken from the nodes of the current majority. Returns `None` if the
-    /// search may not partition the network.
+    /// Draws a partition that moves the majority to other nodes: it cuts off the largest possible
+    /// minority, taken from the nodes of the current majority.
     pub(super) fn other_majority(&mut self, state: &PredictedState) -> Option<Operation> {
         let mut leaving = state.largest_group();
         while 2 * leaving.len() >= state.nodes.len() {
@@ -334,7 +299,6 @@ impl<'a> RandomSteps<'a> {
         list.get(self.rng.below(list.len())).copied()
     }
 
-    /// Draws one of `kinds` with a probability proportional to [`StepKind::weight`].
     fn weighted_kind(&mut self, kinds: &[StepKind]) -> Option<StepKind> {
         let total: u64 = kinds.iter().map(|kind| kind.weight()).sum();
         let mut left = self.rng.below(total);
@@ -347,13 +311,10 @@ impl<'a> RandomSteps<'a> {
         None
     }
 
-    /// Randomly chooses which of `kinds` one generated scenario may use, so that different
-    /// scenarios concentrate on different failures (swarm testing). The result usually has a few
-    /// kinds of failure, and sometimes all. Each mild fault, such as flow control, is included with
-    /// a chance of 1 in 3.
+    /// Draws which of `kinds` one history may use, so that different histories concentrate on
+    /// different failures (swarm testing). The result usually has a few kinds of failure, and
+    /// sometimes all.
     pub(super) fn swarm(&mut self, kinds: &[StepKind]) -> Vec<StepKind> {
-        // `chosen` begins with `up` and some of the mild faults, or all of them if nothing else is
-        // enabled.
         let is_failure = |kind: &StepKind| *kind != StepKind::Up && !kind.is_mild_fault();
         let (mut failures, mut chosen): (Vec<_>, Vec<_>) =
             kinds.iter().copied().partition(is_failure);
@@ -366,7 +327,6 @@ impl<'a> RandomSteps<'a> {
         let count = asked.clone().count() as u64;
         chosen.extend(asked.filter(|_| self.rng.below(count + 2) < 2));
         failures.retain(|kind| !matches!(kind, StepKind::DiskError | StepKind::ClockStep));
-        // Add a random number of distinct kinds of failure.
         let failure_count = self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, ALL_FAILURES]);
         for _ in 0..failure_count {
             failures.retain(|kind| !chosen.contains(kind));
@@ -375,17 +335,12 @@ impl<'a> RandomSteps<'a> {
         chosen
     }
 
-    /// Randomly chooses the kind of a scenario's next step, usually from `kinds`. `previous` is the
-    /// kind of the step before. Returns `None` if the caller should try again.
-    ///
-    /// Two further rules apply if programs are scheduled deterministically. The step that raises
-    /// corosync's ring sequence number comes first, so that later rings pass 2^32. And a mild
-    /// fault, such as flow control, seldom follows another.
+    /// Draws the kind of the next step, usually from `kinds`. With a seeded schedule, `ring_seq`
+    /// comes first, so that later rings pass 2^32.
     fn next_kind(&mut self, kinds: &[StepKind], previous: Option<StepKind>) -> Option<StepKind> {
         if self.is_seeded && !self.has_raised_ring && kinds.contains(&StepKind::RingSeq) {
             return Some(StepKind::RingSeq);
         }
-        // A clock jump matters most at the start, and while a node has no contact with its peers.
         let suits_clock_step = previous.is_none_or(|kind| {
             matches!(
                 kind,
@@ -410,11 +365,9 @@ impl<'a> RandomSteps<'a> {
             self.keeps_target = true;
             return self.pick(&restarts);
         }
-        // Often hit a lagging program's node again, so that the program loses its unread events.
         self.keeps_target = matches!(previous, Some(StepKind::Sigstop | StepKind::LateReader))
             && self.rng.one_in(HIT_LAGGING_NODE_ONE_IN);
         let kind = self.weighted_kind(kinds)?;
-        // Usually reject a mild fault that follows another. The caller then draws again.
         let repeats = kind.is_mild_fault() && previous.is_some_and(StepKind::is_mild_fault);
         if self.is_seeded && repeats {
             let is_kept = self.rng.one_in(REPEATED_MILD_FAULT_ONE_IN);
@@ -423,18 +376,15 @@ impl<'a> RandomSteps<'a> {
         Some(kind)
     }
 
-    /// Randomly chooses which of `nodes` a step is applied to. If programs are scheduled
-    /// deterministically, the previous step's node is favoured, so that a node often fails again
-    /// while it recovers.
+    /// With a seeded schedule, the previous step's node is favoured, so that a node often fails
+    /// again while it recovers.
     pub(super) fn node(&mut self, nodes: &[NodeId]) -> Option<NodeId> {
         let again = self
             .target
             .filter(|node| self.is_seeded && nodes.contains(node));
-        // The request to keep the target applies to a single draw.
         let is_kept = std::mem::take(&mut self.keeps_target);
         let node = match again {
             Some(again) if is_kept || self.rng.chance(SAME_TARGET_PERCENT) => again,
-            // Programs commonly give a special role to the node with the lowest id.
             _ if self.is_seeded && self.rng.chance(LOWEST_NODE_PERCENT) => *nodes.first()?,
             _ => self.pick(nodes)?,
         };
@@ -458,22 +408,18 @@ impl<'a> RandomSteps<'a> {
         Some(chosen)
     }
 
-    /// Decides at random whether the next step repairs `failed` nodes or causes another failure.
     fn draws_repair(&mut self, failed: &[NodeId]) -> bool {
         !failed.is_empty() && !self.is_aimed && !self.rng.one_in(FURTHER_FAILURE_ONE_IN)
     }
 
-    /// Randomly chooses how long a temporary fault, such as flow control or a disk error, lasts.
-    /// Within `aimed_failure`, which needs a lasting failure, only the two longest durations are
-    /// used.
+    /// An aimed failure must last, so it gets only the two longest durations.
     fn draw_duration(&mut self) -> Duration {
         let first = if self.is_aimed { 2 } else { 0 };
         Duration::from_millis(self.rng.pick(&DURATIONS[first..]))
     }
 
-    /// Generates an operation of the given `kind` on random nodes: a failure, or the repair of an
-    /// earlier failure of that kind. Returns `None` if no node is suitable. The caller must still
-    /// ask `state` whether the operation is possible.
+    /// Draws a failure of `kind`, or the repair of an earlier failure of that kind. The caller must
+    /// still ask `state` whether the operation is possible.
     fn operation(&mut self, kind: StepKind, state: &PredictedState) -> Option<Operation> {
         let up = state.nodes_in(DaemonState::Up);
         let paused = state.nodes_in(DaemonState::Paused);
@@ -527,7 +473,6 @@ impl<'a> RandomSteps<'a> {
                 time: self.draw_duration(),
             }),
             StepKind::LateReader => self.draw_late_reader(state)?,
-            // Raise the ring number only once in a history.
             StepKind::RingSeq if self.has_raised_ring => return None,
             StepKind::RingSeq => {
                 self.has_raised_ring = true;
@@ -537,7 +482,6 @@ impl<'a> RandomSteps<'a> {
                 let seq = (1 << 32) - 4 * memberships_until_overflow;
                 Operation::RingSeq(RingSeq { node, seq })
             }
-            // These kinds are sequences. Return the first operation, and queue the others.
             StepKind::SetVotes | StepKind::SetExpected | StepKind::Reload => {
                 self.planned =
                     administration::procedure(&mut self.rng, kind, self.all_kinds, state)?.into();
@@ -551,7 +495,6 @@ impl<'a> RandomSteps<'a> {
         })
     }
 
-    /// Draws a power cut of some or all nodes.
     fn draw_power_cut(&mut self, state: &PredictedState) -> Option<Operation> {
         let full_cut_one_in = if self.is_aimed {
             AIMED_FULL_POWER_CUT_ONE_IN
@@ -564,8 +507,6 @@ impl<'a> RandomSteps<'a> {
         self.draw_targets(&state.powered()).map(Operation::PowerOff)
     }
 
-    /// Draws an operation that withholds a service's events from a node's programs, or that
-    /// releases the events which an earlier step has withheld.
     fn draw_late_reader(&mut self, state: &PredictedState) -> Option<Operation> {
         let mut active = state.damage.faults.iter();
         let held = active.find(|name| faults::as_late_reader(name).is_some());
@@ -578,7 +519,6 @@ impl<'a> RandomSteps<'a> {
         Some(Operation::FaultOn(faults::late_reader(service, node)))
     }
 
-    /// Draws a failure or a recovery of corosync-qnetd or of a node's quorum device.
     fn draw_device(&mut self, state: &PredictedState) -> Option<Operation> {
         let up = state.nodes_in(DaemonState::Up);
         let hung = Vec::from_iter(state.damage.hung_devices.iter().copied());
@@ -587,7 +527,6 @@ impl<'a> RandomSteps<'a> {
                 return Some(Operation::QnetdUp);
             }
             _ if self.draws_repair(&hung) => (self.node(&hung)?, DeviceAction::Hang(false)),
-            // Of five failures, two stop corosync-qnetd, one stops a device, and two hang a device.
             0 | 1 => return Some(Operation::QnetdDown),
             2 => (self.node(&up)?, DeviceAction::Stop),
             _ => (self.node(&up)?, DeviceAction::Hang(true)),
@@ -595,9 +534,8 @@ impl<'a> RandomSteps<'a> {
         Some(Operation::Qdevice(Device { node, action }))
     }
 
-    /// Returns a random operation that drops the network traffic between one node of `others` and
-    /// the rest of them, in one or both directions. On real daemons, it may separate the node from
-    /// only one peer. Returns `None` if there are fewer than two nodes.
+    /// Draws a cut between one node of `others` and the rest of them. Returns `None` if there are
+    /// fewer than two nodes.
     fn draw_cut(&mut self, mut others: Vec<NodeId>) -> Option<Operation> {
         let node = self.node(&others)?;
         others.retain(|other| *other != node);
@@ -618,9 +556,9 @@ impl<'a> RandomSteps<'a> {
         }))
     }
 
-    /// Returns a random operation that sends `signal` (SIGKILL or SIGTERM) to a program, or that
-    /// repairs the effect of an earlier signal. The repair starts the programs on one of the nodes
-    /// in `state.ended`, and is only chosen if they do not restart automatically.
+    /// Draws an operation that sends `signal` (SIGKILL or SIGTERM) to a program, or that starts the
+    /// ended programs of a node. The start is only chosen if the programs do not restart by
+    /// themselves.
     fn end_or_start(&mut self, signal: Signal, state: &PredictedState) -> Option<Operation> {
         let stays_ended = |node: &NodeId| {
             let mut programs = programs_on(self.programs, *node);
@@ -633,8 +571,7 @@ impl<'a> RandomSteps<'a> {
         self.draw_signal(signal, state)
     }
 
-    /// Returns an operation that sends `signal` to a random program on a random node that has
-    /// power. Programs marked as `client` only drive the test, and are never chosen.
+    /// Programs marked as `client` only drive the test, and are never chosen.
     fn draw_signal(&mut self, signal: Signal, state: &PredictedState) -> Option<Operation> {
         let node = self.node(&state.powered())?;
         let programs = programs_on(self.programs, node);
@@ -649,8 +586,7 @@ impl<'a> RandomSteps<'a> {
         }))
     }
 
-    /// Distributes the nodes over two or three random groups. Returns `None` if all nodes land in
-    /// one group.
+    /// Returns `None` if all nodes land in one group.
     fn draw_partition(&mut self, all: &[NodeId]) -> Option<Operation> {
         let count = 2 + usize::from(self.rng.one_in(THREE_GROUPS_ONE_IN));
         let mut groups = vec![Vec::new(); count];

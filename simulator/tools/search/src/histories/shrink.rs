@@ -1,4 +1,4 @@
-//! Shrinks a failing history (generated scenario) by removing and simplifying its steps.
+//! Shrinks a failing history by removing and simplifying its steps.
 //!
 //! Each pass lists its candidate histories in order of preference, so that the caller can run
 //! several candidates in parallel.
@@ -15,8 +15,8 @@ use quorate_scenario::{Losses, Step, When};
 use super::history::History;
 use super::simplify::{merged, simpler};
 
-/// The number of steps up to which a failing scenario is short enough not to spend extra runs on
-/// it. Only for a longer one does the search retry the removal of a step with other seeds.
+/// A history with at most this number of steps is too short to be worth extra runs, such as those
+/// with other seeds.
 const FEW_STEPS: usize = 3;
 /// The number of alternative seeds with which the removal of a step is retried.
 const OTHER_SEEDS: u64 = 2;
@@ -39,8 +39,7 @@ pub fn shrink(history: &History, steps_run: usize, first_failing: FirstFailing<'
         tried: BTreeSet::from([history.to_toml()]),
         first_failing,
     };
-    // Begin with the biggest cuts: drop the steps after the failure, and try the last few steps
-    // alone.
+    // Begin with the biggest cuts.
     let until_failure = history.up_to(steps_run);
     let mut excerpts = last_steps(&until_failure);
     excerpts.push(until_failure);
@@ -64,12 +63,8 @@ pub fn shrink(history: &History, steps_run: usize, first_failing: FirstFailing<'
     }
 }
 
-/// Narrows down which files must lose their unsynced writes in a power cut for the scenario
-/// `history` to fail. `lost` are all files that have lost writes, and ever smaller subsets are
-/// tried.
-///
-/// Nothing is returned. The callback `first_failing` runs the candidates, and must itself keep the
-/// last one that fails.
+/// Narrows down which files must lose their unsynced writes for `history` to fail. `lost` are all
+/// files that have lost writes. `first_failing` must itself keep the last candidate that fails.
 pub fn shrink_losses(history: &History, lost: &BTreeSet<String>, first_failing: FirstFailing<'_>) {
     let losing =
         |files: &Vec<String>| changed(history, |it| it.losses = Some(Losses::Only(files.clone())));
@@ -90,9 +85,9 @@ pub fn shrink_losses(history: &History, lost: &BTreeSet<String>, first_failing: 
     }
 }
 
-/// Returns a copy of `history` in which steps wait for fixed delays instead of for library calls or
-/// events. Real daemons can only run such steps. `waits` says how long each step has waited in an
-/// earlier run, and is rounded up.
+/// Returns a copy of `history` in which steps wait for fixed delays instead of for calls or events,
+/// so that it can run on real daemons. `waits` says how long each step has waited in an earlier
+/// run.
 ///
 /// Returns `None` if no step waits for a call or event, or if `waits` cannot be matched to the
 /// steps.
@@ -112,23 +107,18 @@ pub fn without_triggers(history: &History, waits: &[Duration]) -> Option<History
     }))
 }
 
-/// The state of reducing one failing scenario to a simpler one that still fails: the best result so
-/// far, and what has been tried.
 struct Shrinking<'a> {
     /// The simplest history that has failed so far.
     best: History,
-    /// The TOML texts of the histories that have been tried.
     tried: BTreeSet<String>,
     first_failing: FirstFailing<'a>,
 }
 
 impl Shrinking<'_> {
-    /// Goes once through the steps of the failing scenario, and tries one kind of simplification at
-    /// each, such as removing the step. `pass` returns the candidates for a step's index. A
-    /// candidate that still fails becomes the new `best`. Returns whether any did.
+    /// Returns whether a candidate has failed, and so has become the new `best`.
     fn sweep(&mut self, pass: fn(&History, usize) -> Vec<History>) -> bool {
-        /// For how many steps the simplified copies of a scenario are built in one batch. This
-        /// bounds the memory and time that a long scenario needs.
+        /// For how many steps the candidates are built in one batch. This bounds the memory and
+        /// time that a long history needs.
         const WINDOW: usize = 16;
         let mut has_improved = false;
         let mut start = 0;
@@ -145,9 +135,8 @@ impl Shrinking<'_> {
         has_improved
     }
 
-    /// Runs the `candidates` that have not been tried before, and adopts the first that fails as
-    /// the best history so far. Each candidate comes with the index of the step that it simplifies,
-    /// and the adopted candidate's index is returned.
+    /// Adopts the first untried candidate that fails. Each candidate comes with the index of the
+    /// step that it simplifies, and the adopted candidate's index is returned.
     fn choose(&mut self, candidates: impl Iterator<Item = (usize, History)>) -> Option<usize> {
         let mut places = Vec::new();
         let mut new = Vec::new();
@@ -167,16 +156,13 @@ impl Shrinking<'_> {
     }
 }
 
-/// Returns a copy of `history` with `change` applied, and without the steps that have become
-/// impossible.
 fn changed(history: &History, change: impl FnOnce(&mut History)) -> History {
     let mut history = history.clone();
     change(&mut history);
     history.made_valid()
 }
 
-/// Returns histories that keep only the last few random steps. The last steps are the most likely
-/// cause of a failure, and are quick to run.
+/// The last steps are the most likely cause of a failure, and are quick to run.
 fn last_steps(history: &History) -> Vec<History> {
     let starts = [1, 2, 3, 5]
         .into_iter()
@@ -186,9 +172,8 @@ fn last_steps(history: &History) -> Vec<History> {
         .collect()
 }
 
-/// Returns a copy of `history` without a third of its generated steps, from index `at` on, as a
-/// candidate for shrinking. The list is empty if `at` is not the start of a third, or if there are
-/// fewer than six steps.
+/// Proposes removing a third of the steps, if `at` is the start of a third and there are at least
+/// six steps.
 fn without_several(history: &History, at: usize) -> Vec<History> {
     let count = history.len() / 3;
     if count < 2 || at % count != 0 {
@@ -199,15 +184,12 @@ fn without_several(history: &History, at: usize) -> Vec<History> {
     })]
 }
 
-/// Returns a copy of the history without step `at`, as a candidate for shrinking. The list is empty
-/// if there is no such step.
 fn without_one(history: &History, at: usize) -> Vec<History> {
     Vec::from_iter((at < history.len()).then(|| changed(history, |it| drop(it.steps.remove(at)))))
 }
 
-/// Returns copies of a failing scenario without step `at`, each with another seed, as candidates
-/// for shortening it. Even an irrelevant step consumes random numbers. Without it, the original
-/// seed may order the threads differently, and so hide the failure.
+/// Proposes removing step `at` with other seeds. Even an irrelevant step consumes random numbers.
+/// Without it, the original seed may order the threads differently, and so hide the failure.
 fn with_other_seed(history: &History, at: usize) -> Vec<History> {
     if !history.is_seeded() || history.len() <= FEW_STEPS {
         return Vec::new();
@@ -219,7 +201,6 @@ fn with_other_seed(history: &History, at: usize) -> Vec<History> {
     Vec::from_iter((1..=OTHER_SEEDS).flat_map(|seed| without_one(&with_seed(seed), at)))
 }
 
-/// Proposes replacing step `at` and the next step by a single step.
 fn merging(history: &History, at: usize) -> Vec<History> {
     let Some([first, second]) = history.steps.get(at..=at + 1) else {
         return Vec::new();
@@ -228,9 +209,7 @@ fn merging(history: &History, at: usize) -> Vec<History> {
     merged(first, second).into_iter().map(replace).collect()
 }
 
-/// Returns copies of a failing scenario with simpler settings, to test whether it still fails. They
-/// have no artificial delays of threads or child processes, or lose no writes in a power cut, or
-/// use seed 0.
+/// Proposes simpler settings for the whole history, so the step does not matter.
 fn with_simpler_key(history: &History, _: usize) -> Vec<History> {
     vec![
         changed(history, |it| {
@@ -244,7 +223,6 @@ fn with_simpler_key(history: &History, _: usize) -> Vec<History> {
     ]
 }
 
-/// Proposes a simpler timing or operation for step `at`.
 fn with_simpler_step(history: &History, at: usize) -> Vec<History> {
     let steps = history
         .steps

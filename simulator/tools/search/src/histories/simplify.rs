@@ -1,4 +1,4 @@
-//! Proposes simpler replacements for steps while a failing scenario is being shrunk.
+//! Proposes simpler replacements for steps while a history is being shrunk.
 
 use std::time::Duration;
 
@@ -7,9 +7,7 @@ use quorate_scenario::{EventTrigger, Operation, Step, Trigger, Votes, When};
 use super::faults;
 use super::state::victims;
 
-/// Returns simpler variants of a step for shrinking to try: first with simpler timing, then with a
-/// simpler operation. With `may_kill`, a clean stop, pause or restart of corosync may become
-/// `kill`.
+/// Returns steps with a simpler timing first, and then steps with a simpler operation.
 pub(super) fn simpler(step: &Step, may_kill: bool) -> Vec<Step> {
     let timed = simpler_times(&step.when).into_iter();
     let timed = timed.map(|when| Step {
@@ -63,8 +61,6 @@ pub(super) fn merged(first: &Step, second: &Step) -> Vec<Step> {
         .collect()
 }
 
-/// Returns simpler timings for a step: waiting for an idle cluster, a short fixed delay, or an
-/// earlier call or event.
 fn simpler_times(when: &When) -> Vec<When> {
     let waits = [1, 100, 1000].map(Duration::from_millis);
     let earlier = |nth: u64| {
@@ -114,8 +110,6 @@ fn simpler_times(when: &When) -> Vec<When> {
     all
 }
 
-/// Returns simpler replacements for an operation, such as one with fewer nodes. With `may_kill`, a
-/// clean stop, pause or restart of corosync may become `kill`.
 fn simpler_operations(operation: &Operation, may_kill: bool) -> Vec<Operation> {
     let mut all = Vec::new();
     match operation {
@@ -125,8 +119,8 @@ fn simpler_operations(operation: &Operation, may_kill: bool) -> Vec<Operation> {
             all.push(Operation::Kill(nodes.clone()));
         }
         Operation::Partition(groups) => {
-            // Simplify the partition: merge all groups but the first, merge one group into the
-            // first, or move one node into the first group.
+            // Merge all groups but the first, merge one group into the first, or move one node into
+            // the first group.
             if groups.len() > 2 {
                 let mut rest = groups[1..].concat();
                 rest.sort_unstable();
@@ -162,7 +156,6 @@ fn simpler_operations(operation: &Operation, may_kill: bool) -> Vec<Operation> {
         }
         _ => {}
     }
-    // If the operation lists several nodes, leave out each node in turn.
     // The copy is needed only because `nodes_mut` borrows mutably.
     let count = operation.clone().nodes_mut().map_or(0, |nodes| nodes.len());
     for left_out in (0..count).filter(|_| count > 1) {

@@ -14,8 +14,8 @@ use super::faults::as_late_reader;
 use super::kind::StepKind;
 use super::votes::SafeVotes;
 
-/// The state in which a series of steps should leave the nodes, programs and faults of a cluster.
-/// The state is computed from the steps' operations alone, without running anything.
+/// The state in which a series of steps should leave the cluster, computed from their operations
+/// alone, without running anything.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PredictedState {
     pub(super) nodes: BTreeMap<NodeId, DaemonState>,
@@ -30,27 +30,21 @@ pub(super) struct PredictedState {
     /// The nodes on which a step has sent SIGTERM to a program. Such a program never restarts
     /// automatically, so a later step must start it.
     pub(super) terminated: BTreeSet<NodeId>,
-    /// The network failures and injected faults that no step has repaired yet.
     pub(super) damage: OutstandingFaults,
     /// The nodes whose quorum device was killed. A device restarts with its node's corosync.
     killed_devices: BTreeSet<NodeId>,
     /// The node that a reload of corosync.conf can still add to the cluster.
     pub(super) node_to_add: Option<NodeId>,
-    /// The node that a reload of corosync.conf has added to the cluster.
+    /// The node that a reload has added.
     added: Option<NodeId>,
-    /// Whether a step that the user wrote has reloaded a corosync.conf without one of the nodes. No
-    /// network cuts are generated then, because the removed node would still reach both sides.
+    /// Whether one of the user's steps has reloaded a corosync.conf without one of the nodes.
     has_removed_node: bool,
     /// Whether the scenario has a quorum device that votes as corosync-qnetd decides.
     has_qnetd: bool,
-    /// Whether generated steps may make a quorum device fail although that risks split brain. A
-    /// failed device keeps its vote for a while, during which corosync-qnetd may give the vote to
-    /// the other side of a partition.
+    /// Whether a quorum device may fail although that risks split brain.
     pub(super) permits_overlaps: bool,
     has_programs: bool,
-    /// The nodes' votes and the expected votes after the steps so far. They serve to reject a
-    /// generated change of votes that risks split brain or a lasting loss of quorum. `None` allows
-    /// every change.
+    /// `None` allows every change of votes.
     pub(super) votes: Option<SafeVotes>,
 }
 
@@ -92,9 +86,8 @@ impl PredictedState {
         state
     }
 
-    /// Removes the nodes and the quorum device that `config` lacks from the predicted state.
-    /// `config` is the last corosync.conf that the user's own steps reload. Generated steps then
-    /// leave a removed node alone, because its corosync could not start again.
+    /// `config` is the last corosync.conf that the user's own steps reload. Generated steps leave a
+    /// node that it lacks alone, because its corosync could not start again.
     fn follow_config(&mut self, config: &ClusterConfig) {
         self.has_removed_node = self.nodes.keys().any(|node| config.node(*node).is_none());
         self.nodes.retain(|node, _| config.node(*node).is_some());
@@ -144,9 +137,9 @@ impl PredictedState {
         (!groups[0].is_empty()).then_some(Operation::Partition(groups))
     }
 
-    /// Returns the operations that undo what earlier steps have broken: they end injected faults,
-    /// repair quorum devices and resume paused nodes. If `are_all` is true, they also heal the
-    /// network and bring back all nodes and programs.
+    /// Returns the operations that undo what earlier steps have broken: they end faults, repair
+    /// quorum devices and resume paused nodes. If `are_all` is true, they also heal the network and
+    /// bring back all nodes and programs.
     pub(super) fn repairs(&self, programs: &[Program], are_all: bool) -> Vec<Operation> {
         let mut repairs = Vec::from_iter(self.damage.call_repairs());
         repairs.push(Operation::Resume(self.all()));
@@ -171,11 +164,11 @@ impl PredictedState {
             .collect()
     }
 
-    /// Marks a node's programs as running again, or its disk as working again, if `operation` is
-    /// such a repair.
+    /// Forgets that a node's programs have ended, or that its disk fails, if `operation` repairs
+    /// that.
     ///
     /// This is separate from `carry_out`, which keeps assuming the damage. A repair may not have
-    /// worked, so the steps that end a generated scenario must repeat it.
+    /// worked, so the steps that end a history must repeat it.
     pub(super) fn forget_repaired(&mut self, operation: &Operation) {
         match operation {
             Operation::StartProgram(target) => {
@@ -189,9 +182,8 @@ impl PredictedState {
         }
     }
 
-    /// Returns whether `operation` may be generated as the next step, as far as the network, the
-    /// quorum devices and the votes are concerned. For example, a reload is refused during a
-    /// partition, and corosync-qnetd can only come back if it is down.
+    /// Returns whether the network, the quorum devices and the votes allow `operation` as the next
+    /// step.
     fn permits(&self, operation: &Operation) -> bool {
         match operation {
             // Every node must load the new corosync.conf, or it would ignore the added node.
@@ -246,7 +238,6 @@ impl PredictedState {
     /// Returns `operation` restricted to the nodes whose state allows it, or `None` if the
     /// operation is not permitted or would have no effect.
     pub(super) fn possible(&self, operation: &Operation) -> Option<Operation> {
-        // A fault can only be switched to the state that it does not have.
         if let Some((name, on)) = switch(operation) {
             // A `[[fault]]` table cannot name a node that is added to the cluster later.
             let node = as_late_reader(name).and_then(|(_, node)| node.parse().ok());
@@ -261,9 +252,6 @@ impl PredictedState {
         if let (Operation::PowerOn(nodes), false) = (operation, self.has_programs) {
             return self.possible(&Operation::Up(nodes.clone()));
         }
-        // The transition names the operation's nodes, and the states of corosync in which it is
-        // allowed. A node is ready if it is in such a state, and the operation would have an effect
-        // there.
         let transition = operation.transition();
         let has_effect = |node: &NodeId| match operation {
             Operation::Partition(_) | Operation::Cut(_) => true,
@@ -277,12 +265,9 @@ impl PredictedState {
             let state = self.nodes.get(node);
             state.is_some_and(|state| transition.from.contains(state)) && has_effect(node)
         };
-        // An operation with a list of nodes keeps the nodes that are ready. Any other operation
-        // needs all of its nodes.
         let mut operation = operation.clone();
         let possible = match operation.nodes_mut() {
             Some(nodes) => {
-                // `seen` drops a node that is listed twice.
                 let mut seen = BTreeSet::new();
                 nodes.retain(|node| is_ready(node) && seen.insert(*node));
                 !nodes.is_empty()
@@ -292,7 +277,6 @@ impl PredictedState {
         possible.then_some(operation)
     }
 
-    /// Updates the predicted state with the effects of `operation`.
     pub(super) fn carry_out(&mut self, operation: &Operation) {
         self.damage.follow(operation);
         let Transition { nodes, to, .. } = operation.transition();
@@ -360,7 +344,6 @@ pub(super) fn victims(operation: &Operation) -> Vec<NodeId> {
     }
 }
 
-/// Returns the operation that sends SIGCONT to all programs of a node.
 pub(super) fn resume_programs(node: NodeId) -> Operation {
     Operation::Signal(Signalling {
         node,
@@ -369,7 +352,6 @@ pub(super) fn resume_programs(node: NodeId) -> Operation {
     })
 }
 
-/// Returns the operation that starts every program of a node that is not running.
 pub(super) fn start_programs(node: NodeId) -> Operation {
     Operation::StartProgram(Target::all(node))
 }
@@ -378,8 +360,7 @@ pub(super) fn programs_on(programs: &[Program], node: NodeId) -> impl Iterator<I
     programs.iter().filter(move |it| it.nodes.contains(&node))
 }
 
-/// Returns the name of the fault that an operation switches, with `true` for on and `false` for
-/// off.
+/// Returns the name of the fault that an operation switches, with `true` for on.
 pub(super) fn switch(operation: &Operation) -> Option<(&String, bool)> {
     let (Operation::FaultOn(name) | Operation::FaultOff(name)) = operation else {
         return None;

@@ -1,4 +1,4 @@
-//! Loads saved histories (generated scenarios), so that they can be replayed or shrunk again.
+//! Turns stored finds into histories, so that they can be replayed or shrunk again.
 
 use std::sync::Arc;
 
@@ -12,8 +12,7 @@ use super::generator::Generator;
 use super::history::History;
 
 impl History {
-    /// Returns the user's scenario, to which this history adds random steps. If the history was
-    /// loaded from a saved file, the result is that whole file, including the steps that were once
+    /// For a stored find, the base scenario is the whole file, including the steps that were once
     /// generated.
     #[must_use]
     pub fn base_scenario(&self) -> &Scenario {
@@ -25,9 +24,9 @@ impl History {
         Scenario::parse("find", &self.to_toml(), &|name| Err(name.to_owned()))
     }
 
-    /// Creates a history from the TOML of a saved scenario, which runs as it is, without added
-    /// random or repair steps. `own_steps` is the number of leading `[[step]]` tables that the user
-    /// wrote, if known.
+    /// Creates a history from the TOML of a find, which runs as it is, without added steps or
+    /// repairs. `own_steps` is the number of leading `[[step]]` tables that the user wrote, if
+    /// known.
     pub fn complete(table: &Table, own_steps: Option<usize>) -> anyhow::Result<Self> {
         let mut base = parse(table)?;
         base.is_complete = true;
@@ -35,13 +34,12 @@ impl History {
         Ok(Self::of(Arc::new(base)))
     }
 
-    /// Returns the number of user-written `[[step]]` tables before the generated steps, if known.
     pub(crate) fn own_steps(&self) -> Option<usize> {
         self.base.own_steps
     }
 
-    /// Returns whether this history was loaded from a saved scenario in which a step runs a `check`
-    /// command. Such commands may share files, so the history's runs must not overlap.
+    /// Returns whether this is a stored find in which a step has a `check`. Such commands may share
+    /// files, so the history's runs must not overlap.
     pub(crate) fn has_stored_check(&self) -> bool {
         self.base.is_complete && self.base_scenario().checks().next().is_some()
     }
@@ -73,9 +71,8 @@ impl History {
 }
 
 impl Generator {
-    /// Makes a saved failing scenario shortenable again. In `stored`, all steps count as the
-    /// user's, and so cannot be removed. The result has the same scenario with the generated steps
-    /// separated from the user's own.
+    /// Separates the generated steps of a stored find from the user's own, so that it can be shrunk
+    /// again. In `stored`, all steps belong to the base scenario, and so cannot be removed.
     pub(crate) fn reopen(&self, stored: &History) -> Option<History> {
         let mut table = stored.base.table.clone();
         table
@@ -122,7 +119,6 @@ impl Generator {
     }
 }
 
-/// Parses the TOML table of a saved history, which must include all files that it names.
 fn parse(table: &Table) -> anyhow::Result<BaseScenario> {
     let missing = |_: &str| Err("a find must contain its files".to_owned());
     BaseScenario::parse("the find", &table.to_string(), &missing).map_err(|error| match error {

@@ -1,8 +1,8 @@
 //! Chooses when each generated step runs.
 //!
-//! The exchange of messages that follows a cluster change (a round) takes about a millisecond, so a
-//! step timed by the clock almost never interrupts it. With a seeded schedule, most steps therefore
-//! wait for one of the first library calls or cluster events after the previous step.
+//! The round that follows a cluster change takes about a millisecond, so a step timed by the clock
+//! almost never interrupts it. With a seeded schedule, most steps therefore wait for one of the
+//! first library calls or cluster events after the previous step.
 
 use std::time::Duration;
 
@@ -21,47 +21,44 @@ const EVENTS: [ClusterEvent; 3] = [
     ClusterEvent::SyncPhase,
 ];
 
-/// The library function by which a program multicasts a message.
 const SEND: &str = "cpg_mcast_joined";
 
-/// The chance that a generated step runs at once if the previous step has turned on flow control,
-/// so that it happens while corosync still refuses multicasts.
+/// The chance that a step runs at once if the previous step has turned on flow control. By the time
+/// the cluster is idle, flow control has ended.
 const DURING_FLOW_CONTROL_PERCENT: usize = 80;
 
-/// The chance that a jump of a node's wall clock, if it is the first generated step, happens at
-/// once, so that the node starts out with a wrong date.
+/// The chance that a clock jump happens at once if it is the first generated step, so that the node
+/// starts out with a wrong date.
 const WRONG_DATE_AT_START_PERCENT: usize = 80;
 
 /// The chance that a power cut that loses unsynced writes waits for an fsync.
 const POWER_CUT_AT_SYNC_PERCENT: usize = 50;
 
-/// For a failure that is to strike while programs react to the previous step: the chance that it is
-/// timed by a node's sending of cpg messages, instead of by a random library call or event.
+/// The chance that an aimed failure is timed by a node's multicasts, instead of by a random call or
+/// event.
 const AIM_AT_SEND_PERCENT: usize = 90;
 
-/// The chance that a failure which is to interrupt a node's cpg messages strikes at a random one of
-/// its first six sends. Otherwise the failure is timed to prevent even the first message.
+/// The chance that such a failure strikes at one of the node's first six multicasts. Otherwise it
+/// prevents even the first message.
 const NTH_SEND_PERCENT: usize = 35;
 
-/// For a step that waits for the Nth library call or cluster event: the chance that only those on
-/// one of the nodes that the step hits are counted, instead of those on all nodes.
+/// The chance that a step counts calls or events on only one of the nodes that it hits, instead of
+/// on all nodes.
 const TRIGGER_ON_VICTIM_PERCENT: usize = 50;
 
-/// For a generated step that waits for something to happen: the chance that it waits for a
-/// program's library call, instead of for a cluster event such as a membership change.
+/// The chance that a step's trigger is a call instead of an event.
 const TRIGGER_ON_CALL_PERCENT: usize = 45;
 
 /// The probabilities and limits from which the start times of generated steps are drawn.
 pub(super) struct Timing<'a> {
     /// The percentage of steps that wait for a library call or a cluster event.
     triggered: usize,
-    /// The percentage of steps that run once the cluster is idle instead of after a fixed delay.
-    /// Steps that wait for a library call or cluster event are not counted.
+    /// The percentage of the other steps that wait for an idle cluster instead of for a fixed
+    /// delay.
     idle: usize,
-    /// The orders of magnitude, in microseconds, for a random delay before a generated step. The
-    /// delay is one of these values times a number from 1 to 9.
+    /// The orders of magnitude of a fixed delay, in microseconds.
     units: &'static [u64],
-    /// The library functions whose calls a step can wait for, repeated to weight the draw.
+    /// The functions whose calls a step can wait for, repeated to weight the draw.
     functions: &'a [Function],
     /// The timeout after which a step runs even though its awaited call or event has not occurred.
     or_after: Duration,
@@ -70,9 +67,7 @@ pub(super) struct Timing<'a> {
 }
 
 impl<'a> Timing<'a> {
-    /// The timing of generated steps for runs that are not deterministic: no step waits for a
-    /// library call or cluster event. Most steps run once the cluster is idle. The rest run after a
-    /// delay, while the previous step may still be taking effect.
+    /// The timing for runs that are not repeatable: no step waits for a call or event.
     pub(super) const BY_CLOCK: Self = Self {
         triggered: 0,
         idle: 60,
@@ -82,10 +77,6 @@ impl<'a> Timing<'a> {
         aims_at_syncs: false,
     };
 
-    /// Randomly chooses the mix of start conditions for generated steps. Some steps will wait for a
-    /// call of one of `functions` or for a cluster event, some for an idle cluster, and the rest
-    /// for a delay.
-    ///
     /// `detection` is the time that the cluster takes to drop a failed node. A step that has waited
     /// slightly longer than that for a call or event runs anyway.
     pub(super) fn draw(rng: &mut Rng, functions: &'a [Function], detection: Duration) -> Self {
@@ -109,7 +100,6 @@ impl<'a> Timing<'a> {
         if matches!(previous, Some(Operation::FlowControl(_)))
             && rng.chance(DURING_FLOW_CONTROL_PERCENT)
         {
-            // Run while flow control is still on. By the time the cluster is idle, it has ended.
             return When::After(Duration::from_millis(1));
         }
         if matches!(operation, Operation::RingSeq(_)) {
@@ -119,7 +109,6 @@ impl<'a> Timing<'a> {
         if matches!((previous, operation), (None, Operation::ClockStep(_)))
             && rng.chance(WRONG_DATE_AT_START_PERCENT)
         {
-            // Shift the clock at once, so that the node starts out with a wrong date.
             return When::After(Duration::ZERO);
         }
         if self.aims_at_syncs
@@ -139,10 +128,9 @@ impl<'a> Timing<'a> {
         ))
     }
 
-    /// Draws the moment at which a failure of `kind` strikes, so that it interrupts a round: the
-    /// messages that the programs exchange after a change of the cluster. Usually that moment is at
-    /// one of the first multicasts of `node`. Multicasts are counted from the event `since`, or
-    /// from the previous step if that is `None`.
+    /// Draws the moment of a failure that is aimed at a round. Usually that moment is at one of the
+    /// first multicasts of `node`, counted from `since`, or from the previous step if that is
+    /// `None`.
     pub(super) fn when_in_round(
         &self,
         rng: &mut Rng,
@@ -161,12 +149,10 @@ impl<'a> Timing<'a> {
         aimed.unwrap_or_else(|| self.trigger(rng, &[node], &EVENTS))
     }
 
-    /// Returns the start condition with which a failure of `kind` keeps `node` from sending its
-    /// first cpg message, so that its peers wait in vain. `since` is the event that the message
-    /// would answer, such as a new membership.
+    /// Returns the moment at which a failure of `kind` keeps `node` from sending its first cpg
+    /// message, so that its peers wait in vain. `since` is the event that the message would answer.
     ///
-    /// Returns `None` if the condition would wait for a library call that the programs are not
-    /// known to make.
+    /// Returns `None` if the step would wait for a call that the programs are not known to make.
     pub(super) fn before_first_message(
         &self,
         kind: StepKind,
@@ -193,9 +179,8 @@ impl<'a> Timing<'a> {
         }
     }
 
-    /// Returns the timing that runs a step at the `nth` call of the library function `name` on
-    /// `nodes` (any node if empty), counted from `since` or else from the previous step. Returns
-    /// `None` if programs are not known to call that function.
+    /// Empty `nodes` stand for any node. Returns `None` if the programs are not known to call the
+    /// function.
     fn at_call(
         &self,
         name: &str,
@@ -213,18 +198,14 @@ impl<'a> Timing<'a> {
         }))
     }
 
-    /// Returns a random condition that makes a generated step wait for the Nth occurrence of one of
-    /// `events`, or of a library call. Occurrences are counted on one of `nodes`, or on all nodes.
-    ///
-    /// A caller that passes its own list instead of the default `EVENTS` always gets one of those
-    /// events, never a call.
+    /// Draws a wait for one of `events` or for a call, counted on one of `nodes` or on all nodes.
+    /// If `events` is not `EVENTS`, the result is never a call.
     fn trigger(&self, rng: &mut Rng, nodes: &[NodeId], events: &[ClusterEvent]) -> When {
         let nodes = match nodes {
             [_, ..] if rng.chance(TRIGGER_ON_VICTIM_PERCENT) => vec![rng.pick(nodes)],
             _ => Vec::new(),
         };
         let or_after = Some(self.or_after);
-        // Draw which occurrence to wait for, with a strong preference for the first few.
         let limit = rng.pick(&[1_u64, 1, 2, 4, 8, 32]);
         let nth = 1 + rng.below(limit);
         if events == EVENTS && !self.functions.is_empty() && rng.chance(TRIGGER_ON_CALL_PERCENT) {

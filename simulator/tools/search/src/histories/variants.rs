@@ -1,10 +1,8 @@
-//! Generates variants of a saved failing history: the same steps with another seed, and often at
-//! slightly different times.
+//! Generates the *variants* of a find: the same steps with another seed, and often at slightly
+//! different times.
 //!
-//! Any edit of a program changes the schedule that a seed produces, so one passing run does not
-//! show that a race is fixed. A race between a step and a thread needs a stall (the scheduler
-//! holding the thread in mid-work) at the very moment of the step, which few seeds reproduce. If
-//! the history has stalls enabled, most variants therefore make one step wait for a stall.
+//! A race between a step and a thread needs a stall at the very moment of the step, which few seeds
+//! reproduce. If the find has stalls, most variants therefore make one step wait for a stall.
 
 use std::time::Duration;
 
@@ -16,37 +14,29 @@ use super::history::{History, STOPPING};
 use super::state::victims;
 use crate::base_scenario::tables;
 
-/// How far the delay before a step may be shortened or lengthened when a saved failing scenario is
-/// rerun with other timings. Each step uses one of these limits, chosen at random.
+/// How far a variant may move the delay before a step. Each step uses one of these limits, chosen
+/// at random.
 const SHIFTS: [Duration; 3] = [
     Duration::from_millis(2),
     Duration::from_millis(50),
     Duration::from_secs(1),
 ];
 
-/// A step can be retimed to run when the scheduler stalls a thread (holds it in the middle of its
-/// work) for the Nth time. This is the highest such N.
+/// The highest `nth` of a step that waits for a stall.
 const STALLS: u64 = 4;
-/// The timeout after which a step that waits for a stalled thread runs anyway.
+/// The timeout after which a step that waits for a stall runs anyway.
 const LONGEST_STALL_WAIT: Duration = Duration::from_secs(10);
 
-/// The chance, as 1 in N, that a rerun of a saved failing scenario with another seed turns on
-/// `stalls`, which briefly suspends threads to expose races. It applies only with
-/// `Stalls::AddedToHalf`.
+/// The chance that a variant turns on `stalls`, with `Stalls::AddedToHalf`.
 const ADD_STALLS_ONE_IN: u64 = 2;
 
-/// When a saved failing scenario is rerun with another seed: the chance, as 1 in N, that the times
-/// of its steps are also shifted a little.
+/// The chance that a variant shifts the times of its steps.
 const SHIFT_TIMES_ONE_IN: u64 = 2;
 
-/// The chance, as 1 in N, that a rerun of a saved scenario with `stalls` (briefly suspended
-/// threads) does not time any step by a stall. In the other reruns, one step is moved to a moment
-/// at which a thread is suspended.
+/// The chance that no step waits for a stall, in a variant of a find with stalls.
 const NO_STALL_WAIT_ONE_IN: u64 = 4;
 
-/// Whether reruns of a saved failing scenario may add the setting `stalls`, which briefly suspends
-/// threads of the programs to expose races. `AddedToHalf` turns it on in about half of the reruns.
-/// `AsStored` keeps the saved setting.
+/// Whether variants may turn on `stalls` if the find has none.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stalls {
     AddedToHalf,
@@ -54,9 +44,6 @@ pub(crate) enum Stalls {
 }
 
 impl History {
-    /// Returns a copy of a saved history that uses `seed`, often with slightly different step
-    /// times. `stalls` says whether the copy may also let the scheduler hold threads in the middle
-    /// of their work, if the original does not.
     pub(crate) fn variant(&self, seed: u64, stalls: Stalls) -> Self {
         let mut rng = Rng::new(seed);
         let mut table = self.base.table.clone();
@@ -84,7 +71,6 @@ impl History {
             step_tables.len()
         };
         let movable = first_movable..step_tables.len();
-        // Sometimes shift the timing of every movable step a little.
         if rng.one_in(SHIFT_TIMES_ONE_IN) {
             for index in movable.clone() {
                 set_time(step_tables[index], &nearby(&steps[index].when, &mut rng));
@@ -111,22 +97,20 @@ impl History {
     }
 }
 
-/// Returns whether a `[[step]]` table relies on exact timing, for example because it has `at` or
-/// `expect`. Reruns with varied timings must leave such a step, and all steps before it, unchanged.
+/// Returns whether a step relies on exact timing. Variants must leave such a step, and all steps
+/// before it, unchanged.
 fn is_timed(step: &Table) -> bool {
     let has = |key| step.contains_key(key);
     has("at") || has("expect") || has("within") || (has("check") && has("after"))
 }
 
-/// Replaces the timing keys of a table `[[step]]` by the keys for `when`.
 fn set_time(step: &mut Table, when: &When) {
     step.retain(|key, _| !["after", "pace", "on_call", "on_event"].contains(&key));
     step.extend(toml::from_str::<Table>(&when.to_string()).unwrap_or_default());
 }
 
-/// Returns a timing that runs the last of `steps` while the scheduler holds a thread on one of that
-/// step's nodes in the middle of its work. Returns `None` if the step has no operation, or needs an
-/// idle cluster, as a reload or the step after a clean stop does.
+/// Returns a timing that runs the last of `steps` during a stall on one of that step's nodes.
+/// Returns `None` if the step has no operation, or needs an idle cluster.
 fn during_stall(steps: &[Step], rng: &mut Rng) -> Option<When> {
     use Operation::{Leave, Qdevice, QnetdDown, QnetdUp, Reload, Restart};
     let (step, earlier) = steps.split_last()?;
@@ -151,8 +135,6 @@ fn during_stall(steps: &[Step], rng: &mut Rng) -> Option<When> {
     }))
 }
 
-/// Returns a slightly varied copy of `when`, the start condition of a step. A delay becomes a
-/// little shorter or longer. A wait for the Nth call or event may become one for number N-1 or N+1.
 fn nearby(when: &When, rng: &mut Rng) -> When {
     let mut when = when.clone();
     match &mut when {

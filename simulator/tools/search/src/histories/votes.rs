@@ -11,19 +11,15 @@ use quorate_conf::{ClusterConfig, quorum_config};
 use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 
-/// Tracks the votes of a cluster, in order to reject changes that could allow two disjoint quorums
-/// or leave the complete cluster without quorum.
 #[derive(Clone, Debug)]
 pub(super) struct SafeVotes {
     votes: BTreeMap<NodeId, NodeVotes>,
-    /// The expected votes that corosync.conf gives the cluster.
     configured_expected: u64,
     /// The highest expected votes that any step has set so far.
     highest_expected: u64,
 }
 
-/// Two vote counts of one node: the number in corosync.conf, and the lowest number that the node
-/// has had during the steps so far.
+/// A node's votes in corosync.conf, and the fewest that it has had during the steps so far.
 #[derive(Clone, Copy, Debug)]
 struct NodeVotes {
     configured: u32,
@@ -61,7 +57,6 @@ impl SafeVotes {
         }
     }
 
-    /// Records that a node with one vote was added to the cluster.
     pub(super) fn add(&mut self, node: NodeId) {
         self.votes.insert(node, NodeVotes::new(1));
         self.configured_expected += 1;
@@ -69,8 +64,6 @@ impl SafeVotes {
     }
 
     /// Returns the votes as they would be after `operation`, or `None` if the operation is unsafe.
-    /// A change of votes is unsafe if two separate groups of nodes could then both be quorate, or
-    /// if even all nodes together could lack quorum.
     pub(super) fn after(&self, operation: &Operation) -> Option<Self> {
         let mut next = self.clone();
         match operation {

@@ -9,10 +9,7 @@ use nix::sys::signalfd::SignalFd;
 
 use quorate_programs::signals;
 
-/// A signalfd through which the search learns that a signal such as SIGINT has asked it to end.
-///
-/// Polling leaves the signal pending. Ctrl-C also interrupts the running subprocesses, and the
-/// search thus always sees the signal before it could mistake their results for failures.
+/// Polling leaves the signal pending, so that every job sees it.
 #[derive(Debug)]
 pub struct Interrupt {
     signals: SignalFd,
@@ -27,14 +24,12 @@ impl Interrupt {
         }))
     }
 
-    /// Returns whether a signal has asked the search to end, and leaves the signal pending.
     pub(super) fn has_come(&self) -> bool {
         let mut fds = [PollFd::new(self.signals.as_fd(), PollFlags::POLLIN)];
         poll(&mut fds, PollTimeout::ZERO).is_ok_and(|ready| ready > 0)
     }
 
-    /// Consumes the signal that has asked the search to end, and returns the exit status for the
-    /// process: 128 plus the signal's number. Returns `None` if no signal is pending.
+    /// Consumes the pending signal, if any, and returns the exit status for the process.
     pub fn take_status(&self) -> Option<u8> {
         let signal = self.signals.read_signal().ok()??;
         Some(128 + signal.ssi_signo as u8)

@@ -1,5 +1,5 @@
-//! Runs each history in a `quorate run` of its own. The printed scenario therefore reproduces
-//! exactly what the search saw, and a program that damages its host process ends only one run.
+//! Runs each history in a `quorate run` of its own. A find therefore reproduces exactly what the
+//! search saw, and a program that damages its host process ends only one run.
 
 mod interrupt;
 mod places;
@@ -32,8 +32,6 @@ use crate::failed_run::last_lines;
 use crate::histories::History;
 use crate::signature::signature;
 
-/// The path that each `quorate run` subprocess gets as `--scenario`, so that it reads the generated
-/// scenario from its standard input.
 const SCENARIO: &str = "/dev/stdin";
 
 /// The most bytes that are kept of the output of a run.
@@ -42,15 +40,14 @@ const MAX_OUTPUT: usize = 256 << 10;
 /// The milliseconds between two checks whether the result of a run is still wanted.
 const POLL_INTERVAL: u8 = 25;
 
-/// The size in bytes below which a read of a run's output counts as small. After a small read, the
-/// search pauses to let more output accumulate.
+/// The size in bytes below which a read of a run's output is followed by a pause.
 const TRICKLE: usize = 4096;
 
 /// How long the programs of a cancelled run get to exit after SIGTERM, before they are killed.
 const TIME_TO_END: Duration = Duration::from_secs(2);
 
 /// A callback that the runner polls during a run. It returns true once the result is no longer
-/// wanted, for example because an earlier run has failed, and the run is then cancelled.
+/// wanted, and the run is then cancelled.
 pub(crate) type IsObsolete<'a> = &'a dyn Fn() -> bool;
 
 /// Counts the runs that have passed, but have needed more real time than `--timeout`.
@@ -61,31 +58,27 @@ pub struct LongRuns {
     pub longest: Duration,
 }
 
-/// Runs each history (generated scenario) in a `quorate run` subprocess, and returns its verdict.
 /// Parallel jobs share one runner.
 #[derive(Debug)]
 pub struct HistoryRunner {
-    /// The options of `quorate run` that choose between simulated and real daemons.
+    /// The options that every `quorate run` gets, such as `--real`.
     options: Vec<OsString>,
     timeout: Duration,
     interrupt: Arc<Interrupt>,
     places: Arc<Places>,
-    /// A lock that parallel runs share. A run that must have the machine to itself takes the lock
+    /// Parallel runs share this lock. A run that must have the machine to itself takes it
     /// exclusively.
     machine: RwLock<()>,
     long_runs: Mutex<LongRuns>,
-    /// The callback that shows the user a notice from a run, such as that a program forces the
-    /// simulation to run in real time.
+    /// Shows the user a notice from a run, such as that a program forces the simulation to run in
+    /// real time.
     show_notice: fn(&str),
-    /// The notices from `quorate run` subprocesses that the search has already printed, so that
-    /// none is printed twice. They are stored without the words that vary between runs, such as
-    /// process ids.
+    /// The signatures of the notices that have been shown, so that each is shown only once.
     shown: Mutex<BTreeSet<String>>,
 }
 
 impl HistoryRunner {
-    /// Creates a runner that passes `options` to each `quorate run`. `timeout` is the real time
-    /// after which a run counts as hanging. At most `jobs` runs take place at once.
+    /// At most `jobs` runs take place at once.
     pub fn new(
         options: Vec<OsString>,
         timeout: Duration,
@@ -105,9 +98,8 @@ impl HistoryRunner {
         }
     }
 
-    /// Returns a second runner that passes other `options` to `quorate run` and has another
-    /// `timeout`, for example to repeat a simulated failure on real daemons. Both runners
-    /// share their jobs, and the same signals interrupt them.
+    /// Returns a second runner with other `options` and another `timeout`. Both runners share their
+    /// jobs, and the same signals interrupt them.
     pub fn with(&self, options: Vec<OsString>, timeout: Duration) -> Self {
         let interrupt = Arc::clone(&self.interrupt);
         Self {
@@ -116,7 +108,6 @@ impl HistoryRunner {
         }
     }
 
-    /// Returns how many runs have passed only with more real time than `--timeout`.
     pub fn long_runs(&self) -> LongRuns {
         *self.long_runs.lock()
     }
@@ -163,8 +154,6 @@ impl HistoryRunner {
         history.settings().timeout.unwrap_or(self.timeout)
     }
 
-    /// Runs `history` (a generated scenario) once in a `quorate run` subprocess, with the given
-    /// `timeout`. Returns the run's result, including what it has printed.
     fn run_within(
         &self,
         timeout: Duration,
@@ -173,8 +162,7 @@ impl HistoryRunner {
         is_obsolete: IsObsolete<'_>,
     ) -> Result<Verdict, SearchError> {
         let _place = self.places.take(|| self.ensure_wanted(is_obsolete))?;
-        // Write the scenario's text. `directory` goes first, because TOML needs top-level keys
-        // before any table.
+        // `directory` goes first, because TOML needs top-level keys before any table.
         let mut scenario = history.to_toml();
         let directory = history.settings().directory.as_deref();
         if let Some(directory) = directory.and_then(Path::to_str) {
@@ -194,13 +182,11 @@ impl HistoryRunner {
                 last_lines(&printed)
             )));
         };
-        // Count a run that has passed, but has needed more time than `--timeout`.
         if began.elapsed() > self.timeout && verdict.is_success() {
             let mut long_runs = self.long_runs.lock();
             long_runs.count += 1;
             long_runs.longest = long_runs.longest.max(began.elapsed());
         }
-        // Show each notice only once in a search, although many runs may give it.
         for notice in &verdict.notices {
             let is_new = self.shown.lock().insert(signature(notice));
             if is_new {
@@ -216,9 +202,6 @@ impl HistoryRunner {
         Ok(verdict)
     }
 
-    /// Checks whether a run should start or its result be used. Fails with `Interrupted` after a
-    /// signal such as Ctrl-C, and with `Cancelled` if `is_obsolete` says that the search no longer
-    /// needs the run.
     fn ensure_wanted(&self, is_obsolete: IsObsolete<'_>) -> Result<(), SearchError> {
         if self.interrupt.has_come() {
             Err(SearchError::Interrupted)
@@ -229,7 +212,6 @@ impl HistoryRunner {
         }
     }
 
-    /// Runs `quorate run` on a scenario, and returns its exit status, its output and its verdict.
     fn output(
         &self,
         timeout: Duration,
@@ -287,8 +269,6 @@ impl HistoryRunner {
         if read_while(&mut stderr, &mut printed, is_wanted)? {
             return Ok(printed.to_string());
         }
-        // The result is no longer wanted. Ask the run to end, and kill it and clean up if it does
-        // not.
         let launcher = Pid::from_raw(run.id() as i32);
         kill(launcher, Signal::SIGTERM)?;
         let told = Instant::now();
@@ -301,11 +281,9 @@ impl HistoryRunner {
     }
 }
 
-/// Counts the generated steps of `history` in the coverage statistics of `verdict`, the result of
-/// its run. Only steps that ran while a program was still alive count.
-///
-/// If all programs had ended before the first generated step, also reports the random steps as
-/// skipped, so that the user learns of it.
+/// Counts the generated steps that ran while a program was still alive in the coverage of
+/// `verdict`. If all programs had ended before the first generated step, reports the random steps
+/// as skipped.
 fn record_random_steps(history: &History, verdict: &mut Verdict) {
     let seen = verdict.steps_seen;
     if !history.is_empty() && seen.is_some_and(|seen| seen <= history.first_step()) {
@@ -319,8 +297,8 @@ fn record_random_steps(history: &History, verdict: &mut Verdict) {
     }
 }
 
-/// Copies a run's output from `pipe` to `printed` for as long as `holds` returns true, which is
-/// asked several times a second. Returns whether the pipe has ended.
+/// Copies from `pipe` to `printed` for as long as `holds` returns true. Returns whether the pipe
+/// has ended.
 fn read_while(
     pipe: &mut ChildStderr,
     printed: &mut Tail,

@@ -1,9 +1,8 @@
 //! Merges a stored find with the present command line into the scenario that runs.
 //!
-//! A *find* is a failing scenario that an earlier search has saved, with the commands and settings
-//! of that time, which are called *stored*. To test a fix, it must run with today's programs and
-//! properties, which are called *present* or *given*. For example, a find that stores
-//! `./old/server` runs `./new/server` if that follows `--`. The rules are:
+//! The commands and settings in a find are called *stored*. To test a fix, the find must run with
+//! today's programs and properties, which are called *present* or *given*. For example, a find that
+//! stores `./old/server` runs `./new/server` if that follows `--`. The rules are:
 //!
 //! 1. The find contributes its generated steps and faults, its seed and its schedule.
 //! 2. What the command gives explicitly replaces its counterpart in the find: programs, properties,
@@ -33,90 +32,70 @@ pub use properties::merged_properties;
 use crate::histories::{ADDED_NODE, History, RunSettings};
 use crate::{base_scenario, command};
 
-/// The programs, properties and settings that the command line of this search gives explicitly.
-/// When a saved failing scenario runs again, they replace those that were saved with it.
+/// What the present command gives explicitly.
 #[derive(Clone, Debug)]
 pub struct Given {
-    /// The scenario settings of the current command line, as TOML: the content of the `--scenario`
-    /// file, plus the keys that options such as `--nodes` set.
+    /// The content of the `--scenario` file, plus the keys that options such as `--nodes` set.
     pub keys: Table,
-    /// Whether the user has passed a `--scenario` file. Its table `[cluster]` then replaces that of
-    /// a saved failing scenario, instead of changing single keys.
+    /// Whether the user has passed a `--scenario` file.
     pub is_scenario: bool,
-    /// The programs that this search tests, from its `--scenario` file and its command line.
     pub programs: GivenPrograms,
-    /// The test commands (`invariant`, `progress`, `eventually`) of this search, from its
-    /// `--scenario` file and its command line.
     pub properties: Properties,
     /// Whether the command line has `--timeout`, which then overrides a find's stored timeout.
     pub has_timeout: bool,
-    /// The shell command that the option `--check` gives.
+    /// The command of `--check`.
     pub check: Option<String>,
 }
 
-/// A failing scenario that an earlier search has saved (a find), with its original programs and
-/// properties. `adopt` combines it with those of the current command line.
 #[derive(Clone, Debug)]
 pub struct StoredFind {
     pub(crate) scenario: Scenario,
     table: Table,
     /// The working directory of the search that has made the find.
     directory: Option<PathBuf>,
-    /// The shell commands of the properties and checks that may have caused the saved failure. They
-    /// keep running even if the current command line omits them, unless it has a replacement.
+    /// The commands of the properties and checks that may have caused the stored failure. They keep
+    /// running even if the present command omits them, unless it has a replacement.
     pub(crate) essential_commands: Vec<String>,
-    /// How many `[[step]]` tables at the start of the saved scenario the user wrote. A search has
-    /// generated the rest. `None` if the number is unknown.
+    /// How many leading `[[step]]` tables the user wrote, if that is known.
     pub(crate) own_steps: Option<usize>,
 }
 
-/// A saved failing scenario with the programs, properties and settings of the current command line
-/// put in, ready to run.
+/// A find that has been merged with the present command, and is ready to run.
 #[derive(Clone, Debug)]
 pub struct Adopted {
     pub history: History,
-    /// Notes for the user on what the command line has replaced in the saved scenario, and what was
-    /// kept.
     pub remarks: Vec<Remark>,
 }
 
-/// A note that tells the user how a saved failing scenario was combined with the current command
-/// line, such as which command was replaced or kept. "Stored" means from the saved scenario, and
-/// "present" from the command line.
+/// A note that tells the user how a find was merged with the present command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Remark {
-    /// A program, property or check runs with the `present` command of the command line, instead of
-    /// the command that was `stored` with the saved scenario.
+    /// A program, property or check runs with another command.
     Replaced { stored: String, present: String },
-    /// Like `Replaced`, but the new command of the property or check differs from the saved one in
-    /// more than paths, and so may test something else.
+    /// Like `Replaced`, but the commands of the property or check differ in more than paths, and so
+    /// may test different things.
     Rewritten { stored: String, present: String },
-    /// The program with this command runs in addition to those of the saved scenario, because it
-    /// replaces none of them.
+    /// The program with this command runs in addition, because it replaces no stored program.
     Added(String),
-    /// A program, property or check of the saved scenario still runs with its saved `command`,
-    /// because the command line has no replacement for it. `kind` is a word such as `check`.
+    /// A stored program, property or check still runs, because it has no replacement. `kind` is a
+    /// word such as `check`.
     Kept { kind: &'static str, command: String },
-    /// This command of the saved scenario still runs, although a command on the command line starts
-    /// the same tool and may be meant as its replacement.
+    /// This stored command still runs, although a present command starts the same tool, such as
+    /// grep, and may be meant as its replacement.
     SameTool(String),
-    /// The named part, such as `[expect]`, differs between the saved scenario and the command line,
-    /// and the command line's version is used.
+    /// The named part, such as `[expect]`, differs, and the present version is used.
     Present(&'static str),
-    /// The named part, such as `[expect]`, differs between the saved scenario and the command line,
-    /// and the saved version is used.
+    /// The named part differs, and the stored version is used.
     Stored(&'static str),
-    /// The saved scenario runs unchanged, because its programs, whose names these are, could not be
-    /// matched with those of the command line.
+    /// The find runs unchanged, because its programs, whose names these are, could not be matched
+    /// with the present programs.
     OtherPrograms(Vec<String>),
-    /// The program that the user has typed after `--` was left out when the saved scenario ran
-    /// again. The text says why.
+    /// The program after `--` was left out. The text says why.
     Unused(String),
 }
 
 impl Remark {
-    /// Returns the remark for a property or check whose `stored` command is replaced by the
-    /// `present` command, or `None` if the two are equal.
+    /// Returns `None` if the two commands are equal.
     fn of_property(stored: &str, present: &str) -> Option<Self> {
         if command::differ_only_in_paths(stored, present) {
             return Self::replaced(stored, present);
@@ -127,9 +106,6 @@ impl Remark {
         })
     }
 
-    /// Returns a `SameTool` warning if two shell commands start the same tool, such as grep.
-    /// `stored` comes from a saved scenario and still runs, and `present` comes from the current
-    /// command line. The user may have meant `present` to replace `stored`.
     fn of_same_tool(stored: &str, present: &str) -> Option<Self> {
         (command::name(stored) == command::name(present)).then(|| Self::SameTool(stored.to_owned()))
     }
@@ -142,28 +118,21 @@ impl Remark {
     }
 }
 
-/// The reason why a saved failing scenario cannot run again with the programs and settings of the
-/// current command line.
 #[derive(Debug, thiserror::Error)]
 pub enum AdoptError {
-    /// It is unclear which program of the saved scenario the command after `--` should replace. The
-    /// list has the names of the saved programs.
+    /// The list has the names of the stored programs.
     #[error("it is unclear which program to replace; pass --replace with one of these names: {}", .0.join(", "))]
     Unclear(Vec<String>),
-    /// The saved scenario tests other programs than the current command line does. The list has the
-    /// names of the saved programs.
+    /// The list has the names of the stored programs.
     #[error("it is a find of other programs: {}", .0.join(", "))]
     OtherPrograms(Vec<String>),
-    /// The saved scenario is invalid once the current cluster and programs are put in, for example
-    /// because its steps do not fit them.
     #[error("the find does not fit the present cluster and programs: {0:#}")]
     Invalid(anyhow::Error),
 }
 
 impl StoredFind {
-    /// Creates a `StoredFind` from a saved failing scenario. `text` is the content of `file`, and
-    /// `scenario` is its parsed form. `files` has the contents of the other files that it names,
-    /// such as corosync.conf.
+    /// `text` is the content of `file`, and `scenario` is its parsed form. `files` has the contents
+    /// of the other files that it names, such as corosync.conf.
     pub fn new(
         file: &Path,
         scenario: Scenario,
@@ -195,13 +164,10 @@ impl StoredFind {
         Self::new(file, scenario, &text, files.into_inner())
     }
 
-    /// Returns the number of tables `[[step]]` in the stored scenario.
     pub(crate) fn step_count(&self) -> usize {
         list(&self.table, "step").len()
     }
 
-    /// Puts the programs, properties and cluster of the current command line into this saved
-    /// failing scenario. Returns the scenario to run, with notes on what was replaced or kept.
     pub fn adopt(&self, given: &Given) -> Result<Adopted, AdoptError> {
         let mut merge = Merge {
             find: self,
@@ -231,12 +197,8 @@ impl StoredFind {
         })
     }
 
-    /// Prepares this saved failing scenario to run with the programs and test commands of the
-    /// current command line, as `adopt` does.
-    ///
-    /// Where `adopt` cannot match the programs, this method returns the saved scenario unchanged,
-    /// with a note for the user. That happens if the programs are unrelated, or if it is unclear
-    /// which one to replace.
+    /// Like `adopt`, but returns the find unchanged, with a remark, if its programs are unrelated
+    /// or if it is unclear which program to replace.
     pub(crate) fn adopt_or_keep(&self, given: &Given) -> Result<Adopted, AdoptError> {
         let remarks = match self.adopt(given) {
             Err(AdoptError::OtherPrograms(names)) => vec![Remark::OtherPrograms(names)],
@@ -250,8 +212,6 @@ impl StoredFind {
         Ok(Adopted { history, remarks })
     }
 
-    /// Returns the working directory and the timeout with which this saved failing scenario runs
-    /// again. The saved timeout is left out if the command line has `--timeout`.
     fn settings(&self, given: &Given) -> RunSettings {
         RunSettings {
             directory: self.directory.clone(),
@@ -264,9 +224,7 @@ impl StoredFind {
     }
 }
 
-/// Parses the TOML of a saved scenario into a `History`, the form in which a search runs it. Fails
-/// if the scenario is invalid, or if its programs cannot be set up. `own_steps` is the number of
-/// steps that the user wrote, if known.
+/// Fails if the scenario is invalid, or if its programs cannot be set up.
 fn runnable(table: &Table, own_steps: Option<usize>) -> Result<History, AdoptError> {
     let history = History::complete(table, own_steps).map_err(AdoptError::Invalid)?;
     let scenario = history.base_scenario();
@@ -276,9 +234,8 @@ fn runnable(table: &Table, own_steps: Option<usize>) -> Result<History, AdoptErr
     Ok(history)
 }
 
-/// The work in progress of combining a saved failing scenario (`find`) with the current command
-/// line (`given`). `table` begins as the find's TOML, and each method merges one part of it and
-/// notes the differences in `remarks`.
+/// `table` begins as the find's TOML. Each method merges one part of it, and notes the differences
+/// in `remarks`.
 struct Merge<'a> {
     find: &'a StoredFind,
     given: &'a Given,
@@ -287,9 +244,9 @@ struct Merge<'a> {
 }
 
 impl Merge<'_> {
-    /// Puts the current cluster settings and `[files]` into a saved failing scenario, which keeps
-    /// its seed. A `--scenario` file replaces all other keys of `[cluster]`, whereas options such
-    /// as `--nodes` replace only the keys that they set or contradict.
+    /// Merges `[cluster]` and `[files]`. The find keeps its seed. A `--scenario` file replaces all
+    /// other keys of `[cluster]`, whereas options such as `--nodes` replace only the keys that they
+    /// set or contradict.
     fn cluster(&mut self) {
         let mut present = section(&self.given.keys, "cluster");
         present.remove("seed");
@@ -324,9 +281,8 @@ impl Merge<'_> {
         }
     }
 
-    /// Replaces the table `[expect]` of a saved failing scenario by that of the current scenario,
-    /// if it has one. Keeps tolerating what the generated steps themselves cause: violated
-    /// invariants after a change of votes, and a brief split.
+    /// Replaces `[expect]` if the present scenario has that table, but keeps tolerating what the
+    /// generated steps themselves cause.
     fn expectations(&mut self) {
         // Ignore `exit_code = 0` in the comparison, because every search adds that default.
         let without_default = |mut expect: Table| {
@@ -360,11 +316,9 @@ impl Merge<'_> {
         self.table.insert("expect".to_owned(), present.into());
     }
 
-    /// Copies the remaining top-level keys of the current scenario into the saved failing scenario:
-    /// those without merging rules of their own, as programs and steps have.
-    ///
-    /// Keys such as `schedule` and `random` keep their saved values, because the failure would not
-    /// recur without them.
+    /// Copies the present top-level keys that have no merging rules of their own. Keys such as
+    /// `schedule` and `random` keep their stored values, because the failure would not recur
+    /// without them.
     fn other_keys(&mut self) {
         for (key, value) in &self.given.keys {
             match key.as_str() {
@@ -393,9 +347,7 @@ impl Merge<'_> {
     }
 }
 
-/// Returns the text of a corosync.conf that lists one node more than a scenario's cluster has, for
-/// a generated step that adds a node. `cluster` and `files` are the scenario's tables `[cluster]`
-/// and `[files]`.
+/// Returns the text of a corosync.conf that lists one node more than `cluster` has.
 fn with_added_node(cluster: &Table, files: &Table) -> Option<String> {
     let sections = [("cluster", cluster), ("files", files)];
     let table = base_scenario::table_of(sections.map(|(key, keys)| (key, keys.clone().into())));
@@ -404,11 +356,10 @@ fn with_added_node(cluster: &Table, files: &Table) -> Option<String> {
     Some(text)
 }
 
-/// Decides which item (program, property or check) of the current command line replaces each item
-/// of a saved scenario. The result goes into `successors`, where `successors[old]` is the index of
-/// the replacement for saved item `old`.
+/// Pairs stored items (programs, properties or checks) with their replacements. `successors[old]`
+/// is the index of the present item that replaces the stored item `old`.
 ///
-/// Each entry that is still `None` gets the first of the `count` current items that is unused, and
+/// Each entry that is still `None` gets the first of the `count` present items that is unused, and
 /// for which `is_match(old, new)` is true.
 fn pair(successors: &mut [Option<usize>], count: usize, is_match: impl Fn(usize, usize) -> bool) {
     for old in 0..successors.len() {
@@ -419,7 +370,6 @@ fn pair(successors: &mut [Option<usize>], count: usize, is_match: impl Fn(usize,
     }
 }
 
-/// Returns a copy of a table such as `[cluster]`, or an empty table if the scenario lacks the key.
 fn section(scenario: &Table, key: &str) -> Table {
     scenario
         .get(key)
@@ -428,7 +378,6 @@ fn section(scenario: &Table, key: &str) -> Table {
         .unwrap_or_default()
 }
 
-/// Returns a copy of the tables of a list such as `[[step]]`.
 fn list(scenario: &Table, key: &str) -> Vec<Table> {
     let values = scenario.get(key).and_then(Value::as_array);
     values

@@ -1,8 +1,6 @@
-//! Decides which programs run in a stored find: a failing scenario that an earlier search has
-//! saved.
+//! Decides which programs run in a stored find.
 //!
-//! The find names its *stored* programs, and the user's scenario and command line name the
-//! *present* ones. The *typed* program is the one after `--`.
+//! The *typed* program is the one after `--`.
 //!
 //! A program of the present scenario replaces the stored program with its name. The typed program
 //! may have any name, because it is often another build. The replacement of a stored program is
@@ -25,8 +23,7 @@ use toml::{Table, Value};
 use super::{AdoptError, Merge, Remark, command, list, pair, section, set_list};
 use crate::base_scenario::{self, table_of, tables};
 
-/// The program after `--` on the command line, with the options that say where it runs and which
-/// program of a saved scenario it replaces.
+/// The typed program, with the options that say where it runs and which stored program it replaces.
 #[derive(Clone, Debug)]
 pub struct TypedProgram {
     pub words: Vec<OsString>,
@@ -36,31 +33,28 @@ pub struct TypedProgram {
     pub replaces: Option<String>,
 }
 
-/// The programs that this search's scenario and command line name. When a saved failing scenario
-/// runs again, they may replace the programs that were saved with it.
 #[derive(Clone, Debug)]
 pub struct GivenPrograms {
     all: Vec<ProgramTable>,
-    /// The index in `all` of the program that the user has typed after `--`.
+    /// The index of the typed program in `all`.
     typed: Option<usize>,
-    /// The name of the stored program to replace, from the option `--replace`.
     replaces: Option<String>,
 }
 
-/// One program as a scenario file describes it, in a table `[[program]]` or `[main]`.
+/// A table `[[program]]` or `[main]`.
 #[derive(Clone, Debug)]
 struct ProgramTable {
     name: String,
     keys: Table,
-    /// The TOML value that says on which nodes the program runs: the key `nodes` of a
-    /// `[[program]]`, or `node` of `[main]`. `None` if the user has not chosen any.
+    /// The key `nodes` of a `[[program]]`, or `node` of `[main]`. `None` if the user has not chosen
+    /// any nodes.
     nodes: Option<Value>,
     is_main: bool,
 }
 
 impl ProgramTable {
-    /// Returns an entry for each `[[program]]` in a scenario's TOML `table`, followed by one for
-    /// `[main]` if it exists. The parsed `scenario` supplies the names that the TOML leaves out.
+    /// Lists each `[[program]]` of `table`, and then `[main]`. The parsed `scenario` supplies the
+    /// names that the TOML leaves out.
     fn list(table: &Table, scenario: &Scenario) -> Vec<Self> {
         let mut all = Vec::new();
         for (index, keys) in list(table, "program").into_iter().enumerate() {
@@ -91,13 +85,11 @@ impl ProgramTable {
         command_line(&self.keys["command"])
     }
 
-    /// Returns whether a boolean key of the program, such as `client`, is set to true.
     fn has(&self, flag: &str) -> bool {
         self.keys.get(flag) == Some(&true.into())
     }
 
-    /// Returns whether two programs of a scenario have the same name. The answer is false if that
-    /// name is only a launcher such as `sh` or `env`, which could start anything.
+    /// A name such as `sh` or `env` does not count, because such a wrapper could start anything.
     fn has_name_of(&self, other: &Self) -> bool {
         self.name == other.name && !command::is_wrapper(&self.name)
     }
@@ -108,8 +100,7 @@ impl ProgramTable {
         command::are_versions(&self.command(), &other.command())
     }
 
-    /// Returns this program of a saved scenario with the keys of its replacement `new` written over
-    /// its own: the command, and the nodes if `new` names any. The other keys stay.
+    /// Returns this stored program with the keys of its successor `new` written over its own.
     fn overlaid(&self, new: &Self) -> Self {
         let mut keys = self.keys.clone();
         keys.extend(new.keys.clone());
@@ -126,7 +117,6 @@ impl ProgramTable {
     }
 }
 
-/// Joins the value of a key `command`, which is a string or a list of words, into one line.
 fn command_line(command: &Value) -> String {
     match command {
         Value::Array(words) => Vec::from_iter(words.iter().filter_map(Value::as_str)).join(" "),
@@ -135,9 +125,7 @@ fn command_line(command: &Value) -> String {
 }
 
 impl GivenPrograms {
-    /// Collects the programs of this search. The TOML `table` contains all of them, whereas
-    /// `scenario` lacks those of the command line. `typed` identifies the program after `--`, if
-    /// there is one.
+    /// `table` contains all present programs, whereas `scenario` lacks those of the command line.
     #[must_use]
     pub fn new(table: &Table, scenario: &Scenario, typed: Option<TypedProgram>) -> Self {
         let mut given = Self {
@@ -154,9 +142,9 @@ impl GivenPrograms {
         };
         given.typed = given.all.iter().position(is_typed);
         given.replaces = typed.replaces;
-        // If the program after `--` is none of the scenario's `[[program]]` tables, `--node`
-        // chooses its nodes. Without that option, a program other than `[main]` inherits the nodes
-        // of the program that it replaces.
+        // If the typed program is none of the scenario's `[[program]]` tables, `--node` chooses its
+        // nodes. Without that option, a program other than `[main]` inherits the nodes of the
+        // program that it replaces.
         let scenario_count = scenario.programs.len();
         if let Some(index) = given.typed.filter(|index| *index >= scenario_count) {
             let program = &mut given.all[index];
@@ -175,9 +163,9 @@ impl GivenPrograms {
     }
 }
 
-/// Decides which programs of the saved scenario `find` are replaced by `words`, the command after
-/// `--`. `name` is the value of `--replace`. Returns indices of tables `[[program]]`, or an empty
-/// list if the command takes the place of `[main]`.
+/// Decides which programs of `find` the typed command `words` replaces. `name` is the value of
+/// `--replace`. Returns indices of tables `[[program]]`, or an empty list if the command takes the
+/// place of `[main]`.
 pub fn replaced_programs(
     find: &Scenario,
     words: &[OsString],
@@ -201,9 +189,9 @@ pub fn replaced_programs(
     Ok(chosen)
 }
 
-/// Chooses which programs of a saved scenario are replaced by `typed`, the command after `--`.
-/// `candidates` and the result are indices into `stored`, and `name` is the value of `--replace`.
-/// Fails if no program fits, or if several different programs fit equally well.
+/// Chooses the stored programs that `typed` replaces. `candidates` and the result are indices into
+/// `stored`, and `name` is the value of `--replace`. Fails if no program fits, or if several
+/// different programs fit equally well.
 fn choose_replaced(
     stored: &[ProgramTable],
     candidates: &[usize],
@@ -247,8 +235,6 @@ fn names(stored: &[ProgramTable]) -> Vec<String> {
 }
 
 impl Merge<'_> {
-    /// Replaces each program of the saved scenario by its counterpart from the current scenario or
-    /// command line, if there is one, and adds the current programs that replace nothing.
     pub(super) fn programs(&mut self) -> Result<(), AdoptError> {
         let given = &self.given.programs;
         let stored = ProgramTable::list(&self.table, &self.find.scenario);
@@ -275,8 +261,8 @@ impl Merge<'_> {
                 new.name.clone_from(&old.name);
                 new.nodes = None;
             }
-            // A `[[program]]` of a scenario file replaces the stored table completely, unless its
-            // command comes from after `--`. Any other program inherits the keys that it lacks.
+            // A `[[program]]` of a scenario file replaces the stored table completely, unless it is
+            // the typed program. Any other program inherits the keys that it lacks.
             if given.typed == Some(index) || new.is_main || !self.given.is_scenario {
                 new = old.overlaid(&new);
             }
@@ -301,16 +287,13 @@ impl Merge<'_> {
         Ok(())
     }
 
-    /// Returns, for each `stored` program of the saved scenario, the index of the current program
-    /// that replaces it, or `None` if it stays. Fails if the saved scenario tests unrelated
-    /// programs, or if it is unclear which one the program after `--` replaces.
+    /// Returns the index of each stored program's successor. Fails if the find belongs to other
+    /// programs, or if it is unclear which program the typed program replaces.
     fn program_successors(
         &self,
         stored: &[ProgramTable],
     ) -> Result<Vec<Option<usize>>, AdoptError> {
         let given = &self.given.programs;
-        // Gives each stored program that has no successor yet the first free present program that
-        // `is_match` accepts, leaving out the program after `--`.
         let pair_untyped =
             |successors: &mut Vec<_>, is_match: &dyn Fn(&ProgramTable, &ProgramTable) -> bool| {
                 pair(successors, given.all.len(), |old, new| {
@@ -335,12 +318,12 @@ impl Merge<'_> {
         });
         pair_untyped(&mut successors, &ProgramTable::is_version_of);
         pair_untyped(&mut successors, &ProgramTable::has_name_of);
-        // The program after `--` chooses among the stored programs that are left.
+        // The typed program chooses among the stored programs that are left.
         if let Some(index) = given.typed {
             let typed = &given.all[index];
             let free = Vec::from_iter((0..stored.len()).filter(|old| successors[*old].is_none()));
-            // All stored programs already have successors, so it is unclear whether the program
-            // after `--` is another build or an addition.
+            // All stored programs already have successors, so it is unclear whether the typed
+            // program is another build or an addition.
             if free.is_empty() && !stored.is_empty() && typed.nodes.is_none() {
                 return Err(AdoptError::Unclear(names(stored)));
             }
@@ -360,8 +343,7 @@ impl Merge<'_> {
         if !is_related && !only_adds {
             return Err(AdoptError::OtherPrograms(names(stored)));
         }
-        // Pair whatever is left by its role: clients with clients, and other programs with each
-        // other.
+        // Pair whatever is left by its role.
         if self.given.is_scenario {
             pair_untyped(&mut successors, &|old, new| {
                 old.has("client") == new.has("client")
@@ -370,7 +352,6 @@ impl Merge<'_> {
         Ok(successors)
     }
 
-    /// Makes the steps that name the program `old` refer to the program `new`.
     fn rename_in_steps(&mut self, old: &str, new: &str) {
         let operations = tables(&mut self.table, "step").flat_map(|step| step.iter_mut());
         for name in operations.filter_map(|(_, value)| value.get_mut("program")) {
@@ -380,8 +361,6 @@ impl Merge<'_> {
         }
     }
 
-    /// Writes the programs that are to run, `merged` from the saved scenario and the command line,
-    /// into the scenario's TOML in place of its tables `[main]` and `[[program]]`.
     fn write_programs(&mut self, merged: Vec<ProgramTable>) {
         self.table.remove("main");
         let mut programs = Vec::new();

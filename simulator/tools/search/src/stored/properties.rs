@@ -1,10 +1,5 @@
 //! Decides which properties judge a stored find.
 //!
-//! A *find* is a failing scenario that an earlier search has saved. A *property* is a shell command
-//! that must succeed, of the kind `invariant`, `progress` or `eventually`. The *stored* properties
-//! come from the find, and the *present* or *given* ones from the current scenario and command
-//! line.
-//!
 //! The present properties always run. The stored property that has failed runs too, unless a
 //! present property of its kind is a [version](command) of it, or its script is gone and a new
 //! property has appeared. Other stored properties run only if the command gives none of their kind.
@@ -17,8 +12,6 @@ use super::{Merge, Remark, command};
 use crate::base_scenario;
 
 impl Merge<'_> {
-    /// Sets the properties (`invariant`, `progress`, `eventually`) of the merged scenario: those of
-    /// the current command line, and those of the saved scenario that must still run.
     pub(super) fn properties(&mut self) {
         let stored = StoredProperties {
             properties: &self.find.scenario.properties,
@@ -30,9 +23,7 @@ impl Merge<'_> {
     }
 }
 
-/// Merges the properties of the saved scenario `find` with the `given` properties of the command
-/// line, and says which were replaced or kept. `directory` is where the scenario first ran, and is
-/// searched for the scripts of its properties.
+/// `directory` is where the find first ran, and is searched for the scripts of its properties.
 #[must_use]
 pub fn merged_properties(
     find: &Scenario,
@@ -48,22 +39,14 @@ pub fn merged_properties(
     (stored.merge(given, &mut remarks), remarks)
 }
 
-/// The test commands (`invariant`, `progress`, `eventually`) that were saved with a failing
-/// scenario. When the scenario runs again, the other fields help to decide which of these commands
-/// still run beside those of the current command line.
 struct StoredProperties<'a> {
     properties: &'a Properties,
-    /// The commands that may have caused the saved failure. They keep running unless the command
-    /// line has a replacement.
+    /// The commands that may have caused the stored failure.
     essential: &'a [String],
-    /// The working directory of the search that has made the find.
     directory: Option<&'a Path>,
 }
 
 impl StoredProperties<'_> {
-    /// Returns the properties with which a saved failing scenario runs again: those `given` on the
-    /// command line, and the saved ones that must still run. Adds `remarks` that tell the user
-    /// which were replaced or kept.
     fn merge(&self, given: &Properties, remarks: &mut Vec<Remark>) -> Properties {
         let stored = self.properties;
         let mut merge = |kind, stored, given| self.merge_kind(kind, stored, given, remarks);
@@ -75,12 +58,6 @@ impl StoredProperties<'_> {
         }
     }
 
-    /// Returns the test commands of one `kind`, such as `invariant`, with which a saved failing
-    /// scenario runs again. Adds `remarks` that tell the user which were replaced or kept.
-    ///
-    /// All commands `given` on the command line run. A `stored` command that none of them replaces
-    /// runs too if it may have caused the failure. If none is given, it also runs as long as its
-    /// script exists.
     fn merge_kind(
         &self,
         kind: &'static str,
@@ -92,8 +69,6 @@ impl StoredProperties<'_> {
         let successors = successors(&commands(stored), &commands(given), self.directory);
         let mut merged = given.to_vec();
         for (old, successor) in stored.iter().zip(successors) {
-            // Without a replacement, a stored property stays if it may have caused the failure, or
-            // if none of its kind is given and its script still exists.
             let is_wanted = self.essential.contains(&old.command)
                 || (given.is_empty() && !command::is_gone(&old.command, self.directory));
             if let Some(index) = successor {
@@ -116,9 +91,7 @@ impl StoredProperties<'_> {
     }
 }
 
-/// Decides which of the `present` test commands, from the current command line, replaces each
-/// `stored` command of a saved scenario. Returns an index into `present`, or `None`, for each
-/// stored command.
+/// Returns, for each `stored` command, the index of the `present` command that replaces it.
 ///
 /// Equal commands are paired first, then those that differ only in paths, then those that start the
 /// same script. Finally, a stored command whose script no longer exists takes any present command

@@ -1,8 +1,8 @@
 //! Puts the present scenario's own steps and faults before those that the search has generated.
 //!
-//! The steps of a find (a saved failing scenario) are the user's *own* steps as they were then,
-//! followed by the generated steps. If the user has since edited the scenario, its *present* steps
-//! replace the first part, unless that would lose the check that has failed.
+//! The steps of a find are the user's *own* steps as they were then, followed by the generated
+//! steps. If the user has since edited the scenario, its *present* steps replace the first part,
+//! unless that would lose the check that has failed.
 
 use std::collections::BTreeSet;
 
@@ -13,9 +13,7 @@ use super::properties::successors;
 use super::{Merge, Remark, command, list, set_list};
 
 impl Merge<'_> {
-    /// Replaces the steps that the user wrote, at the start of a saved failing scenario, by the
-    /// steps of the current `--scenario` file. The generated steps after them stay. Returns the
-    /// number of the user's steps in the result, if that is known.
+    /// Returns the number of own steps in the result, if that is known.
     pub(super) fn steps(&mut self) -> Option<usize> {
         let present = list(&self.given.keys, "step");
         let mut own = list(&self.table, "step");
@@ -47,11 +45,8 @@ impl Merge<'_> {
         count
     }
 
-    /// Returns whether the user's steps in a saved failing scenario (`stored`) may be replaced by
-    /// those of the current scenario (`present`). They may not if a `check` command that may have
-    /// caused the failure has no counterpart in `present`.
-    ///
-    /// If they may, also adds a note for the user on each `check` command that changes.
+    /// Returns whether the `present` steps may replace the `stored` own steps. They may not if an
+    /// essential check has no successor. If they may, adds a remark on each check that changes.
     fn follow_checks(&mut self, stored: &[Table], present: &[Table]) -> bool {
         let stored = checks(stored);
         let present = checks(present);
@@ -68,11 +63,8 @@ impl Merge<'_> {
         true
     }
 
-    /// Replaces the check commands in the `generated` steps of a saved failing scenario by the
-    /// current `--check` command.
-    ///
-    /// A command that may have caused the saved failure is replaced in only two cases: if the
-    /// current command tests the same rule, or if the saved command's script no longer exists.
+    /// Replaces the checks in the `generated` steps by the present `--check`. An essential check is
+    /// replaced only if the present command tests the same rule, or if the stored script is gone.
     fn update_checks(&mut self, generated: &mut [Table]) {
         for old in checks(generated) {
             let is_essential = self.find.essential_commands.contains(&old);
@@ -103,9 +95,8 @@ impl Merge<'_> {
         }
     }
 
-    /// Replaces the `[[fault]]` tables of a saved failing scenario by those of the current
-    /// scenario, if it has any. A saved fault stays if a step switches it on or off and no current
-    /// fault has its name.
+    /// Replaces the `[[fault]]` tables if the present scenario has any. A stored fault stays if a
+    /// step switches it and no present fault has its name.
     pub(super) fn faults(&mut self) {
         let mut faults = list(&self.given.keys, "fault");
         if !self.given.keys.contains_key("fault") {
@@ -124,9 +115,8 @@ impl Merge<'_> {
     }
 }
 
-/// Works out how many of the `stored` steps of a saved scenario the user wrote, which releases up
-/// to 0.1.1 did not record. Returns `None` unless they begin with the operations of `present`, the
-/// steps of the current scenario file.
+/// Works out how many of the `stored` steps the user wrote, which releases up to 0.1.1 did not
+/// record. Returns `None` unless they begin with the operations of `present`.
 fn count_own_steps(stored: &[Table], present: &[Table]) -> Option<usize> {
     if present.is_empty() {
         return None;
@@ -144,7 +134,6 @@ fn count_own_steps(stored: &[Table], present: &[Table]) -> Option<usize> {
     Some(rest.next().map_or(stored.len(), |(index, _)| index))
 }
 
-/// Returns the key and value of the operation in a table `[[step]]`, such as `kill = 1`.
 fn operation(step: &Table) -> Option<(&String, &Value)> {
     step.iter()
         .find(|(key, _)| !STEP_KEYS.contains(&key.as_str()))
@@ -154,7 +143,6 @@ fn check(step: &Table) -> Option<&str> {
     step.get("check")?.as_str()
 }
 
-/// Returns the distinct commands of the key `check` in these steps.
 fn checks(steps: &[Table]) -> Vec<String> {
     let commands = BTreeSet::from_iter(steps.iter().filter_map(check));
     commands.into_iter().map(str::to_owned).collect()

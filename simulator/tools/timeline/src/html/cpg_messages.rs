@@ -20,8 +20,7 @@ use crate::timeline::names;
 /// The number of sent messages that are remembered. The oldest messages are forgotten first.
 const MAX_MESSAGES: usize = 50_000;
 
-/// Identifies a cpg message by the node that has sent it and its number on that node. The page
-/// shows the id as `2#17`.
+/// A message's sender, and its number on that node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct MessageId {
     pub(super) node: u32,
@@ -36,16 +35,14 @@ impl fmt::Display for MessageId {
 
 #[derive(Debug)]
 struct Message {
-    /// The id of the ring in which the sender was when it sent the message.
+    /// The ring in which the message was sent.
     ring: String,
     /// The nodes on which a program has received the message.
     receivers: BTreeSet<u32>,
-    /// The id of the ring (corosync's membership) in which a program has received the message, if
-    /// that differs from the ring in which it was sent.
+    /// The ring in which a program has received the message, if that differs from `ring`.
     later_ring: Option<String>,
 }
 
-/// Records in which ring each cpg message is sent, and which nodes receive it.
 #[derive(Debug, Default)]
 pub(super) struct MessageTracker {
     all: BTreeMap<MessageId, Message>,
@@ -59,13 +56,11 @@ pub(super) struct MessageTracker {
 }
 
 impl MessageTracker {
-    /// Records that `members` are now in the ring (corosync's membership) with the id `ring`.
     pub(super) fn form_ring(&mut self, ring: &str, members: &[u32]) {
         self.rings
             .extend(members.iter().map(|node| (*node, ring.to_owned())));
     }
 
-    /// Records that the sender's corosync has accepted a message, and in which ring.
     pub(super) fn send(&mut self, id: MessageId) {
         let ring = self.rings.get(&id.node).cloned().unwrap_or_default();
         self.all.insert(
@@ -83,7 +78,6 @@ impl MessageTracker {
         }
     }
 
-    /// Records that corosync on `node` has queued a message for the connection `client`.
     pub(super) fn queue(&mut self, node: u32, client: u64, id: MessageId) {
         self.queued.entry((node, client)).or_default().push_back(id);
     }
@@ -101,17 +95,16 @@ impl MessageTracker {
         Some(id)
     }
 
-    /// Returns whether a cpg message is unusual enough that the page shows its lines uncollapsed:
-    /// it was received after a membership change (in another ring), or has reached no program.
+    /// Returns whether the page shows a message's lines unfolded: it was received in another ring,
+    /// or has reached no program.
     pub(super) fn is_notable(&self, id: MessageId) -> bool {
         self.all
             .get(&id)
             .is_some_and(|message| message.later_ring.is_some() || message.receivers.is_empty())
     }
 
-    /// Returns the text to append to a line such as `sends message 2#17`, which says in which ring
-    /// the message was sent and which nodes it has reached. Returns `None` if the message is no
-    /// longer tracked, because only the latest ones are.
+    /// Returns the text to append to a line such as `sends message 2#17`, or `None` if the message
+    /// has been forgotten.
     pub(super) fn describe_delivery(&self, id: MessageId) -> Option<String> {
         let Message {
             ring,

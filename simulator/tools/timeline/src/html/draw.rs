@@ -44,8 +44,6 @@ impl Page {
         super::document(title, &body)
     }
 
-    /// Returns the HTML header of the event list: the filters by node and text, the buttons, the
-    /// legend of the colors, and the node ids as column headings.
     fn header(&self, lines: &[PageLine]) -> String {
         let nodes = BTreeSet::from_iter(lines.iter().filter_map(|line| line.node));
         let options =
@@ -78,8 +76,8 @@ impl Page {
         )
     }
 
-    /// Returns the HTML for a group of lines. A single line is shown directly, and several lines
-    /// are folded under a summary that counts them.
+    /// A single line is shown directly, and several lines are folded under a summary that counts
+    /// them.
     fn fold(&self, lines: &[PageLine]) -> String {
         let html = String::from_iter(lines.iter().map(|line| self.line(line)));
         // The pattern matches only two or more lines.
@@ -102,9 +100,8 @@ impl Page {
         )
     }
 
-    /// Returns the HTML for one entry in the page's list of events: its time, the nodes' states, a
-    /// label and the text. Its `data-` attributes name the node and any cpg message, so that the
-    /// page's JavaScript can find the entry.
+    /// The `data-` attributes name the node and any cpg message, so that the page's script can find
+    /// the line.
     fn line(&self, line: &PageLine) -> String {
         let class = match line.kind {
             _ if line.step.is_some() => "step",
@@ -137,8 +134,7 @@ impl Page {
         )
     }
 
-    /// Returns the colored stripes that show each node's state at a line. The stripe of the node
-    /// `marked` gets a dot.
+    /// The lane of the node `marked` gets a dot.
     fn lanes_of(&self, line: &PageLine, marked: Option<u32>) -> String {
         let lane = |node: &u32| {
             let state = line.states.iter().find(|(other, _)| other == node);

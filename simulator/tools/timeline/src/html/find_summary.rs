@@ -1,20 +1,18 @@
 //! Writes the summary of a find as HTML: its steps, the last output of its programs, and its
-//! failure. A *find* is a failing scenario that `quorate search` has discovered.
+//! failure.
 
 use crate::synopsis::Synopsis;
 use crate::xml::escape_xml as escape;
 
-/// The introduction above the timeline on the page of a find (a failing scenario that a search has
-/// discovered).
+/// The introduction above the timeline on the page of a find.
 #[derive(Clone, Copy, Debug)]
 pub struct Lead<'a> {
-    /// The scenario's steps, which are also marked in the timeline, and the programs' last output.
     pub synopsis: &'a Synopsis,
     /// The text that explains the failure, such as the output of a property's command.
     pub cause: &'a str,
-    /// The shell command that runs the failing scenario again.
+    /// The shell command that replays the find.
     pub replay: &'a str,
-    /// The relative URL of the page that lists all failing scenarios of the search.
+    /// The relative URL of the page that lists all finds.
     pub overview: &'a str,
 }
 
@@ -29,9 +27,7 @@ impl Lead<'_> {
     }
 }
 
-/// Returns HTML with the steps of a failing scenario, the last output of its programs, and the
-/// `cause` of the failure. If the page has a timeline, each step that has run links to its line
-/// there.
+/// If the page has a timeline, each step that has run links to its line there.
 #[must_use]
 pub fn synopsis(synopsis: &Synopsis, cause: &str, has_timeline: bool) -> String {
     let mut html = String::new();

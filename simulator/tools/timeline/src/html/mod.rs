@@ -8,7 +8,7 @@
 //!
 //! * `cpg_messages` matches each cpg message with its deliveries.
 //! * `votequorum_text` turns the log's short forms of votequorum's events into words.
-//! * `find_summary` writes the introduction for a failing scenario that a search has discovered.
+//! * `find_summary` writes the introduction for a find.
 
 mod cpg_messages;
 mod draw;
