@@ -103,9 +103,6 @@ impl Nodes for Cluster {
         })
     }
 
-    /// Applies a scenario's operation, but for `link_down` and `link_up` skips the check that the
-    /// simulation can model the resulting network. It is used when another change of a link follows
-    /// at the same instant, so that the state in between does not matter.
     fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         let (Operation::LinkDown(link) | Operation::LinkUp(link)) = operation else {
             return self.apply(operation);
@@ -130,7 +127,6 @@ impl Nodes for Cluster {
     }
 }
 
-/// Converts a node's votequorum state into the status that expectations and `quorate ctl` use.
 fn engine_status(engine: &Engine, info: &NodeInfo) -> NodeStatus {
     let has = |flag| info.flags & flag != 0;
     let (node, seq) = (engine.ring().node.0, engine.ring().seq);

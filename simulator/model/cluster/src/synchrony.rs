@@ -33,7 +33,6 @@ use thiserror::Error;
 /// the messages that all members have received.
 const PRUNE_INTERVAL: usize = 4096;
 
-/// A violation of extended virtual synchrony. The comment on each variant states the broken rule.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum Error {
     /// A ring must contain the node that reports it, have the same members on all nodes, and have a
@@ -67,13 +66,12 @@ pub enum Error {
     TotalOrder { node: u32, other: u32, ring: RingId },
 }
 
-/// Identifies a message by its sender's node id and the number that the sender has given it.
+/// A sender's node id, and the number that the sender has given its message.
 type MessageId = (u32, u64);
 
 /// A ring id as its representative and its sequence number, which can be the key of a map.
 type SortableRingId = (u32, u64);
 
-/// Checks the rings and messages that nodes report against the rules of extended virtual synchrony.
 /// After the checker has returned an error, its further results mean nothing.
 #[derive(Clone, Debug, Default)]
 pub struct Checker {
@@ -82,36 +80,28 @@ pub struct Checker {
     rings: BTreeMap<SortableRingId, RingHistory>,
 }
 
-/// What the checker of virtual synchrony remembers of one running node: its present ring, and the
-/// last message from each sender, which reveals repeated and missing messages.
 #[derive(Clone, Debug, Default)]
 struct NodeHistory {
     ring: Option<SortableRingId>,
-    /// The last message that this node has received from each sender, by the sender's node id. The
-    /// value is the message's serial number, and whether the sender has been in all of this node's
-    /// rings since. If it has, its next message must follow without a gap.
+    /// By sender, the number of the last message that this node has received, and whether the
+    /// sender has been in all of this node's rings since. If it has, its next message must follow
+    /// without a gap.
     last: BTreeMap<u32, (u64, bool)>,
 }
 
-/// What the members of one ring have reported to the checker of virtual synchrony: with whom they
-/// entered the ring, and which messages they have received in it.
 #[derive(Clone, Debug, Default)]
 struct RingHistory {
     members: Vec<u32>,
     transitions: Vec<Transition>,
-    /// Maps each node that has entered this ring to an index in `transitions`. That entry lists the
-    /// nodes that came with it from the same previous ring. The map reveals nodes whose reports on
-    /// this contradict each other.
+    /// For each node, the index of its entry in `transitions`. The map reveals reports that
+    /// contradict each other.
     transition_of: BTreeMap<u32, usize>,
     /// The ring's messages, in the order in which they were first reported.
     order: Vec<MessageId>,
-    /// How many of this ring's messages each member has received, by node id. A count of n stands
-    /// for the first n messages in `order`. It stops rising once the member receives a message out
-    /// of that order, and `diverged` then holds the member's messages.
+    /// For each member, how many of the first messages in `order` it has received. The count stops
+    /// rising once the member has diverged.
     counts: BTreeMap<u32, usize>,
-    /// The messages that a member has received, for each member whose sequence differs from the
-    /// ring's common `order`. Such a member has skipped a message or received another one instead,
-    /// as can happen when the ring breaks.
+    /// The messages of each member that has diverged.
     diverged: BTreeMap<u32, Vec<MessageId>>,
     /// For each sender, the lowest and the highest number of its messages that were delivered in
     /// this ring. This reveals a message that is delivered in two rings.
@@ -120,8 +110,7 @@ struct RingHistory {
     left: usize,
 }
 
-/// A set of nodes that have moved together from one ring to the next (corosync's transitional
-/// membership). It stores the report of the first of these nodes, with which the others' reports
+/// The report of the first node that has made a transition, with which the other nodes' reports
 /// must agree.
 #[derive(Clone, Debug)]
 struct Transition {
@@ -164,8 +153,6 @@ impl Checker {
         if is_repeated || is_lower || new.members != members || !contains(members, node) {
             return Err(Error::Ring { node, ring });
         }
-        // Compare the node with the first node that made the same transition. Both must have
-        // received the same messages in the old ring.
         let old = from.and_then(|from| self.rings.get(&from));
         // A node that has just started counts as coming from a ring of its own.
         let alone = [node];
@@ -209,8 +196,6 @@ impl Checker {
             number,
         };
         let key = receiver.ring.ok_or(wrong_ring.clone())?;
-        // The message is in the wrong ring if another ring has carried it, or if its sender is not
-        // a member of this one.
         let has_it = |ring: &RingHistory| {
             ring.numbers
                 .get(&sender)
@@ -242,8 +227,8 @@ impl Checker {
         self.leave(ring);
     }
 
-    /// Counts one more member as having left the ring `key`, if there is one. Once all members have
-    /// left, discards what the checker has stored about that ring.
+    /// Counts one more member as having left the ring `key`, and discards the ring once all have
+    /// left.
     fn leave(&mut self, key: Option<SortableRingId>) {
         let Some(key) = key else { return };
         let Some(ring) = self.rings.get_mut(&key) else {
@@ -283,7 +268,6 @@ impl RingHistory {
         if !contains(nodes, node) {
             return None;
         }
-        // Each of `nodes` must be in both rings, and in no other transition.
         for &other in nodes {
             if !contains(old_members, other) || !contains(&self.members, other) {
                 return None;
@@ -297,7 +281,7 @@ impl RingHistory {
     }
 
     /// Returns the messages that `node` has received in this ring, in order. Old messages that all
-    /// members have received may be missing, because `forget_common` discards them to save memory.
+    /// members have received may be missing, because `forget_common` discards them.
     fn received(&self, node: u32) -> &[MessageId] {
         match self.diverged.get(&node) {
             Some(messages) => messages,

@@ -1,12 +1,10 @@
 //! Looks up the users and groups that the section `uidgid` names, in `/etc/passwd` and
 //! `/etc/group`.
 
-/// Returns the id of a user, who is given by number or by a name in `/etc/passwd`.
 pub(super) fn user(name: &str) -> Option<u32> {
     account_id("/etc/passwd", name)
 }
 
-/// Returns the id of a group, which is given by number or by a name in `/etc/group`.
 pub(super) fn group(name: &str) -> Option<u32> {
     account_id("/etc/group", name)
 }
@@ -19,12 +17,10 @@ fn account_id(file: &str, name: &str) -> Option<u32> {
     find_account(&String::from_utf8_lossy(&bytes), name)
 }
 
-/// Finds an account's id in the text of `/etc/passwd` or `/etc/group`. In both files, the name is
-/// the first field and the id is the third.
+/// In both files, the name is the first field and the id is the third.
 fn find_account(table: &str, name: &str) -> Option<u32> {
     table.lines().find_map(|line| {
         let mut fields = line.split(':');
-        // The name has been consumed, so `nth(1)` is the third field of `name:x:1000:…`.
         (fields.next()? == name)
             .then(|| fields.nth(1))?
             .and_then(|number| number.parse().ok())

@@ -13,8 +13,7 @@ use crate::advice::Advice;
 use crate::keys::node_key;
 use crate::nodelist::NodeConfig;
 
-/// The result of checking the addresses and names in the node list of corosync.conf: the nodes and
-/// links that will not work although corosync accepts the file, and warnings about them.
+/// The nodes and links that will not work although corosync accepts the file.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Addresses {
     /// The nodes that will not start or will not join the cluster, because they have no address, or
@@ -24,7 +23,6 @@ pub struct Addresses {
     /// The links on which a node reaches no other machine, because it has a loopback address there.
     /// Each entry is a node and a link number.
     pub dead_links: Vec<(NodeId, u8)>,
-    /// A warning for each mistake that was found.
     pub(super) advice: Vec<Advice>,
 }
 
@@ -47,8 +45,7 @@ impl fmt::Display for Address {
     }
 }
 
-/// Returns whether an address is a loopback or unspecified address, which no other machine can
-/// reach.
+/// Returns whether no other machine can reach the address.
 pub(super) fn is_host_only(address: IpAddr) -> bool {
     address.is_loopback() || address.is_unspecified()
 }
@@ -91,8 +88,6 @@ impl ClusterConfig {
         Some(Address::Unresolved(self.keys.text(&key)?.to_lowercase()))
     }
 
-    /// Checks the addresses and names in the node list, and returns the nodes and links that will
-    /// not work.
     #[must_use]
     pub fn addresses(&self) -> Addresses {
         let mut found = Addresses::default();
@@ -194,7 +189,6 @@ impl Addresses {
                 self.advise(&key, reason, "give each link a network of its own");
             } else if let Some(name) = typo.filter(|name| config.machine.has_made_up(name, address))
             {
-                // The text looks like an address, but is neither one nor a known host name.
                 let reason = format!(
                     "'{name}' is not an address: corosync starts only if it is a host's name"
                 );

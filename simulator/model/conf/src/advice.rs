@@ -15,9 +15,9 @@ pub struct Advice {
     pub key: String,
     /// The number of the line that has the key, or `None` if the file lacks the key.
     pub line: Option<usize>,
-    /// A sentence for the user that says what can go wrong with the current setting.
+    /// What can go wrong with the current setting, as a sentence for the user.
     pub reason: String,
-    /// A sentence for the user that says how to change the file.
+    /// How to change the file, as a sentence for the user.
     pub change: String,
     /// The suggested edit of corosync.conf, in a form that a program can apply. Maps each key to
     /// its new value, or to `None` to remove that key or section. A key like
@@ -27,15 +27,11 @@ pub struct Advice {
     /// The drawbacks of following this advice: weaknesses that the cluster has after the fix, but
     /// not before it.
     pub brings: Vec<String>,
-    /// Whether the setting that this advice warns about can cause a split brain, in which two
-    /// partitions are quorate at once.
+    /// Whether the setting can cause a split brain.
     pub split_brain: bool,
 }
 
 impl Advice {
-    /// Creates a warning or note about the corosync.conf setting `key`. `reason` tells the user
-    /// what can go wrong, and `change` what to do about it. An edit that can be applied
-    /// automatically is added afterwards, with `sets` or `removes`.
     pub fn new(key: &str, reason: impl Into<String>, change: impl Into<String>) -> Self {
         Advice {
             key: key.to_owned(),
@@ -45,16 +41,14 @@ impl Advice {
         }
     }
 
-    /// Extends the advice's fix, which is the edit of corosync.conf that it suggests, so that it
-    /// sets `key` to `value`.
+    /// Extends the fix so that it sets `key` to `value`.
     #[must_use]
     pub fn sets(mut self, key: &str, value: impl ToString) -> Self {
         self.fix.insert(key.to_owned(), Some(value.to_string()));
         self
     }
 
-    /// Extends the advice's fix, which is the edit of corosync.conf that it suggests, so that it
-    /// removes the key or section `key`.
+    /// Extends the fix so that it removes the key or section `key`.
     #[must_use]
     pub fn removes(mut self, key: &str) -> Self {
         self.fix.insert(key.to_owned(), None);
@@ -66,8 +60,7 @@ impl Advice {
         Self::new(key, reason, change).removes(key)
     }
 
-    /// Marks this as a warning about a setting that can cause a split brain, in which two
-    /// partitions are quorate at once.
+    /// Marks the setting as one that can cause a split brain.
     #[must_use]
     pub fn splitting(mut self) -> Self {
         self.split_brain = true;

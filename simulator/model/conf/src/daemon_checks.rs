@@ -19,8 +19,7 @@ use crate::totem::Totem;
 /// `max_messages` together must not exceed this number.
 const RETRANSMITS_MAX: i32 = 16384;
 
-/// Checks that the directory in `system.state_dir` exists. The default directory is not checked,
-/// because corosync's package creates it.
+/// The default directory is not checked, because corosync's package creates it.
 pub(super) fn check_state_dir(keys: &Keys, machine: &Machine) -> Result<(), Rejection> {
     let Some(directory) = keys.str("system.state_dir") else {
         return Ok(());
@@ -33,9 +32,7 @@ pub(super) fn check_state_dir(keys: &Keys, machine: &Machine) -> Result<(), Reje
         })
 }
 
-/// Checks `system.priority`, the quorum provider with its options, and `totem.window_size`, and
-/// appends the errors to `rejections`. corosync checks these when it starts, but `corosync -t` does
-/// not.
+/// Makes the checks that `corosync -t` omits.
 pub(super) fn check_daemon(keys: &Keys, totem: &Totem, rejections: &mut Vec<Rejection>) {
     let was_valid = rejections.is_empty();
     let mut fail = |problem, key: &str, values: &[String]| {

@@ -15,9 +15,7 @@ use crate::{ClusterConfig, Transport};
 
 /// The highest quorum that corosync 3.1 can store, because it uses 8 bits.
 const QUORUM_MAX: u64 = 255;
-/// Bounds the work of `closest_to_half`, which divides the nodes into two groups with nearly equal
-/// votes. It is the most partial sums of votes that the function remembers. A cluster with very
-/// many unequal votes can exceed it, and may then get a less even division.
+/// The most partial sums of votes that `closest_to_half` remembers, which bounds its work.
 const SUMS_MAX: usize = 4096;
 
 const TWO_NODE: &str = "quorum.two_node";
@@ -75,13 +73,11 @@ struct VoteOptions {
 }
 
 impl ClusterConfig {
-    /// Returns whether `quorum.provider` selects votequorum, so that corosync counts votes.
     #[must_use]
     pub fn has_votequorum(&self) -> bool {
         self.keys.str("quorum.provider") == Some("corosync_votequorum")
     }
 
-    /// Returns a warning for each setting that corosync accepts but that endangers the cluster.
     #[must_use]
     pub fn advice(&self) -> Vec<Advice> {
         let mut advice = self.addresses().advice;
@@ -105,7 +101,6 @@ impl ClusterConfig {
             let provider = Advice::new(key, reason, "set it to corosync_votequorum");
             advice.push(provider.sets(key, "corosync_votequorum").splitting());
         }
-        // No node has a second link, so the network is a single point of failure.
         if nodes > 1 && self.nodes.iter().all(|node| node.links().count() <= 1) {
             advice.push(self.advise_on_single_link());
         }
@@ -123,7 +118,6 @@ impl ClusterConfig {
         advice
     }
 
-    /// Returns the warning for a cluster whose nodes are connected by only one network.
     fn advise_on_single_link(&self) -> Advice {
         let (key, change) = match self.transport() {
             Transport::Knet => (
@@ -140,7 +134,7 @@ impl ClusterConfig {
         Advice::new(key, reason, change)
     }
 
-    /// Turns a line that votequorum logs about an ignored option into advice to remove the option.
+    /// `logged` is a line that votequorum logs about an ignored option.
     fn advise_on_ignored(&self, logged: &str) -> Advice {
         let (key, reason) = logged.split_once(": ").unwrap_or(("quorum", logged));
         let removal = Advice::removal(key, reason, "correct or remove it");
@@ -159,8 +153,6 @@ impl ClusterConfig {
             .sum()
     }
 
-    /// Warns if `expected_votes` is too low or too high for the nodes' votes, or if quorum
-    /// overflows corosync's 8 bits.
     fn advise_on_votes(&self, quorum: &QuorumConfig, advice: &mut Vec<Advice>) {
         let sum = self.sum_of_votes();
         let device = quorum.device.as_ref().and_then(|device| device.votes);
@@ -200,12 +192,10 @@ impl ClusterConfig {
     }
 
     /// Returns a warning if the cluster copes badly with a network split into two halves. Either
-    /// both halves stay quorate, as with `two_node`, or neither does. The warning suggests a quorum
-    /// device, if the cluster's other options permit one.
+    /// both halves stay quorate, as with `two_node`, or neither does.
     fn advise_on_ties(&self, quorum: &QuorumConfig, options: &VoteOptions) -> Option<Advice> {
         let nodes = self.nodes.len();
-        // A quorum device is suggested only if it needs no other change: every node has one vote,
-        // the cluster has a name, and no option that conflicts with a device is set.
+        // The fix adds a quorum device only if the device needs no other change.
         let suits_device = self.has_single_votes()
             && self.cluster_name().is_some()
             && !(quorum.last_man_standing || quorum.auto_tie_breaker || quorum.allow_downscale)

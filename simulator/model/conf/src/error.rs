@@ -27,20 +27,16 @@ pub struct ConfigError {
     /// The file's further errors. corosync would report each only after the previous error is
     /// corrected.
     pub others: Vec<ConfigError>,
-    /// Whether the configuration test `corosync -t` accepts a file with this error, although the
-    /// daemon refuses to start with it.
     passes_test: bool,
 }
 
 impl ConfigError {
-    /// Returns corosync's message for every kind of error in corosync.conf, with `{0}`, `{1}`, … in
-    /// place of values. The field `rule` of an error is one of these.
+    /// Returns every possible value of the field `rule`.
     pub fn rules() -> impl Iterator<Item = &'static str> {
         Problem::all().map(Problem::message)
     }
 
-    /// Combines the errors of a file into one value for an `Err`: the first error, with the
-    /// remaining errors in its field `others`. Returns `None` for an empty list.
+    /// Returns the first error, with the remaining errors in its field `others`.
     pub(super) fn join(errors: Vec<ConfigError>) -> Option<Self> {
         let mut errors = errors.into_iter();
         let first = errors.next()?;
@@ -83,8 +79,6 @@ pub enum KeyError {
     Rejected(#[from] Rejection),
 }
 
-/// An error for which corosync rejects a configuration. It names the cmap key at fault, but not yet
-/// a place in a file.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("{}", self.reason())]
 pub struct Rejection {
@@ -107,8 +101,7 @@ impl Rejection {
         }
     }
 
-    /// Combines the errors of a configuration into one value for an `Err`: the first rejection,
-    /// with the remaining ones in its field `others`. Returns `None` for an empty list.
+    /// Returns the first rejection, with the remaining rejections in its field `others`.
     pub(super) fn join(rejections: Vec<Rejection>) -> Option<Self> {
         let mut rejections = rejections.into_iter();
         let first = rejections.next()?;
@@ -116,8 +109,7 @@ impl Rejection {
         Some(Rejection { others, ..first })
     }
 
-    /// Returns all configuration errors in this value as a flat list: the error itself, and then
-    /// the further ones in `others`. This undoes `join`.
+    /// Undoes `join`.
     pub(super) fn all(&self) -> Vec<Rejection> {
         let first = Rejection {
             others: Vec::new(),
@@ -126,8 +118,6 @@ impl Rejection {
         [vec![first], self.others.clone()].concat()
     }
 
-    /// Returns this configuration error with `key` as its location. `key` is the cmap name of the
-    /// key or section to correct, from which the line in corosync.conf is found later.
     pub(super) fn at(mut self, key: impl Into<String>) -> Self {
         self.key = key.into();
         self

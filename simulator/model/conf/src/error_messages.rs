@@ -16,8 +16,6 @@ use quorate_engine::ConfigError as QuorumError;
 
 use Problem::*;
 
-/// Declares [`Problem`] from rows of the form `Name: "corosync's message", "our explanation";`. In
-/// both texts, `{0}`, `{1}`, … are placeholders for values.
 macro_rules! problems {
     ($($name:ident: $message:literal, $reason:literal;)*) => {
         /// A kind of error for which corosync rejects a configuration.
@@ -30,8 +28,7 @@ macro_rules! problems {
         }
 
         impl Problem {
-            /// Returns corosync 3.1.7's message for this error, with its placeholders not filled
-            /// in.
+            /// Returns corosync's message, with its placeholders not filled in.
             pub(crate) fn message(self) -> &'static str {
                 match self {
                     $(Problem::$name => $message,)*
@@ -39,8 +36,6 @@ macro_rules! problems {
                 }
             }
 
-            /// Returns Quorate's explanation of what is wrong and how to correct it, with `values`
-            /// filled in.
             pub(crate) fn reason(self, values: &[String]) -> String {
                 match self {
                     $(Problem::$name => fill($reason, values),)*
@@ -54,8 +49,7 @@ macro_rules! problems {
 }
 
 problems! {
-    // Each row is `Variant: "corosync's message", "Quorate's explanation";`. The headings name the
-    // source file of corosync that reports the errors below them.
+    // The headings name the source file of corosync that reports the errors below them.
     //
     // coroparse.c: lines and sections
     Unreadable: "Can't read file {0}: {1}", "{1}; expected a corosync.conf";
@@ -250,8 +244,7 @@ problems! {
 }
 
 impl Problem {
-    /// Returns whether the configuration test `corosync -t` accepts a file with this error,
-    /// although the daemon refuses to start with it.
+    /// Returns whether `corosync -t` accepts a file with this error.
     pub(super) fn passes_test(self) -> bool {
         matches!(self, Priority | Provider | Quorum(_) | Window)
     }
@@ -281,9 +274,9 @@ impl Problem {
         )
     }
 
-    /// Returns whether this error in corosync.conf leaves an address or a node id unknown. The list
-    /// of nodes on a link may then be incomplete. The checks that compare those lists are skipped,
-    /// because they would report false errors.
+    /// Returns whether this error leaves an address or a node id unknown. The list of nodes on a
+    /// link may then be incomplete. The checks that compare those lists are skipped, because they
+    /// would report false errors.
     pub(super) fn loses_member(self) -> bool {
         matches!(
             self,
@@ -298,7 +291,6 @@ impl Problem {
         )
     }
 
-    /// Returns every kind of error that corosync reports, including the errors of votequorum.
     pub(crate) fn all() -> impl Iterator<Item = Problem> {
         let quorum = QuorumError::ALL.iter().copied().map(Problem::Quorum);
         LISTED.iter().copied().chain(quorum)

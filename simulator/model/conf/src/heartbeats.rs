@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use crate::ClusterConfig;
 
-/// The effective settings by which knet, corosync's default transport, pings the other nodes to
-/// decide whether a link is up.
+/// The effective settings by which knet pings the other nodes to decide whether a link is up.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Pings {
     /// The time between two pings on the link (`knet_ping_interval`).
@@ -61,8 +60,7 @@ impl ClusterConfig {
         matches!(self.keys.str("totem.link_mode"), None | Some("passive"))
     }
 
-    /// Returns how often corosync-qdevice contacts its server and polls the local corosync. Both
-    /// intervals follow from `quorum.device.timeout`, which defaults to 10 seconds.
+    /// Both intervals follow from `quorum.device.timeout`.
     #[must_use]
     pub fn heartbeat(&self) -> Heartbeat {
         let timeout = self.keys.u32("quorum.device.timeout").unwrap_or(10_000);

@@ -101,7 +101,6 @@ pub fn stream(path: &Path) -> io::Result<Box<dyn BufRead>> {
     let (head, mut file) = open(path)?;
     let marks = [BYTE_ORDER_MARK, b"\xff\xfe", b"\xfe\xff"];
     if let Some(mark) = marks.iter().find(|mark| head.starts_with(mark)) {
-        // Skip the mark.
         file.read_exact(&mut vec![0; mark.len()])?;
     }
     Ok(match utf16_unit(&head) {
@@ -118,8 +117,7 @@ struct Utf16<R> {
     file: R,
     /// Decodes one 16-bit code unit in the file's byte order.
     unit: fn([u8; 2]) -> u16,
-    /// The buffer from which reads are served: the latest chunk of the UTF-16 file, converted to
-    /// UTF-8. The cursor marks how much of it has been consumed.
+    /// The latest part of the file, converted to UTF-8.
     part: Cursor<String>,
 }
 

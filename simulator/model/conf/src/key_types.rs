@@ -27,8 +27,8 @@ pub(super) enum Section {
     Uidgid,
     System,
     Resources,
-    /// A section of corosync.conf that configures the monitoring of a resource: `resources.system`,
-    /// `resources.process`, or the subsection `memory_used` of either.
+    /// The monitoring of a resource: `resources.system`, `resources.process`, or the subsection
+    /// `memory_used` of either.
     ResourceLimits,
 }
 
@@ -52,9 +52,8 @@ const SECTIONS: [(&str, Section); 16] = [
 ];
 
 impl Section {
-    /// Returns the kind of the corosync.conf section that the parser is opening, given its full
-    /// name `path`, such as `totem.interface`. `self` is the kind of the enclosing section, which
-    /// an unknown section inherits.
+    /// Returns the kind of a subsection of `self`, given its full name `path`, such as
+    /// `totem.interface`.
     pub(super) fn enter(self, path: &str) -> Self {
         let found = SECTIONS.iter().find(|(other, _)| *other == path);
         found.map_or(self, |(_, section)| *section)
@@ -221,8 +220,6 @@ const KEY_TYPES: &[(Section, KeyType, &[&str])] = &[
     (Section::ResourceLimits, KeyType::U64, &["poll_period"]),
 ];
 
-/// Returns the type, such as a number or a fixed choice of words, to which corosync converts the
-/// key `name` in this section of corosync.conf. A key without a special type is a string.
 pub(super) fn type_in(section: Section, name: &str) -> KeyType {
     let mut rows = KEY_TYPES.iter();
     let row = rows.find(|(other, _, names)| *other == section && names.contains(&name));

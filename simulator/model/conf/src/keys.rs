@@ -1,5 +1,4 @@
-//! The keys and typed values of cmap, corosync's configuration database, and the rules for which
-//! keys a reload or a client may change.
+//! The keys and typed values of cmap, and the rules for which keys a reload or a client may change.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -80,7 +79,6 @@ const READ_ONLY: [&str; 24] = [
     "quorum.auto_tie_breaker_node",
 ];
 
-/// Returns whether a cmap key is read-only for clients, so that only corosync itself may change it.
 #[must_use]
 pub fn is_read_only(key: &str) -> bool {
     READ_ONLY.contains(&key)
@@ -103,7 +101,7 @@ pub enum Value {
     Str(String),
     /// A value of a type that does not occur in corosync.conf, or a string that is not UTF-8.
     Other {
-        /// The number of the value's type, one of `CMAP_VALUETYPE_*`.
+        /// One of `CMAP_VALUETYPE_*`.
         kind: u8,
         /// The value as cmap's protocol transmits it. A string includes its NUL.
         bytes: Vec<u8>,
@@ -190,8 +188,6 @@ impl fmt::Display for Value {
     }
 }
 
-/// The contents of cmap, corosync's configuration database: typed values by names such as
-/// `totem.token`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Keys(BTreeMap<String, Value>);
 
@@ -250,8 +246,7 @@ impl Keys {
         }
     }
 
-    /// Performs the deleting half of a configuration reload. `self` has a running corosync's cmap
-    /// keys, and `file` those of the new corosync.conf. Returns `self` without the keys that `file`
+    /// Performs the deleting half of a reload: returns `self` without the keys that the new `file`
     /// lacks and that begin with a prefix in `RELOADED`. No value is updated.
     pub fn kept(&self, file: &Keys) -> Self {
         let kept = self.0.iter().filter(|(key, _)| {
@@ -316,8 +311,7 @@ impl Keys {
         positions
     }
 
-    /// Returns the position of each node in the node list, which is the `N` of the keys
-    /// `nodelist.node.N.…`, in ascending order.
+    /// Returns the positions of the nodes in ascending order.
     pub(super) fn node_positions(&self) -> Vec<usize> {
         let mut positions = self.node_order();
         positions.sort_unstable();
@@ -325,8 +319,6 @@ impl Keys {
     }
 }
 
-/// Returns the cmap name of a node's key, such as `nodelist.node.2.nodeid` for position 2 and the
-/// name `nodeid`.
 pub(super) fn node_key(position: usize, name: &str) -> String {
     format!("nodelist.node.{position}.{name}")
 }

@@ -1,8 +1,8 @@
 //! Lists the keys of corosync.conf that corosync 3.1.7 and corosync-qdevice 3.0 read, the keys
 //! that administration tools keep there, and the keys that only older versions read.
 
-/// The keys that corosync, corosync-qdevice or an administration tool reads. A row has a section,
-/// whether the row's keys affect quorum or timing, and the keys' names separated by spaces.
+/// A row has a section, whether the row's keys affect quorum or timing, and the keys' names
+/// separated by spaces.
 const KNOWN: [(&str, bool, &str); 19] = [
     (
         "totem",
@@ -76,7 +76,7 @@ const KNOWN: [(&str, bool, &str); 19] = [
     ("uidgid", false, "uid gid"),
 ];
 
-/// Returns the full name of every key of corosync.conf that [`KNOWN`] lists, such as `totem.token`.
+/// Returns the full name of every key in [`KNOWN`], such as `totem.token`.
 pub(super) fn all() -> impl Iterator<Item = String> {
     KNOWN.into_iter().flat_map(|(section, _, names)| {
         let names = names.split(' ');
@@ -84,8 +84,7 @@ pub(super) fn all() -> impl Iterator<Item = String> {
     })
 }
 
-/// Returns whether the key with this path affects quorum or timing, or `None` if no program reads
-/// the key.
+/// Returns `None` if no program reads the key.
 pub(super) fn affects_quorum_or_timing(path: &str) -> Option<bool> {
     let (section, name) = path.rsplit_once('.')?;
     // Some sections have keys with free names, or share the keys of another section.
@@ -111,7 +110,7 @@ pub(super) fn is_obsolete(path: &str) -> bool {
         || prefixes.iter().any(|prefix| path.starts_with(prefix))
 }
 
-/// Returns the key of corosync 3 that replaces an obsolete key, if there is a replacement.
+/// Returns the key of corosync 3 that replaces an obsolete key.
 pub(super) fn replacement(path: &str) -> Option<&'static str> {
     match path {
         "totem.rrp_mode" => Some("totem.link_mode"),

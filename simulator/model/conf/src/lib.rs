@@ -86,8 +86,7 @@ const MAX_ERRORS: usize = 100;
 /// nodes, links and timeouts that follow from the keys. The node list must be present.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClusterConfig {
-    /// The environment (known host names and existing files) in which this corosync.conf was
-    /// validated. It is kept so that a reloaded file is validated in the same environment.
+    /// The machine on which this file was validated, and on which a reloaded file is validated too.
     machine: Arc<Machine>,
     /// The file's settings as cmap keys, plus the node ids that corosync derives from addresses.
     pub keys: Keys,
@@ -102,8 +101,7 @@ pub struct ClusterConfig {
 }
 
 impl ClusterConfig {
-    /// Parses and validates the text of a corosync.conf. Errors refer to the text by the name
-    /// `file`.
+    /// Parses and validates a corosync.conf. Errors refer to the text by the name `file`.
     ///
     /// # Errors
     ///
@@ -112,8 +110,8 @@ impl ClusterConfig {
         Self::parse_on(&Machine::default(), file, text)
     }
 
-    /// Parses and validates a corosync.conf like [`parse`](Self::parse), but looks up the host
-    /// names and files that the text mentions on `machine`.
+    /// Like [`parse`](Self::parse), but looks up the host names and files that the text mentions on
+    /// `machine`.
     ///
     /// # Errors
     ///
@@ -150,8 +148,7 @@ impl ClusterConfig {
     }
 
     /// Parses a corosync.conf, and validates its keys with `check`, which applies corosync's rules
-    /// for a start or for a reload. On failure, returns the errors of the parser and of `check`,
-    /// each with its place in the text.
+    /// for a start or for a reload. Reports the errors of the parser and of `check` together.
     fn read(
         machine: &Machine,
         file: &str,
@@ -188,8 +185,6 @@ impl ClusterConfig {
         }
     }
 
-    /// Validates the keys of a new file as corosync does at a reload, and returns the new
-    /// configuration.
     fn check_reload(&self, keys: &mut Keys) -> Result<Self, Rejection> {
         // The daemons keep the old values of keys that require a restart, so check those values.
         let mut checked = self.keys.reloaded(keys).0;
@@ -211,9 +206,6 @@ impl ClusterConfig {
         })
     }
 
-    /// Checks whether corosync would start with these cmap keys, which were parsed from a
-    /// corosync.conf. Returns the resulting configuration, or the errors that corosync would
-    /// report.
     fn check_startup(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         let mut rejections = logging::check(keys, machine);
         rejections.extend(daemon_checks::check_state_dir(keys, machine).err());
@@ -240,8 +232,7 @@ impl ClusterConfig {
         })
     }
 
-    /// Assembles a configuration from validated cmap keys and from `totem`, which has their links
-    /// and timeouts. Reads the node list, and fails if that is empty or has duplicate ids.
+    /// Fails if the node list is empty or has duplicate ids.
     fn with_totem(keys: Keys, totem: Totem) -> Result<Self, Rejection> {
         let nodes = nodelist::nodes(&keys, &totem)?;
         Ok(ClusterConfig {
@@ -306,7 +297,6 @@ impl ClusterConfig {
         }
     }
 
-    /// Returns whether every node has exactly one vote.
     fn has_single_votes(&self) -> bool {
         self.nodes.iter().all(|node| self.votes(node) == 1)
     }
@@ -324,7 +314,6 @@ impl ClusterConfig {
         &self.nodes
     }
 
-    /// Returns the entry of the node list that has this node id.
     #[must_use]
     pub fn node(&self, id: NodeId) -> Option<&NodeConfig> {
         self.nodes.iter().find(|node| node.id == id)
@@ -349,25 +338,21 @@ impl ClusterConfig {
         moved.fold(0, |bits, (link, _)| bits | 1 << link)
     }
 
-    /// Returns the `Machine` with which this configuration's host names were resolved and its paths
-    /// were checked.
     pub fn machine(&self) -> &Machine {
         &self.machine
     }
 
-    /// Returns the configuration as cmap keys.
     #[must_use]
     pub fn keys(&self) -> &Keys {
         &self.keys
     }
 
-    /// Returns the value of `totem.cluster_name`, if the key is set.
     #[must_use]
     pub fn cluster_name(&self) -> Option<&str> {
         self.keys.str("totem.cluster_name")
     }
 
-    /// Returns the effective timeouts of totem, corosync's membership protocol.
+    /// Returns totem's effective timeouts.
     #[must_use]
     pub fn timing(&self) -> Timing {
         Timing::of(&self.totem.parameters)
@@ -403,9 +388,8 @@ impl ClusterConfig {
         })
     }
 
-    /// Returns a sentence that tells the user how the effective token timeout follows from the base
-    /// timeout `totem.token` and the number of nodes. `origin` is inserted into the sentence to say
-    /// where the base timeout comes from, for example "the default of token".
+    /// `origin` is inserted into the sentence to say where the base timeout `totem.token` comes
+    /// from, for example "the default of token".
     pub(crate) fn explain_token_from(&self, origin: &str) -> String {
         self.totem.parameters.explain_token(&self.keys, origin)
     }
@@ -418,9 +402,8 @@ impl ClusterConfig {
         self.totem.parameters.runtime_keys()
     }
 
-    /// Reproduces a quirk of corosync's reload from the configuration `before` to `self`: knet's
-    /// ping timers still follow the old token timeout. Returns a copy of `self` with these outdated
-    /// timers, or `None` if the copy would equal `self`.
+    /// Returns a copy of `self` with the ping timers that it has after a reload from `before`, or
+    /// `None` if the copy would equal `self`.
     ///
     /// Up to version 3.1.10, corosync computes knet's ping timers before it reads the new token
     /// timeout. After one reload, the timers therefore still follow from the old token timeout.
@@ -459,7 +442,6 @@ impl ClusterConfig {
         self.keys.text("totem.keyfile").or(default)
     }
 
-    /// Returns the network transport that `totem.transport` selects.
     pub fn transport(&self) -> Transport {
         self.totem.transport
     }

@@ -25,13 +25,10 @@ const SWITCH: &[&str] = &["yes", "on", "no", "off"];
 
 /// The values that a key of the section `logging` accepts.
 enum Expected {
-    /// The value must be one of the listed words. Any other value is rejected with the given
-    /// `Problem`.
     Words(&'static [&'static str], Problem),
-    /// The value must be a syslog priority, in upper or lower case. Any other value is rejected
-    /// with the given `Problem`.
+    /// A syslog priority, in upper or lower case.
     Priority(Problem),
-    /// The value must be a path at which corosync can create a log file.
+    /// A path at which corosync can create a log file.
     File,
 }
 
@@ -100,8 +97,6 @@ pub(super) fn check(keys: &Keys, machine: &Machine) -> Vec<Rejection> {
     rejections
 }
 
-/// Checks the log targets, priorities and other [`SUBSYSTEM_KEYS`] of one section, such as
-/// `logging` or `logging.logger_subsys.QUORUM`, and appends the errors to `rejections`.
 fn check_section(keys: &Keys, machine: &Machine, section: &str, rejections: &mut Vec<Rejection>) {
     for (name, check) in SUBSYSTEM_KEYS {
         let key = format!("{section}.{name}");

@@ -16,16 +16,13 @@ use std::sync::{Mutex, PoisonError};
 pub(super) enum IpVersion {
     V4,
     V6,
-    /// Use a host's IPv4 address, or its IPv6 address if it has no IPv4 address.
     PreferV4,
-    /// Use a host's IPv6 address, or its IPv4 address if it has no IPv6 address.
     #[default]
     PreferV6,
 }
 
 impl IpVersion {
-    /// Returns a phrase for error messages that says which node addresses are valid with this
-    /// `totem.ip_version`, such as "an IPv4 address or a host name with one".
+    /// Returns a phrase for error messages that says which node addresses are valid.
     pub(super) fn expected(self) -> &'static str {
         match self {
             IpVersion::V4 => "an IPv4 address or a host name with one",
@@ -50,23 +47,19 @@ impl IpVersion {
     }
 }
 
-/// The environment in which a corosync.conf is validated: how host names resolve, and which files
-/// and accounts exist. The default is the local machine, as for `corosync -t`.
+/// The environment in which a corosync.conf is validated. The default is the local machine.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Machine {
     /// Addresses and host names that the user has supplied. They take precedence over the system's
     /// resolver.
     hosts: Vec<(IpAddr, String)>,
-    /// Whether the configuration is meant for other machines, whose host names and files can't be
-    /// checked here.
+    /// Whether the configuration is meant for other machines.
     other: bool,
-    /// Whether the answers of the system's resolver are cached for the rest of the process.
     remembers_lookups: bool,
 }
 
 impl Machine {
-    /// Adds host names from a text in the format of `/etc/hosts`. These names take precedence over
-    /// the system's resolver.
+    /// Adds host names from a text in the format of `/etc/hosts`.
     #[must_use]
     pub fn with_hosts(mut self, text: &str) -> Self {
         for line in text.lines() {
@@ -109,8 +102,6 @@ impl Machine {
         self
     }
 
-    /// Returns whether the configuration is meant for other machines, whose files and accounts
-    /// can't be checked here.
     pub(super) fn is_other(&self) -> bool {
         self.other
     }
@@ -130,7 +121,6 @@ impl Machine {
         self
     }
 
-    /// Returns the addresses that the system's resolver has for a host name.
     fn look_up(&self, name: &str) -> Vec<IpAddr> {
         static ANSWERS: Mutex<BTreeMap<String, Vec<IpAddr>>> = Mutex::new(BTreeMap::new());
 

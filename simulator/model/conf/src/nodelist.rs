@@ -11,7 +11,6 @@ use crate::error_messages::Problem;
 use crate::keys::{Keys, Value, node_key};
 use crate::totem::Totem;
 
-/// One node of the section `nodelist` of corosync.conf.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct NodeConfig {
     /// The node's index in the node list, counted from 0: the `N` of the cmap keys
@@ -28,7 +27,7 @@ pub struct NodeConfig {
 }
 
 impl NodeConfig {
-    /// Returns the number of each link that the node has, with the node's address on that link.
+    /// Returns the number and the address of each link that the node has.
     pub fn links(&self) -> impl Iterator<Item = (usize, IpAddr)> {
         let links = self.addresses.iter().enumerate();
         links.filter_map(|(number, address)| Some((number, (*address)?)))

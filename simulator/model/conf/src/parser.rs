@@ -47,14 +47,14 @@ const KEY_BUFFER: usize = 255;
 /// The part of a line of corosync.conf at which an error points.
 #[derive(Clone, Debug, Default)]
 struct Place {
-    /// The line's index in the file, counted from 0.
+    /// Counted from 0.
     line_index: usize,
     /// The offsets of the marked bytes in the line.
     range: Range<usize>,
 }
 
-/// The result of parsing a corosync.conf: its cmap keys, and where they stand in the file, so that
-/// later checks can point at a line.
+/// The cmap keys of a corosync.conf, and where they stand in the file, so that later checks can
+/// point at a line.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Parsed {
     pub(super) keys: Keys,
@@ -68,7 +68,6 @@ pub(super) struct Parsed {
     pub(super) settings: Vec<Setting>,
 }
 
-/// One `name: value` line of corosync.conf.
 #[derive(Clone, Debug)]
 pub(super) struct Setting {
     /// The names of the enclosing sections and of the key, without the numbers that cmap inserts:
@@ -87,7 +86,6 @@ pub(super) struct Setting {
 }
 
 impl Parsed {
-    /// Fails with all recorded errors, if there are any.
     fn require_no_errors(mut self) -> Result<Self, ConfigError> {
         let errors = std::mem::take(&mut self.errors);
         ConfigError::join(errors).map_or(Ok(self), Err)
@@ -130,18 +128,15 @@ struct OpenSection {
     place: Place,
 }
 
-/// The state of reading one corosync.conf line by line.
 struct Parser<'a> {
     machine: &'a Machine,
     parsed: Parsed,
     /// The sections around the current line, with the innermost section last.
     open: Vec<OpenSection>,
-    /// The `N` for the cmap keys `nodelist.node.N.…` of the section `node` that is being parsed, or
-    /// else of the next one. It counts from 0, and rises when such a section ends.
+    /// The `N` of `nodelist.node.N.…` for the open section `node`, or else for the next such
+    /// section.
     node_position: usize,
-    /// The settings of the open `interface` or logging subsection that are not stored in cmap yet.
-    /// Their full names depend on the section's `linknumber`, `subsys` or `name`, which may come in
-    /// a later line. They are therefore stored when the section closes.
+    /// The keys of the open `interface` or logging subsection that are held back until it closes.
     items: Vec<(String, Value)>,
     /// The values of `memberaddr` in the current interface section, with the latest value first.
     members: Vec<Value>,
@@ -149,10 +144,9 @@ struct Parser<'a> {
     has_syntax_error: bool,
 }
 
-/// Parses the text of a corosync.conf into cmap keys. Errors refer to the text by the name `file`.
-///
 /// Fails on a syntax error or after too many errors, because later checks would miss the keys of
-/// the unread lines. Errors in single values are returned in [`Parsed::errors`] instead.
+/// the unread lines. Errors in single values are returned in [`Parsed::errors`] instead. Errors
+/// refer to the text by the name `file`.
 pub(super) fn parse(machine: &Machine, file: &str, text: &[u8]) -> Result<Parsed, ConfigError> {
     let mut parser = Parser {
         machine,
@@ -171,7 +165,6 @@ pub(super) fn parse(machine: &Machine, file: &str, text: &[u8]) -> Result<Parsed
             failed_lines += 1;
         }
         if failed_lines == crate::MAX_ERRORS {
-            // Give up. Later checks must not run, because the keys of the unread lines are missing.
             return parser.parsed.require_no_errors();
         }
     }
@@ -236,7 +229,6 @@ fn split_line(text: &[u8], separator: usize) -> (Range<usize>, Range<usize>) {
 }
 
 impl Parser<'_> {
-    /// Records an error, unless it may be a mere consequence of an earlier syntax error.
     fn report(&mut self, rejection: Rejection, span: SourceSpan) {
         let is_consequence = self.has_syntax_error && rejection.problem.may_follow_syntax_error();
         self.has_syntax_error |= rejection.problem.is_syntax_error();
@@ -289,9 +281,8 @@ impl Parser<'_> {
         }
     }
 
-    /// Returns `name` prefixed with the names of the sections around the current line, such as
-    /// `totem.interface.linknumber`. Fails with `too_long` if the result does not fit into
-    /// corosync's buffer for a key's name.
+    /// Returns the path of `name` in the open section. Fails with `too_long` if the path does not
+    /// fit into corosync's buffer.
     fn full_path(&self, name: &str, too_long: Problem) -> Result<String, Rejection> {
         let outer = self.open.last().map_or("", |open| &open.path);
         if outer.len() + name.len() + 1 >= KEY_BUFFER {
@@ -303,9 +294,7 @@ impl Parser<'_> {
         })
     }
 
-    /// Adds a cmap key to the parser's result. `place` is where the key stands in corosync.conf,
-    /// and is stored so that later errors can point at that line. Fails if the key's name is
-    /// invalid.
+    /// Fails if the key's name is invalid.
     fn set(&mut self, key: &str, value: Value, place: Option<&Place>) -> Result<(), Rejection> {
         let result = self.parsed.keys.set(key, value);
         result.map_err(|_| Rejection::new(Problem::KeyName, [key.to_owned()]))?;
@@ -315,9 +304,8 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Converts a value from corosync.conf to `key_type`, and adds it to the parser's result as the
-    /// cmap key `key`. Returns an error for an invalid value. That value is still stored, as text,
-    /// so that later checks do not also report the key as missing.
+    /// An invalid value is an error, but is still stored, as text, so that later checks do not also
+    /// report the key as missing.
     fn set_typed(
         &mut self,
         key: &str,
@@ -385,9 +373,8 @@ impl Parser<'_> {
         });
     }
 
-    /// Handles a `name: value` line. The enclosing section decides the key's type and name in cmap,
-    /// and whether storing the key must wait until the section closes, because a later line such as
-    /// `linknumber` is a part of that name.
+    /// Handles a `name: value` line. The enclosing section decides the key's type and its name in
+    /// cmap, and whether the key is held back.
     fn add_key(&mut self, name: &str, text: &[u8], place: Place) -> Result<(), Rejection> {
         let path = self.full_path(name, Problem::KeyPathTooLong)?;
         self.record_setting(&path, text, place.line_index);
@@ -395,7 +382,6 @@ impl Parser<'_> {
             Some(open) => (open.section, &open.path[..]),
             None => (Section::Plain, ""),
         };
-        // Store the key under its name in cmap, or hold it back until that name is known.
         let value = || Value::text(text);
         match section {
             Section::Node => {
@@ -449,8 +435,8 @@ impl Parser<'_> {
         }
     }
 
-    /// Handles a key of the section `uidgid`, which must be `uid` or `gid`. The value is the number
-    /// or name of an account. If the file is for another machine, an unknown name is skipped.
+    /// Handles a key of the section `uidgid`. If the file is for another machine, an unknown
+    /// account is skipped.
     fn add_account(&mut self, name: &str, text: &[u8], place: &Place) -> Result<(), Rejection> {
         let (find, problem): (fn(&str) -> Option<u32>, _) = match name {
             "uid" => (accounts::user, Problem::UnknownUser),
@@ -467,8 +453,6 @@ impl Parser<'_> {
         self.set(&key, Value::U8(1), Some(place))
     }
 
-    /// Handles a `}`: closes the innermost section. For an interface or logger section, also stores
-    /// its keys, whose cmap names are known only now.
     fn close_section(&mut self) -> Result<(), Rejection> {
         let Some(open) = self.open.pop() else {
             return Err(Rejection::new(Problem::UnexpectedClosing, []));
@@ -517,8 +501,7 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Stores the settings of a section `logging_daemon`, which configures the log of one daemon,
-    /// when the section closes. They become the cmap keys `PATH.DAEMON.KEY`, or
+    /// Stores the keys of a section `logging_daemon` as `PATH.DAEMON.KEY`, or as
     /// `PATH.DAEMON.SUBSYSTEM.KEY` if there is a subsystem. For the daemon `corosync`, they go
     /// below `logging` or `logging.logger_subsys.SUBSYSTEM` instead.
     fn close_daemon(
@@ -549,9 +532,8 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Removes the key `name`, such as `subsys`, from `self.items`, which holds the keys of the
-    /// current section until it ends. Returns the key's value, or the last value if the key is
-    /// repeated.
+    /// Removes the key `name` from `items`, and returns its value. If the key is repeated, its last
+    /// value counts.
     fn take_item(&mut self, name: &str) -> Option<String> {
         let mut last = None;
         self.items.retain(|(other, value)| {
@@ -563,10 +545,8 @@ impl Parser<'_> {
         last
     }
 
-    /// Stores the settings of a logging subsection that has just closed, which have waited in
-    /// `self.items`, as the cmap keys `PREFIX.KEY`. An example of `prefix` is
-    /// `logging.logger_subsys.QUORUM`. `path` is the section's path in the file. If a key is
-    /// repeated, its first value counts.
+    /// Stores `items` below `prefix`, such as `logging.logger_subsys.QUORUM`. `path` is the
+    /// section's path in the file. If a key is repeated, its first value counts.
     fn set_items(&mut self, prefix: &str, path: &str) -> Result<(), Rejection> {
         for (name, value) in std::mem::take(&mut self.items).into_iter().rev() {
             let place = self.parsed.places.get(&format!("{path}.{name}")).cloned();

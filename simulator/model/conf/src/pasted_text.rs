@@ -7,14 +7,12 @@
 
 use crate::error::ConfigError;
 
-/// The end of the error message for a user who has supplied the output of a tool such as
-/// `pvecm status` in place of a corosync.conf. It names the file that is needed.
+/// The end of the error message for a tool's output.
 const NEEDED: &str =
     "expected the file /etc/corosync/corosync.conf, on Proxmox /etc/pve/corosync.conf";
 
-/// Headings by which the output of a cluster tool is recognized, if a user supplies it in place of
-/// a corosync.conf. A row has a heading and the tool that prints it. The earliest heading in the
-/// text decides, because pvecm prints corosync-quorumtool's output below its own.
+/// A row has a heading and the tool that prints it. The earliest heading in the text decides,
+/// because pvecm prints corosync-quorumtool's output below its own.
 const HEADINGS: [(&str, &str); 7] = [
     ("Cluster information", "pvecm status"),
     ("Quorum information", "corosync-quorumtool or pvecm status"),
@@ -31,9 +29,7 @@ const HEADINGS: [(&str, &str); 7] = [
     ("Qdevice information", "corosync-qdevice-tool"),
 ];
 
-/// Improves the explanations of the errors in a corosync.conf that was pasted from a terminal or a
-/// forum. They then say that the text contains a tool's output, a shell prompt, markup or a
-/// trailing comment. For a tool's output, only the first error is kept.
+/// Rewords the errors to name the mistake. For a tool's output, only the first error is kept.
 pub(super) fn explain(mut error: ConfigError, text: &[u8]) -> ConfigError {
     let text = String::from_utf8_lossy(text);
     let lines = Vec::from_iter(text.lines().map(str::trim));
@@ -65,7 +61,7 @@ pub(super) fn explain(mut error: ConfigError, text: &[u8]) -> ConfigError {
     error
 }
 
-/// Returns the name of the cluster tool that prints a line like this, if the line is recognized.
+/// Returns the name of the tool that prints a line like this.
 fn tool_of(line: &str) -> Option<&'static str> {
     // corosync-cmapctl prints lines such as "totem.token (u32) = 3000".
     let mut words = line.split(' ');
@@ -84,8 +80,7 @@ fn tool_of(line: &str) -> Option<&'static str> {
     heading.map(|(_, tool)| *tool)
 }
 
-/// Recognizes a line that was copied along with the file from a terminal or a forum, and returns a
-/// description such as "a shell prompt".
+/// Describes a line that was copied along with the file from a terminal or a forum.
 fn describe_stray_line(line: &str) -> Option<&'static str> {
     let lower = line.to_lowercase();
     // Prompts look like "root@n1:~# cat", "[root@n1 ~]$ cat", "n1:~ # cat" or "$ cat".

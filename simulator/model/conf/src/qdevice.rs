@@ -20,12 +20,10 @@ use crate::quorum_config::quorum_config;
 /// A quorum device whose configuration works: corosync-qdevice starts, and can reach its server.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Device {
-    /// The cluster node that also runs the server corosync-qnetd, or `None` if the server is
-    /// outside the cluster.
+    /// The node that also runs the server, or `None` if the server is outside the cluster.
     pub server: Option<NodeId>,
-    /// The cluster link over which the quorum device's server, corosync-qnetd, is reached if it
-    /// runs on a cluster node. That is the N of the node's `ringN_addr` that equals the server's
-    /// address. It is `None` if no node has that address.
+    /// The N of the server node's `ringN_addr` that equals the server's address, or `None` if no
+    /// node has the address.
     pub server_link: Option<u8>,
     /// Whether heuristics are active: commands that each node runs, and whose results influence the
     /// server's decision.
@@ -50,8 +48,7 @@ const RANGES: [(&str, i64, i64); 5] = [
     ("net.connect_timeout", 1000, 120_000),
 ];
 
-/// The on/off settings of the section `quorum.device`, for validating their values. A row has the
-/// key's name and its third permitted value, if any: `heuristics.mode` also accepts `sync`.
+/// The on/off keys of `quorum.device`, each with its third permitted value, if any.
 const SWITCHES: [(&str, Option<&str>); 3] = [
     ("heuristics.mode", Some("sync")),
     ("net.tls", Some("required")),
@@ -97,7 +94,6 @@ impl ClusterConfig {
             return Vec::new();
         };
         let mut found = Vec::new();
-        // Check the model, and that the numeric and boolean keys have valid values.
         if device.model != "net" {
             let (key, reason) = ("quorum.device.model", "its only model is net");
             found.push(Advice::new(key, reason, "set it to net").sets(key, "net"));
@@ -116,7 +112,6 @@ impl ClusterConfig {
                 change,
             ));
         }
-        // Each algorithm has its own requirements. The default is ffsplit (fifty-fifty split).
         match self.text(ALGORITHM).as_deref() {
             None | Some("ffsplit") => {
                 if device.votes != Some(1) {
@@ -139,15 +134,12 @@ impl ClusterConfig {
                 found.push(use_ffsplit(reason));
             }
         }
-        // All of these mistakes have the same consequence, which each message begins with.
         for advice in &mut found {
             advice.reason = format!("corosync-qdevice does not start: {}", advice.reason);
         }
         found
     }
 
-    /// Adds advice to `found` for each key of `quorum.device` whose value corosync-qdevice can't
-    /// parse or finds out of range.
     fn validate_device_values(&self, found: &mut Vec<Advice>) {
         let mut validate = |name: &str, expected: String, is_valid: &dyn Fn(&str) -> bool| {
             let key = format!("quorum.device.{name}");
@@ -181,8 +173,7 @@ impl ClusterConfig {
         );
     }
 
-    /// Returns a warning if the nodes' corosync-qdevice daemons start, but can never reach a common
-    /// corosync-qnetd at `quorum.device.net.host`.
+    /// Returns a warning if the devices start, but can never reach a common server.
     fn unreachable_server(&self) -> Option<Advice> {
         let host = self.text(HOST)?;
         let address = self.machine.listed_address(&host);
@@ -206,7 +197,6 @@ impl ClusterConfig {
         (forced == other).then(|| Advice::removal(key, reason, "remove it"))
     }
 
-    /// Returns where the quorum device's server runs, and whether the device has heuristics.
     /// Returns `None` if no device is configured, or if the device does not start or can't reach
     /// its server.
     #[must_use]
@@ -235,14 +225,11 @@ impl ClusterConfig {
         })
     }
 
-    /// Returns whether `quorum.device.heuristics.mode` is set to anything but off.
     fn wants_heuristics(&self) -> bool {
         self.text(MODE)
             .is_some_and(|mode| is_on(&mode) != Some(false))
     }
 
-    /// Returns the number of heuristics commands, which are the keys
-    /// `quorum.device.heuristics.exec_NAME`.
     fn command_count(&self) -> usize {
         let commands = self.keys.below("quorum.device.heuristics.exec_");
         commands
@@ -250,7 +237,6 @@ impl ClusterConfig {
             .count()
     }
 
-    /// Appends all warnings about the quorum device to `advice`.
     pub(super) fn advise_on_device(&self, advice: &mut Vec<Advice>) {
         let Some(device) = self.device_config() else {
             return;
@@ -295,7 +281,6 @@ impl ClusterConfig {
         Some(Advice::new(key, reason, format!("set it to at least {least}")).sets(key, least))
     }
 
-    /// Warns if the tie-breaker is a node id that no node has.
     fn advise_on_tie_breaker(&self) -> Option<Advice> {
         let key = "quorum.device.net.tie_breaker";
         let id: u32 = self.text(key)?.parse().ok()?;
@@ -308,8 +293,6 @@ impl ClusterConfig {
         Some(Advice::removal(key, reason, "correct or remove it"))
     }
 
-    /// Warns if the algorithm by which corosync-qnetd chooses a partition does not suit the number
-    /// of nodes or the device's votes, or is not meant for production.
     fn advise_on_algorithm(&self, device: &DeviceConfig) -> Option<Advice> {
         let nodes = self.nodes.len();
         match self.text(ALGORITHM).as_deref() {
@@ -332,8 +315,6 @@ impl ClusterConfig {
         }
     }
 
-    /// Warns if the quorum device's heuristics (health checks) have commands but no mode, or are on
-    /// with no commands or too many commands.
     fn advise_on_heuristics(&self) -> Option<Advice> {
         match (self.keys.get(MODE), self.command_count()) {
             (None, 1..) => {
@@ -350,9 +331,8 @@ impl ClusterConfig {
         }
     }
 
-    /// Returns a remark for the user if the quorum device uses the algorithm lms (last man
-    /// standing) with more than two nodes. While corosync-qnetd is down, such a cluster loses
-    /// quorum when any node fails. It is only a note and not a warning, because the administrator
+    /// While the server is down, a cluster of more than two nodes with the algorithm lms loses
+    /// quorum when any node fails. This is only a note and not a warning, because the administrator
     /// may accept that.
     pub(super) fn note_on_lms(&self) -> Option<Advice> {
         let (nodes, votes) = (self.nodes.len(), self.device_config()?.votes);
@@ -378,7 +358,6 @@ fn is_same_host(name: &str, host: &str) -> bool {
     name == host || (!is_address && (adds_domain(name, host) || adds_domain(host, name)))
 }
 
-/// Returns advice to change to the algorithm ffsplit, with the one vote that it requires.
 fn use_ffsplit(reason: impl Into<String>) -> Advice {
     let change = "set it to ffsplit, with quorum.device.votes: 1";
     Advice::new(ALGORITHM, reason, change)

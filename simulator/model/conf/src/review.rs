@@ -12,7 +12,6 @@ use crate::parser::{self, Parsed};
 use crate::pasted_text::has_trailing_comment;
 use crate::{deprecations, unused_keys, upgrade};
 
-/// The errors, advice and notes that a static check finds in a corosync.conf.
 #[derive(Clone, Debug)]
 pub struct Review {
     /// The reasons why corosync 3.1.7 does not start with the file. The list is empty for a valid
@@ -34,8 +33,7 @@ pub struct Review {
 }
 
 impl Review {
-    /// Reviews the text of a corosync.conf for `machine`. Errors refer to the text by the name
-    /// `file`.
+    /// Errors refer to the text by the name `file`.
     #[must_use]
     pub fn of(machine: &Machine, file: &str, text: &[u8]) -> Self {
         let (config, mut errors) = match ClusterConfig::parse_on(machine, file, text) {
@@ -67,9 +65,7 @@ impl Review {
         review
     }
 
-    /// Examines the corosync.conf for dangerous, deprecated and unused settings, and stores the
-    /// warnings in `self.advice` and the lesser remarks in `self.notes`. Unused keys and comments
-    /// after a value are reported even if the file is invalid.
+    /// Unused keys and comments after a value are reported even if the file is invalid.
     fn collect_advice(&mut self) {
         for unused in unused_keys::find(&self.parsed) {
             if unused.is_serious {
@@ -113,8 +109,8 @@ impl Review {
         self.advice.extend(advice);
     }
 
-    /// Adds a warning about a setting to this review of a corosync.conf. Completes the warning with
-    /// the setting's line number, and with any new risks that its suggested fix would bring.
+    /// Adds a warning, and completes it with the setting's line and with the weaknesses that its
+    /// fix would bring.
     pub fn advise(&mut self, mut advice: Advice) {
         advice.line = advice.line.or_else(|| self.parsed.line_of(&advice.key));
         // Trying a fix validates the whole configuration again, so limit how often that happens.
@@ -137,17 +133,15 @@ impl Review {
         config.explain_token()
     }
 
-    /// Adds a remark that is less urgent than a warning to this review of a corosync.conf.
-    /// Completes the remark with the line number of the setting that it is about.
+    /// Adds a note, and completes it with the setting's line.
     pub fn note(&mut self, mut note: Advice) {
         note.line = note.line.or_else(|| self.parsed.line_of(&note.key));
         self.notes.push(note);
     }
 }
 
-/// Finds the drawbacks of following `advice`. Applies its suggested edit to a copy of `config`, and
-/// returns the warnings that only the fixed configuration gets. If corosync would refuse the fixed
-/// configuration, returns that error.
+/// Returns the warnings that `config` gets only after the fix of `advice`. If corosync would refuse
+/// the fixed configuration, returns that error.
 fn new_weaknesses(config: &ClusterConfig, advice: &Advice) -> Vec<String> {
     let weaknesses = |config: &ClusterConfig| {
         let all = config.advice().into_iter().chain(config.note_on_lms());

@@ -76,7 +76,6 @@ impl SourceSpan {
     pub fn render(&self, message: &dyn fmt::Display) -> String {
         let number = self.line.to_string();
         let gutter = " ".repeat(number.len());
-        // Show only the part of a long line that surrounds the marked column.
         let skipped = (self.column - 1).saturating_sub(MAX_CONTEXT);
         let text: String = self
             .text
@@ -102,7 +101,6 @@ impl fmt::Display for SourceSpan {
     }
 }
 
-/// Returns the highest offset up to `at` that is a character boundary of `text`.
 fn floor_char_boundary(text: &str, at: usize) -> usize {
     let mut at = at.min(text.len());
     while !text.is_char_boundary(at) {

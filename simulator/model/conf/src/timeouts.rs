@@ -1,5 +1,5 @@
-//! Computes the effective timeouts and other parameters of totem, corosync's membership protocol
-//! (`totemconfig.c` of corosync 3.1.7).
+//! Computes the effective timeouts and other parameters of totem (`totemconfig.c` of corosync
+//! 3.1.7).
 //!
 //! Some defaults follow from other parameters, and the token timeout grows with the cluster. For
 //! five nodes and a file that sets nothing:
@@ -25,17 +25,11 @@ pub(super) const MIN_HOLD: u32 = 14;
 /// default, except with `ZeroAllowed`.
 #[derive(Clone, Copy, Debug)]
 enum Fallback {
-    /// The parameter defaults to this constant if it is not set, or is set to 0.
     Fixed(u32),
-    /// The parameter defaults to this constant if it is not set, but a value of 0 in the file stays
-    /// 0.
     ZeroAllowed(u32),
-    /// The default of `token_retransmit`: `token / (token_retransmits_before_loss_const + 0.2)`.
     TokenRetransmit,
-    /// The rule for the default of `totem.hold`, the time for which a node keeps the token while
-    /// there are no messages. It is 80 % of `token_retransmit`, minus a clock tick of 10 ms.
+    /// 80 % of `token_retransmit`, minus a clock tick of 10 ms.
     Hold,
-    /// The default of `consensus`: 1.2 times the token timeout.
     Consensus,
 }
 
@@ -68,15 +62,12 @@ const PARAMETERS: [(&str, Fallback); 20] = [
 /// token timeout.
 const TOKEN_COEFFICIENT: u32 = 650;
 
-/// The effective values of the timeouts and other tunable keys of the section `totem`, with
-/// defaults filled in.
+/// The effective values of the tunable keys of the section `totem`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Parameters {
     /// The value of each entry of [`PARAMETERS`], at the entry's index.
     values: [u32; PARAMETERS.len()],
-    /// The names and values of four further settings of the section `totem`: two yes/no switches,
-    /// and the level and model of compression. They are kept only to be published as the cmap keys
-    /// `runtime.config.totem.*`.
+    /// Further settings, which are kept only to be published below `runtime.config.totem`.
     others: [(&'static str, Value); 4],
 }
 
@@ -87,10 +78,8 @@ impl Default for Parameters {
 }
 
 impl Parameters {
-    /// Reads totem's parameters from cmap keys. `nodes` is the number of nodes on link 0, with
-    /// which the token timeout grows.
+    /// `nodes` is the number of nodes on link 0, with which the token timeout grows.
     pub(super) fn read(keys: &Keys, nodes: usize) -> Self {
-        // First read the parameters that are not in `PARAMETERS`. A yes/no switch becomes 1 or 0.
         let flag = |name: &str, default| {
             let value = match keys.str(&format!("totem.{name}")) {
                 Some("yes") => 1,
@@ -116,11 +105,9 @@ impl Parameters {
                 ("knet_compression_model", Value::from(model)),
             ],
         };
-        // Fill in the numbers in the table's order, because a default can depend on earlier ones.
         for (index, (name, default)) in PARAMETERS.into_iter().enumerate() {
             let set = keys.u32(&format!("totem.{name}"));
             let get = |name| f64::from(parameters.get(name));
-            // A value from the file wins, except that 0 selects the default for most parameters.
             let value = match (set, default) {
                 (Some(0), Fallback::ZeroAllowed(_)) => 0,
                 (Some(value @ 1..), _) => value,
@@ -170,8 +157,6 @@ impl Parameters {
         format!("the token timeout is {token} ms: {base} ms from {origin}, {addition}")
     }
 
-    /// Returns the parameters as the cmap keys `runtime.config.totem.*`, in which corosync
-    /// publishes them.
     pub(super) fn runtime_keys(&self) -> Vec<(String, Value)> {
         let numbers = PARAMETERS.iter().zip(self.values);
         let numbers = numbers.map(|((name, _), value)| (*name, Value::U32(value)));
@@ -193,8 +178,7 @@ fn truncate(number: f64) -> u32 {
     number as u32
 }
 
-/// The effective timeouts of totem, the protocol by which corosync's nodes pass a token around
-/// their ring and agree on the membership.
+/// The effective timeouts of totem.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Timing {
     /// How long a node waits for the token before it declares a failure: `totem.token` (3000 ms by

@@ -13,27 +13,22 @@ use quorate_scenario::{Device, DeviceAction, ExpectedVotes, Operation, Votes};
 
 use super::events::{EventKind, Observation, RecordedEvent};
 
-/// Limits how many guesses a replay makes at why nodes have vanished from a real node's ring.
-///
-/// Vanished nodes that later return together form a group, which was either killed or cut off. Each
+/// Lost nodes that later return together form a group, which was either killed or cut off. Each
 /// group doubles the guesses, so groups beyond this number are merged into the last one.
 const MAX_GROUPS: usize = 3;
 
-/// One explanation of why some nodes have left the recorded node's ring: which nodes were killed,
-/// and which were cut off.
+/// One explanation of why some nodes have left the recorded node's ring.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct NodeLoss {
     pub(super) killed: Vec<u32>,
-    /// The nodes that kept running, but that the network separated from the node of the recording.
     /// The nodes of each inner list form one partition.
     pub(super) cut: Vec<Vec<u32>>,
 }
 
-/// Returns all guesses at why `nodes` have vanished from the ring of a real node whose log is being
-/// replayed. `rest` is the remaining log, which shows whether and when they return.
+/// Returns all guesses at why `nodes` have left the ring. `rest` is the remaining recording.
 ///
-/// Nodes that never return were killed. Nodes that return together form a group, which was either
-/// killed or cut off as a whole. The result contains each combination of these choices.
+/// Nodes that never return were killed. The result contains each combination of killing and cutting
+/// off the groups that do return.
 pub(super) fn node_losses(nodes: &BTreeSet<u32>, rest: &[RecordedEvent]) -> Vec<NodeLoss> {
     let mut returns: BTreeMap<Option<usize>, Vec<u32>> = BTreeMap::new();
     for &node in nodes {
@@ -68,9 +63,8 @@ pub(super) fn node_losses(nodes: &BTreeSet<u32>, rest: &[RecordedEvent]) -> Vec<
     (0..1 << groups.len()).map(loss).collect()
 }
 
-/// Returns the `SetVotes` operations that change the nodes' simulated votes (`before`) to those
-/// that a real node has logged (`observation`). There is one for each node whose votes differ, and
-/// all are requested on the node `here`.
+/// Returns a `SetVotes`, requested on the node `here`, for each node whose observed votes differ
+/// from those in `before`.
 pub(super) fn set_votes(here: NodeId, before: &View, observation: &Observation) -> Vec<Operation> {
     let changed = observation.nodes().iter().filter(|node| {
         let old = before.nodes.iter().find(|old| old.id == node.id);
@@ -86,9 +80,9 @@ pub(super) fn set_votes(here: NodeId, before: &View, observation: &Observation) 
     set.collect()
 }
 
-/// Returns the alternative lists of operations, requested on the node `here`, that can have changed
-/// votequorum's state from `before` to the recorded `observation`: none, setting the nodes' votes,
-/// setting the expected votes, or both. The simplest comes first.
+/// Returns the alternative lists of operations, requested on the node `here`, that can lead from
+/// `before` to the observed view: none, setting the nodes' votes, setting the expected votes, or
+/// both. The simplest comes first.
 pub(super) fn votes(here: NodeId, before: &View, observation: &Observation) -> Vec<Vec<Operation>> {
     let Some((_, now)) = &observation.view else {
         return vec![Vec::new()];
@@ -110,9 +104,8 @@ pub(super) fn votes(here: NodeId, before: &View, observation: &Observation) -> V
     options
 }
 
-/// Returns the operations that start, stop or unregister the members' simulated quorum devices or
-/// change their votes, so that the devices go from the state `before` to the state in a recorded
-/// `observation`.
+/// Returns the operations that take the members' quorum devices from their state in `before` to the
+/// observed state.
 pub(super) fn devices(before: &View, observation: &Observation) -> Vec<Operation> {
     let Some((_, now)) = &observation.view else {
         return Vec::new();

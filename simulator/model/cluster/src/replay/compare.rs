@@ -8,10 +8,8 @@ use super::Deviation;
 use super::events::{Observation, RecordedEvent};
 use crate::log_text::{ParsedNotification as Parsed, parse_notification};
 
-/// Compares what a real node has reported of one cluster change (`observation`) with what its
-/// simulated counterpart reports. Returns the differences in the order of the recording's lines.
-/// The last argument describes the simulated node: the virtual time, its notifications, and its
-/// votequorum's state unless it is down.
+/// Returns the deviations from `observation` in the order of the recording's lines. The last
+/// argument describes the simulated node, whose `view` is `None` if it is down.
 pub(super) fn deviations(
     event: &RecordedEvent,
     observation: &Observation,
@@ -19,7 +17,6 @@ pub(super) fn deviations(
 ) -> Vec<Deviation> {
     let mut deviations = Vec::new();
     let mut deviates = |line, text| deviations.push(Deviation { line, at, text });
-    // Compare the notifications by position. One that only one list has counts as different.
     let recorded = |n: usize| observation.notifications.get(n);
     let simulated = |n: usize| notifications.get(n);
     let same = |n| match (recorded(n), simulated(n)) {
@@ -42,7 +39,6 @@ pub(super) fn deviations(
             format!("notification: recorded {was}, simulated {is}"),
         );
     }
-    // Compare votequorum's state after the change, if the recording has it.
     if let Some((line, recorded)) = &observation.view {
         match view {
             None => deviates(*line, "in the simulation the node is down".to_owned()),
@@ -68,7 +64,6 @@ fn is_same(one: &str, other: &str) -> bool {
     }
 }
 
-/// Describes each value in which two states of votequorum differ.
 fn differences(recorded: &View, simulated: &View) -> Vec<String> {
     let mut differences = Vec::new();
     let mut differ = |name: &str, was: String, is: String| {
@@ -87,8 +82,7 @@ fn differences(recorded: &View, simulated: &View) -> Vec<String> {
     differences
 }
 
-/// Lists the values of a votequorum state (`view`) that a replay compares with the recording, such
-/// as members, votes and quorum, each as a name and a text. The votes and states of the individual
+/// Lists the compared values of a view, with their names. The votes and states of the individual
 /// nodes are compared separately.
 fn fields(view: &View) -> [(&'static str, String); 8] {
     let known = Vec::from_iter(view.nodes.iter().map(|node| node.id));

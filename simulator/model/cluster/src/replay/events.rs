@@ -1,12 +1,11 @@
 //! Groups the lines of a recording into the events that a replay has to explain.
 //!
 //! One change of the cluster leaves several lines: for example a node list, a quorum notification,
-//! and the state that the recorder then queries from votequorum, which is called a *view*. The
-//! parser collects such lines into one [`Observation`]. Lines that show an operation directly, such
-//! as a changed cmap key, become that operation.
+//! and the view that the recorder then queries from votequorum. The parser collects such lines into
+//! one [`Observation`]. Lines that show an operation directly, such as a changed cmap key, become
+//! that operation.
 //!
-//! The *recorder* is `quorate record`, a client on the recorded node. These lines of its recording,
-//! shown without their JSON, give one observation and one operation:
+//! These lines of a recording, shown without their JSON, give one observation and one operation:
 //!
 //! ```text
 //! notification  nodelist 1.10: 1 2             begins an observation: the ring has changed
@@ -25,8 +24,7 @@ use quorate_scenario::{Key, Operation, Reload};
 
 use crate::log_text::{ParsedNotification as Parsed, parse_notification, ring_number};
 
-/// One thing that has happened on the node of a recording and that a replay must reproduce, such as
-/// a new ring or a reload. It carries the number and the time of its first line in the recording.
+/// An event that a replay must reproduce, with the number and the time of its first line.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct RecordedEvent {
     pub(super) line: usize,
@@ -34,52 +32,41 @@ pub(super) struct RecordedEvent {
     pub(super) event: EventKind,
 }
 
-/// The content of one [`RecordedEvent`], an event in a log that `quorate record` has written on a
-/// real node. It is either an observed change, whose cause the replay must guess, or an operation
-/// that the replay can simply repeat.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum EventKind {
-    /// `quorate record` has connected to the node's corosync, at the start of the recording or
-    /// after a restart of corosync, and has found this state.
+    /// The recorder has connected, at the start of the recording or after a restart of corosync,
+    /// and has found this state.
     Up(Observation),
     /// The node's membership, quorum or votes have changed, for a cause that must be guessed.
     Observation(Observation),
-    /// An event in a real node's log that the replay can repeat with this operation, without
-    /// guessing a cause. corosync has stopped, has ceased or resumed replying, has changed a cmap
-    /// key, or has reloaded its configuration.
+    /// An operation that the replay can repeat without guessing a cause: corosync has stopped, has
+    /// ceased or resumed replying, has changed a cmap key, or has reloaded its configuration.
     Operation(Operation),
 }
 
-/// One change of the cluster as `quorate record` has seen it on a real node: votequorum's
-/// notifications, the ring's members, and the votes afterwards. A replay looks for operations that
-/// make a simulated node report the same.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Observation {
     /// The texts of votequorum's notifications, each with its line in the recording.
     pub(super) notifications: Vec<(usize, String)>,
-    /// The ids of the ring's members after the change, from votequorum's latest membership
-    /// notification or from the latest query of its state.
+    /// The ring's members after the change, from the latest node list or view.
     pub(super) members: Vec<u32>,
-    /// The sequence number of the ring that has formed in this change, or `None` if votequorum
-    /// reported no new membership, as when only votes have changed.
+    /// `None` if no new ring has formed, as when only votes have changed.
     pub(super) ring_seq: Option<u64>,
     /// The nodes that have restarted so quickly that they are members both before and after the
     /// change. They are recognized because libquorum lists them as both left and joined.
     pub(super) restarted: Vec<u32>,
-    /// The state that votequorum has reported after the change, with its line in the recording.
-    /// `None` if the recorder did not query the state before the next change.
+    /// The view after the change, with its line in the recording. `None` if the recorder did not
+    /// query a view before the next change.
     pub(super) view: Option<(usize, View)>,
 }
 
 impl Observation {
-    /// Returns the nodes, with their votes and states, that the real node's votequorum listed after
-    /// this change of the cluster. The slice is empty if the log has no state for this change.
+    /// Returns the nodes of the view, or none if the observation has no view.
     pub(super) fn nodes(&self) -> &[NodeView] {
         self.view.as_ref().map_or(&[], |(_, view)| &view.nodes)
     }
 
-    /// Returns the nodes that were stopping cleanly during this change of the real cluster. These
-    /// are the nodes that its logged quorum notifications show in the state LEAVING.
+    /// Returns the nodes that the quorum notifications show in the state LEAVING.
     pub(super) fn leaving(&self) -> Vec<u32> {
         let notifications = self
             .notifications
@@ -96,7 +83,6 @@ impl Observation {
     }
 }
 
-/// Parses the `lines` of a recording of `node` into events. `file` names the recording in errors.
 pub(super) fn recorded_events(
     file: &str,
     lines: &[LogLine],
@@ -114,38 +100,30 @@ pub(super) fn recorded_events(
     Ok(parser.recorded_events)
 }
 
-/// Turns the lines of a log from `quorate record` into the events that a replay must reproduce. It
-/// holds the finished events, and what has been read so far of the present change of the cluster,
-/// which can span several lines.
 #[derive(Debug, Default)]
 struct Parser<'a> {
     file: &'a str,
     node: NodeId,
     recorded_events: Vec<RecordedEvent>,
-    /// The line number and time at which the current cluster change begins in the log. One change,
-    /// such as a new ring, spans several lines. `None` between two changes.
+    /// The line and the time at which the current observation begins, or `None` between two
+    /// observations.
     began: Option<(usize, Duration)>,
     notifications: Vec<(usize, String)>,
     members: Vec<u32>,
     ring_seq: Option<u64>,
     restarted: Vec<u32>,
-    /// Whether the lines so far end in the middle of a membership change: votequorum has reported
-    /// the new ring's members, but not yet whether they are quorate.
+    /// Whether votequorum has reported a new ring's members, but not yet whether they are quorate.
     is_ring_open: bool,
-    /// The sequence number of the last ring for which the log has a membership notification, or
-    /// `None` if there has been none since `quorate record` last connected.
-    ///
-    /// It reveals a logged votequorum state that was queried in the middle of a membership change.
-    /// Such a state has a higher ring number, and is ignored.
+    /// The sequence number in the last node list, or `None` if there has been no node list since
+    /// the recorder last connected.
     announced: Option<u64>,
-    /// Whether `quorate record` has just connected to corosync, so that the next state in the log
-    /// becomes an `EventKind::Up` instead of an ordinary change.
+    /// Whether the recorder has just connected, so that the next observation becomes an
+    /// `EventKind::Up`.
     new_connection: bool,
-    /// The cmap keys of the real node whose log is being parsed, with all changes up to the current
-    /// line applied.
+    /// The recorded node's cmap keys as of the current line.
     keys: BTreeMap<String, String>,
-    /// Whether the log lines being parsed lie within a reload of corosync.conf. Changes of cmap
-    /// keys are then collected, and become a single reload operation at the end.
+    /// During a reload, changes of cmap keys are collected, and become a single operation at its
+    /// end.
     reloading: bool,
 }
 
@@ -190,8 +168,7 @@ impl Parser<'_> {
                 self.restarted
                     .extend(left_and_joined(notification).unwrap_or_default());
             }
-            // A queried state of votequorum completes the change that is being read, or is a change
-            // of its own. A state from the middle of a membership change is ignored.
+            // A view completes the current observation, or is an observation of its own.
             LogEvent::View(view) if !self.is_synchronizing(view) => {
                 self.began.get_or_insert((number, at));
                 self.members.clone_from(&view.members);
@@ -202,10 +179,10 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Returns whether `view`, a state of votequorum in the recording, was queried in the middle of
-    /// a membership change. Such a state must be ignored, because it has the new ring's members
-    /// with the old ring's votes. votequorum knows the members as soon as the ring forms, but
-    /// notifies its clients only after the other services have synchronized.
+    /// Returns whether `view` was queried in the middle of a membership change. Such a view must be
+    /// ignored, because it has the new ring's members with the old ring's votes. votequorum knows
+    /// the members as soon as the ring forms, but notifies its clients only after the other
+    /// services have synchronized.
     fn is_synchronizing(&self, view: &View) -> bool {
         self.is_ring_open || (self.announced.is_some() && ring_number(&view.ring) > self.announced)
     }
@@ -215,9 +192,7 @@ impl Parser<'_> {
         self.recorded_events.push(RecordedEvent { line, at, event });
     }
 
-    /// Appends a reload of corosync.conf to the events that the replay must reproduce. The new
-    /// configuration is built from the recorded node's cmap keys as of this `line`. Fails if they
-    /// are no valid configuration.
+    /// Appends a reload with the configuration that the current cmap keys describe.
     fn reload(&mut self, line: usize, at: Duration) -> Result<(), LogError> {
         let config = Box::new(parse_config(self.file, line, &self.keys)?);
         let (file, loaded) = (self.file.to_owned(), Some((self.node, config)));
@@ -225,11 +200,8 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Parses a line of a real node's log that holds a notification of votequorum. `number` is the
-    /// line's number. Fails if `text` is no known notification.
-    ///
-    /// Consecutive notifications are collected into one event, such as a new ring with its quorum.
-    /// If this one belongs to a further event, the collected event is finished first.
+    /// Adds a notification of votequorum to the current observation. If the notification belongs to
+    /// a further change, that observation is finished first.
     fn notification(&mut self, number: usize, at: Duration, text: &str) -> Result<(), LogError> {
         match parse_notification(text) {
             None => {
@@ -259,9 +231,7 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Finishes the cluster change whose lines are being read, if there is one, and appends it to
-    /// the events that the replay must reproduce. `view` is the state that votequorum reported
-    /// after the change, with its line number.
+    /// Finishes the current observation, if there is one.
     fn flush(&mut self, view: Option<(usize, View)>) {
         let Some((line, at)) = self.began.take() else {
             return;
@@ -281,9 +251,7 @@ impl Parser<'_> {
         self.recorded_events.push(RecordedEvent { line, at, event });
     }
 
-    /// Handles a line of the recording in which a cmap key changes. `value` is `None` if the key
-    /// was removed. Normally this appends an event that sets the key. The changes during a reload
-    /// of corosync.conf are collected instead, and become one event at the reload's end.
+    /// Handles a change of a cmap key. `value` is `None` if the key was removed.
     fn key(
         &mut self,
         line: usize,
@@ -327,8 +295,6 @@ fn left_and_joined(notification: &str) -> Option<Vec<u32>> {
     both.map(|node| node.parse().ok()).collect()
 }
 
-/// Builds a configuration from recorded cmap keys. An error names this `line` of the recording
-/// `file`.
 pub(super) fn parse_config(
     file: &str,
     line: usize,

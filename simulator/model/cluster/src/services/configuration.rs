@@ -14,7 +14,6 @@ use quorate_engine::{NodeId, QuorumConfig};
 #[derive(Clone, Debug)]
 pub(crate) struct ConfigFile {
     pub(crate) config: Arc<ClusterConfig>,
-    /// The ids in the file's node list.
     pub(crate) ids: Arc<BTreeSet<NodeId>>,
     pub(crate) keys: Arc<Keys>,
     pub(crate) quorum: QuorumConfig,
@@ -41,8 +40,8 @@ pub(crate) struct RunningConfig {
     pub(crate) keys: Arc<Keys>,
     /// The nodes to which this node has configured links.
     pub(crate) known: Arc<BTreeSet<NodeId>>,
-    /// This node's section `node` of corosync.conf, with its addresses. If a reload removes the
-    /// node from the node list, the previous section is kept.
+    /// This node's entry in the node list. If a reload removes the entry, the previous entry is
+    /// kept.
     own: NodeConfig,
 }
 
@@ -56,8 +55,7 @@ impl RunningConfig {
         new
     }
 
-    /// Replaces a node's running configuration with all of the corosync.conf `file`, as corosync
-    /// does when it starts.
+    /// Adopts all of `file`, as corosync does when it starts.
     pub(super) fn read(&mut self, file: &ConfigFile) {
         self.config = Arc::clone(&file.config);
         self.keys = Arc::clone(&file.keys);
@@ -67,8 +65,7 @@ impl RunningConfig {
         }
     }
 
-    /// Updates a node's running configuration from the corosync.conf `file`, as corosync does at a
-    /// reload. `keys` are the node's cmap keys after the reload.
+    /// `keys` are the node's cmap keys after the reload.
     pub(super) fn reload(&mut self, file: &ConfigFile, keys: Keys) {
         let (before, known) = (Arc::clone(&self.config), Arc::clone(&self.known));
         self.read(file);
@@ -103,7 +100,6 @@ impl RunningConfig {
         self.own.links().fold(0, |bits, (link, _)| bits | 1 << link)
     }
 
-    /// Returns the part of the configuration that the node's votequorum reads.
     pub(super) fn quorum(&self) -> QuorumConfig {
         let mut config = quorum_config(&self.keys);
         let mut positions = self.config.nodes().iter().map(|entry| entry.position);

@@ -15,12 +15,11 @@ pub(crate) enum TotemMessage {
     /// A multicast, join or leave of a cpg client, with its number among the sending node's cpg
     /// messages.
     Cpg(CpgMessage, u64),
-    /// A cpg leave for a process whose connection has closed, which can overtake its node's queued
-    /// cpg messages. It may thus arrive before that process's join, and leave a dead process in the
-    /// group.
+    /// The cpg leave of a process whose connection has closed, which can overtake its node's queued
+    /// cpg messages and so cause a dead member.
     ///
-    /// It is sent only with `Compat::dead_members`, to reproduce that bug of corosync. Unlike
-    /// `Cpg`, it does not wait for a new ring to synchronize, and so has no serial number.
+    /// It is sent only with `Compat::dead_members`. Unlike `Cpg`, it does not wait for a new ring
+    /// to synchronize, and so has no serial number.
     CpgOvertakingLeave(CpgMessage),
     /// One entry of the list of cpg processes that a node sends while a new ring synchronizes.
     CpgSync(CpgMessage),
@@ -31,8 +30,8 @@ pub(crate) enum TotemMessage {
     Barrier,
     /// `corosync-cfgtool -R`: every node of the ring reloads corosync.conf, or refuses it.
     Reload {
-        /// The id of this request to reload corosync.conf. `OutputKind::Reloaded` repeats it, so
-        /// that the client that has asked for the reload can get its reply.
+        /// `OutputKind::Reloaded` repeats this number, so that the requesting client can get its
+        /// reply.
         number: u64,
         refusal: Option<Refusal>,
     },

@@ -7,15 +7,13 @@ use quorate_proto::votequorum::{Event, Node};
 use super::ring_id;
 use crate::log_text;
 
-/// Returns the text by which the log shows a notification of votequorum.
 pub(crate) fn notification_text(context: u64, notification: &Notification) -> String {
     with_event(context, notification, |event| {
         log_text::notification(&event)
     })
 }
 
-/// Converts a notification of votequorum's engine into the event of the client protocol, and
-/// returns what `call` makes of that event.
+/// Converts a notification into an event, and returns what `call` makes of that event.
 ///
 /// The event borrows temporary lists, so it cannot be returned. `context` is the value that the
 /// client has passed to `votequorum_trackstart`.

@@ -12,15 +12,11 @@ use quorate_engine::{ClientId, NodeId, Notification, Reply, RingId};
 /// [`Cluster::take_outputs`](crate::Cluster::take_outputs).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Output {
-    /// The virtual time at which the node produced the output.
     pub at: Duration,
     pub node: NodeId,
     pub kind: OutputKind,
 }
 
-/// What a simulated node reports in an [`Output`]: a reply or an event for a client, or a change of
-/// its ring, quorum, cmap keys or process.
-///
 /// `Reply`, `Notify` and `Event` are addressed to one client. The other variants describe the node
 /// itself. Only a [subscribed](crate::Cluster::subscribe) node reports those variants and `Event`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -43,7 +39,6 @@ pub enum OutputKind {
     /// The node has entered a new ring. This is reported before the members exchange their
     /// services' state, so the ring may break again before cpg or votequorum tells its clients.
     RingInstalled {
-        /// The ring's members.
         members: Vec<NodeId>,
         /// The members that come from the same ring as this node: corosync's transitional ring.
         stayed: Vec<u32>,
@@ -53,7 +48,6 @@ pub enum OutputKind {
     /// ring is quorate.
     NodeList {
         ring: RingId,
-        /// The ring's members.
         members: Vec<NodeId>,
         /// The members that come from the same ring as this node: corosync's transitional ring.
         stayed: Vec<u32>,
@@ -62,26 +56,22 @@ pub enum OutputKind {
     /// on to its clients.
     Quorum {
         ring: RingId,
-        /// The ring's members.
         members: Vec<NodeId>,
-        /// Whether the node is quorate in this ring.
         quorate: bool,
     },
     /// A cmap key of the configuration, or a key that the node maintains under `runtime`, was set
     /// or removed.
     Key {
         key: String,
-        /// The key's new value, or `None` if the key was removed.
+        /// `None` if the key was removed.
         value: Option<Value>,
     },
     /// The node has handled a request to reload its configuration.
     Reloaded {
-        /// The id of the request to reload corosync.conf that the node has handled, as
-        /// [`reload`](crate::Cluster::reload) returned it.
+        /// The number that [`reload`](crate::Cluster::reload) has returned for the request.
         number: u64,
         /// The node's cmap keys after the reload, or `None` if the node can't read the file.
         keys: Option<Arc<Keys>>,
-        /// Whether the reload has succeeded, so that the node now runs with the new corosync.conf.
         accepted: bool,
     },
     /// The timer has expired for which [`start_timer`](crate::Cluster::start_timer) returned this

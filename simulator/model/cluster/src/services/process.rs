@@ -8,24 +8,19 @@ use quorate_engine::{ClientId, Engine, Input, Timer};
 use super::cpg::CpgService;
 use super::output::OutputKind;
 
-/// The state of one node's simulated corosync that is lost when it stops: its services, clients and
-/// timers. A node that is down has the default value.
+/// A node that is down has the default value.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CorosyncProcess {
-    /// The node's votequorum, or `None` while the node is down.
     pub(super) engine: Option<Engine>,
-    /// The node's cpg service, or `None` while the node is down.
     pub(super) cpg: Option<CpgService>,
     /// Whether this corosync has moved on from the first ring that it formed after its start. It
     /// compares its `totem.config_version` with the other members' only then.
     pub(super) has_had_ring: bool,
-    /// A notification of a new ring's members that has yet to be sent to libquorum's clients, or
-    /// `None`. It is prepared when the ring forms. As in real corosync, it is sent only once the
-    /// members have exchanged their cpg state.
+    /// A new ring's node list for libquorum's clients. It is prepared when the ring forms, but as
+    /// in corosync it is sent only once cpg has synchronized.
     pub(super) node_list: Option<OutputKind>,
-    /// Whether this node has yet to multicast the `Barrier` message which says that it has sent all
-    /// its votequorum state to a new ring. It is set when the members begin to exchange that state.
-    /// The message is late if votequorum first waits for its quorum device.
+    /// Whether votequorum's phase has begun, and this node has yet to multicast its barrier. The
+    /// barrier is late if votequorum first waits for its quorum device.
     pub(super) owes_barrier: bool,
     /// The `totem.config_version` that this node has last multicast.
     pub(super) sent_config_version: u64,
@@ -44,15 +39,12 @@ pub(super) struct CorosyncProcess {
     pub(super) timers: [Option<u64>; 2],
     /// The numbers of the running timers of services other than votequorum.
     pub(super) service_timers: BTreeSet<u64>,
-    /// The inputs and expired timers that pile up while the process is paused (SIGSTOP), or `None`
-    /// if it is not paused.
+    /// `Some` while the process is paused (SIGSTOP).
     pub(super) paused: Option<Deferred>,
     /// The end time and the length of each pause of this process that exceeded 80% of the token
     /// timeout. corosync reports these pauses as `stats.schedmiss`.
     pub(super) scheduling_misses: Vec<(Duration, Duration)>,
-    /// `Some` while this corosync is shutting down cleanly. The value is the id of the scheduled
-    /// `Event::Stop` at which it will exit. An event with another id was meant for an earlier
-    /// process on this node, and is ignored.
+    /// During a clean stop, the number of the `Event::Stop` at which this corosync will exit.
     pub(super) stopping: Option<u64>,
 }
 
@@ -60,13 +52,11 @@ pub(super) struct CorosyncProcess {
 /// when it is resumed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Deferred {
-    /// The virtual time at which the node's corosync was paused (SIGSTOP).
     pub(super) since: Duration,
     pub(super) inputs: Vec<Input>,
     pub(super) service_timers: Vec<u64>,
 }
 
-/// Returns the index of one of votequorum's timers in [`CorosyncProcess::timers`].
 pub(super) fn timer_slot(timer: Timer) -> usize {
     match timer {
         Timer::LastManStanding => 0,
@@ -88,8 +78,7 @@ impl CorosyncProcess {
             || (self.paused.is_none() && !self.service_timers.is_empty())
     }
 
-    /// Returns whether votequorum's `timer` is going to expire by itself: it is running, and the
-    /// process is not paused.
+    /// Returns whether `timer` is going to expire by itself.
     pub(super) fn awaits(&self, timer: Timer) -> bool {
         self.paused.is_none() && self.timers[timer_slot(timer)].is_some()
     }

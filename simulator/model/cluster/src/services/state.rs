@@ -35,15 +35,12 @@ pub(crate) struct Services {
     pub(crate) outbox: Outbox,
 }
 
-/// All that the simulation keeps of one node apart from networking and membership: its corosync
-/// process, its configuration, what it has stored on disk, and its counts of events. Apart from
-/// `process` and `config`, it survives a restart of corosync.
+/// All that the simulation keeps of one node apart from networking and membership. Only `process`
+/// and `config` are reset when corosync ends.
 #[derive(Clone, Debug)]
 pub(super) struct NodeServices {
     pub(super) config: RunningConfig,
     pub(super) process: CorosyncProcess,
-    /// Whether `Cluster::subscribe` has been called for the node, so that its new rings, quorum
-    /// changes and similar events appear in `Cluster::take_outputs`.
     pub(super) is_subscribed: bool,
     /// The lower limit for expected votes that `expected_votes_tracking` has stored on the node's
     /// disk. votequorum calls this limit the barrier.
@@ -61,7 +58,6 @@ pub struct Progress {
     /// The number of multicasts, joins and leaves that cpg has delivered on this node, from the
     /// clients of any node.
     pub deliveries: u64,
-    /// The number of rings that the node has entered.
     pub membership_changes: u64,
     /// The number of synchronization phases that the node has completed. Each ring has three
     /// phases: the lists of services, cpg, and votequorum. The last two phases send the new
@@ -69,14 +65,12 @@ pub struct Progress {
     pub sync_phases: u64,
     /// The number of file syncs that the node's programs have begun.
     pub fsyncs: u64,
-    /// How often Quorate's thread scheduler has deliberately held back a thread of this node's
-    /// programs. Such a stall lasts long enough that other threads can react to a scenario's step
-    /// meanwhile.
+    /// The number of long stalls (`LONG_STALL` in `quorate-schedule`) that have begun in the node's
+    /// programs. Shorter stalls are not counted.
     pub stalls: u64,
 }
 
 impl Progress {
-    /// Returns how often `event` has happened on the node.
     #[must_use]
     pub fn count(self, event: ClusterEvent) -> u64 {
         match event {
@@ -98,15 +92,14 @@ pub(crate) struct Outbox {
     pub(crate) to_clients: Vec<Output>,
     /// The replies and notifications for the simulated quorum device of each node.
     pub(crate) to_devices: Vec<(Node, OutputKind)>,
-    /// The nodes whose corosync must now exit, each with whether it is killed or stops cleanly. The
-    /// cause is a message from the ring: a kill or shutdown by `corosync-cfgtool`, or another
-    /// member's higher `totem.config_version`.
+    /// The nodes whose corosync must now exit, because of a kill or shutdown by `corosync-cfgtool`,
+    /// or another member's higher `totem.config_version`.
     pub(crate) exits: Vec<(Node, Exit)>,
     /// The nodes that have just reloaded corosync.conf, and whose simulated quorum devices have yet
     /// to be told.
     pub(crate) reconfigured: Vec<Node>,
-    /// The node that has requested a reload of corosync.conf which was just accepted, or `None`.
-    /// The cluster takes this value as its signal to apply the new node list to the network.
+    /// The node that has requested a reload which was just accepted. This value tells the cluster
+    /// to apply the new node list to the network.
     pub(crate) reloaded_by: Option<Node>,
     /// Whether some node has decided on quorum, so that the invariants must be checked.
     pub(crate) has_quorum_changed: bool,
@@ -117,7 +110,6 @@ pub(crate) struct Outbox {
     pub(crate) violation: Option<synchrony::Error>,
 }
 
-/// How a corosync process ends: at once, or by a clean stop that it announces to its ring.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Exit {
     Killed,
@@ -137,9 +129,7 @@ impl Services {
         }
     }
 
-    /// Adds the state for a new node, whose corosync is down. The node reports its changes through
-    /// `Cluster::take_outputs` if the cluster's first node does, which `Cluster::subscribe` turns
-    /// on.
+    /// Adds a node whose corosync is down. The node is subscribed if the cluster's first node is.
     pub(crate) fn add(&mut self, id: NodeId) {
         let state = NodeServices {
             config: RunningConfig::new(id, &self.file),
@@ -191,9 +181,7 @@ impl Services {
         &self.nodes[node].process.scheduling_misses
     }
 
-    /// Increments a node's count of file syncs that its programs have begun (`Fsync`), or of
-    /// deliberate delays of their threads by Quorate's scheduler (`Stall`). Panics for any other
-    /// kind of event.
+    /// Counts an `Fsync` or a `Stall`. Panics for any other event.
     pub(crate) fn count_program_event(&mut self, node: Node, event: ClusterEvent) {
         let progress = &mut self.nodes[node].progress;
         match event {
@@ -207,21 +195,17 @@ impl Services {
         self.nodes[node].progress
     }
 
-    /// Returns the node that a client is connected to, or `None` if the connection is closed.
+    /// Returns `None` if the connection is closed.
     pub(crate) fn node_of(&self, client: ClientId) -> Option<Node> {
         self.clients.get(&client).copied()
     }
 
-    /// Returns whether some node is going to change by itself when a timer expires. That is so if
-    /// it is stopping, if its quorum device has disconnected and has yet to time out, or if it
-    /// waits for its cfg clients to agree to a shutdown.
     pub(crate) fn awaits_timeout(&self) -> bool {
         self.nodes
             .values()
             .any(|node| node.process.awaits_timeout())
     }
 
-    /// Returns whether a `last_man_standing_window` is running on any node that is not paused.
     pub(crate) fn awaits_last_man_standing(&self) -> bool {
         self.nodes
             .values()

@@ -1,5 +1,5 @@
 //! Derives a cluster's links and timeouts from the sections `totem` and `nodelist`, and validates
-//! them as `totemconfig.c` of corosync 3.1.7 does. Totem is corosync's membership protocol.
+//! them as `totemconfig.c` of corosync 3.1.7 does.
 //!
 //! corosync mixes reading with checking, and stops at the first error. To report the same first
 //! error, this module divides the work into steps that run in corosync's order. There is one list
@@ -39,7 +39,6 @@ pub enum Transport {
 
 /// The most links that a cluster can have. Links are numbered from 0.
 const MAX_LINKS: usize = 8;
-/// The default of `totem.interface.knet_pong_count`.
 const DEFAULT_PONG_COUNT: u32 = 2;
 
 /// One network between the nodes, as `totem.interface` and the nodes' `ringN_addr` describe it.
@@ -69,14 +68,12 @@ struct Link {
 /// A node's address on one link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Member {
-    /// The id of the node that has this address. It is 0 if the address comes from the old section
-    /// `totem.interface.member`, which has no ids.
+    /// The node's id, or 0 if the address comes from the old section `totem.interface.member`,
+    /// which has no ids.
     id: u32,
     address: IpAddr,
 }
 
-/// The transport, links and timeouts of a cluster, as corosync derives them from the sections
-/// `totem` and `nodelist`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Totem {
     pub(super) transport: Transport,
@@ -92,24 +89,20 @@ pub(super) struct Totem {
     /// runs on the first node, so this is true if that node has a name or a resolvable address.
     has_local_node: bool,
     pub(super) parameters: Parameters,
-    /// The token timeout, in milliseconds, from which knet's default ping interval and ping timeout
-    /// are derived. It normally equals the effective token timeout. After a reload it can be the
-    /// previous one, because corosync computes the ping timers before it reads the new timeout.
+    /// The token timeout, in milliseconds, from which knet's default ping timers are derived. After
+    /// a reload it can be the previous token timeout, because corosync computes the ping timers
+    /// before it reads the new timeout.
     pub(super) token_of_pings: u32,
     /// The addresses that were invented for host names that only the cluster's machines can
     /// resolve.
     pub(super) made_up: Vec<IpAddr>,
-    /// The errors found so far in the configuration. A check that can continue after an error adds
-    /// the error here, and does not return it.
+    /// A check that can continue after an error adds the error here, and does not return it.
     rejections: Vec<Rejection>,
 }
 
-/// One stage of reading or validating corosync's `totem` configuration, such as `read_transport` or
-/// `check_crypto`. It may add the cmap keys that corosync generates.
+/// A step may add the cmap keys that corosync generates.
 type Step = fn(&mut Totem, &mut Keys, &Machine) -> Result<(), Rejection>;
 
-/// The functions that read and validate the configuration when corosync starts. They run in
-/// corosync's order, so that the first error is the one that corosync reports.
 const STARTUP_STEPS: [Step; 16] = [
     Totem::read_transport,
     Totem::check_crypto,
@@ -129,8 +122,6 @@ const STARTUP_STEPS: [Step; 16] = [
     Totem::check_knet_features,
 ];
 
-/// The functions that read and validate a new configuration at a reload, in corosync's order. A
-/// reload checks less than a start.
 const RELOAD_STEPS: [Step; 8] = [
     Totem::read_transport,
     Totem::reread_interfaces,
@@ -142,9 +133,7 @@ const RELOAD_STEPS: [Step; 8] = [
     Totem::check_links,
 ];
 
-/// The functions that `Totem::running` calls, in order, to read the transport, links and timeouts
-/// from the cmap keys of a live corosync. The list has no separate checks, because that corosync
-/// has already accepted the keys.
+/// The steps for the keys of a live corosync, which has already accepted them.
 const RUNNING_STEPS: [Step; 4] = [
     Totem::read_transport,
     Totem::reread_interfaces,
@@ -152,8 +141,6 @@ const RUNNING_STEPS: [Step; 4] = [
     Totem::read_parameters,
 ];
 
-/// Builds an error that points at the cmap key `key`. `values` fill the placeholders of the error's
-/// messages.
 fn rejection<const N: usize>(problem: Problem, key: &str, values: [&dyn ToString; N]) -> Rejection {
     Rejection::new(problem, values.map(ToString::to_string)).at(key)
 }
@@ -187,16 +174,11 @@ impl Totem {
         Self::run_steps(&RELOAD_STEPS, keys, machine)
     }
 
-    /// Builds the network configuration (transport, links and timeouts) from the cmap keys of a
-    /// live corosync. Most validation is skipped, because that corosync has already accepted the
-    /// keys.
     pub(super) fn running(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         Self::run_steps(&RUNNING_STEPS, keys, machine)
     }
 
-    /// Reads the network configuration (transport, links and timeouts) from cmap keys. Each
-    /// function in `steps` fills in or validates one part, and they are called in order. Fails with
-    /// the errors of the first function that finds any.
+    /// Fails with the errors of the first step that finds any.
     fn run_steps(steps: &[Step], keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         let mut totem = Totem::default();
         for step in steps {
@@ -209,8 +191,7 @@ impl Totem {
         Ok(totem)
     }
 
-    /// Returns a node's address on each link, indexed by link number. The entry is `None` for a
-    /// link on which the node has no address.
+    /// Returns a node's address on each link, indexed by link number.
     pub(super) fn addresses(&self, node: u32) -> Vec<Option<IpAddr>> {
         let address = |link: &Link| {
             let member = link.members.iter().find(|member| member.id == node);
@@ -255,15 +236,11 @@ impl Totem {
         (0..MAX_LINKS).filter(|link| !self.links[*link].members.is_empty())
     }
 
-    /// Returns the port and the protocol (`knet_transport`: `udp` or `sctp`) of the link with this
-    /// number, or `None` if there is no such link.
     pub(super) fn socket(&self, link: usize) -> Option<(u16, &str)> {
         let link = self.links.get(link)?;
         link.configured.then_some((link.port, &link.transport))
     }
 
-    /// Returns a link's ping settings, or `None` if there is no such link or the transport is not
-    /// knet.
     pub(super) fn pings(&self, link: usize) -> Option<Pings> {
         let link = self.links.get(link)?;
         (link.configured && self.transport == Transport::Knet).then(|| self.effective_pings(link))
@@ -293,15 +270,13 @@ impl Totem {
         None
     }
 
-    /// Returns whether the links' lists of nodes are complete, which they may not be if an earlier
-    /// error has left an address or a node id unknown. Checks that compare the lists would then
-    /// report errors that the file does not have.
+    /// Returns false if an earlier error has left an address or a node id unknown. Checks that
+    /// compare the links' members would then report errors that the file does not have.
     fn has_all_members(&self) -> bool {
         let mut rejections = self.rejections.iter();
         !rejections.any(|rejection| rejection.problem.loses_member())
     }
 
-    /// Returns the links that exist, with their numbers.
     fn configured(&self) -> impl Iterator<Item = (usize, &Link)> {
         self.links
             .iter()

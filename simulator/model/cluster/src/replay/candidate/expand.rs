@@ -1,10 +1,7 @@
 //! Expands a candidate into its successors: one for each combination of operations that could have
 //! caused the next recorded observation.
 //!
-//! A *candidate* is a simulated cluster with the operations that explain a recording so far. An
-//! *observation* is what the *recorded node*, on which the recording was made, has seen of one
-//! change, and its *view* is the state that votequorum reported afterwards. `rest` is always the
-//! remaining recording, which shows whether lost nodes return.
+//! `rest` is always the remaining recording, which shows whether lost nodes return.
 //!
 //! For example, node 1 observes that its ring {1, 2, 3} has become {1, 2}, and node 3 returns
 //! later. One successor kills node 3, and another partitions it off. Both are simulated, and the
@@ -21,11 +18,11 @@ use crate::replay::causes;
 use crate::replay::events::{Observation, RecordedEvent};
 
 impl Candidate {
-    /// Sets up the simulated cluster to match the first state in a real node's log (`observation`).
-    /// Returns one simulation for each guess at how that state came about.
+    /// Sets up the cluster to match the first observation of a recording. Returns one candidate for
+    /// each guess at how that state came about.
     ///
-    /// The real node may know nodes that are no members. They must have run before, and have then
-    /// been killed or cut off. `rest` is the remaining log, which shows whether they return.
+    /// The recorded node may know nodes that are not members. They must have run before, and have
+    /// then been killed or cut off.
     pub(super) fn begin(
         &self,
         event: &RecordedEvent,
@@ -49,10 +46,8 @@ impl Candidate {
         candidates
     }
 
-    /// Sets up the simulated cluster to match the first state in a real node's log (`observation`),
-    /// for one guess at why nodes are missing there. It starts the nodes `all`, and then kills or
-    /// cuts off some as `loss` describes. Returns one simulation for each way to reach the logged
-    /// votes.
+    /// Starts the nodes `all`, and then kills or cuts off some as `loss` describes. Returns one
+    /// candidate for each way to reach the observed votes.
     ///
     /// With `early`, the nodes' votes are set before that loss, so that the missing nodes can have
     /// changed votes too.
@@ -90,7 +85,6 @@ impl Candidate {
             start.prepare(&[Operation::RingSeq(RingSeq { node, seq })]);
             start.prepare(&operations);
         }
-        // Each way to arrive at the observed votes gives one candidate.
         let candidates = causes::votes(self.node, &view, observation).into_iter();
         let candidates = candidates.map(|votes| {
             let mut candidate = start.clone();
@@ -109,9 +103,8 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Applies `operations` to the simulated cluster, and after each waits until rings have formed
-    /// and messages are delivered. Also appends them to the generated scenario's setup, which
-    /// produces the state in which the recording begins.
+    /// Applies `operations`, and after each runs the cluster until it is quiescent. Also appends
+    /// them to the scenario's setup.
     fn prepare(&mut self, operations: &[Operation]) {
         for operation in operations {
             // An error needs no report here, because a node that does not start causes a deviation.
@@ -121,10 +114,9 @@ impl Candidate {
         }
     }
 
-    /// Reproduces a restart of corosync on the node of the recording, after which that node saw
-    /// `observation`. Other nodes may have been lost or have returned while it was down, so one
-    /// copy of this simulation is returned for each way in which that can have happened. `offset`
-    /// converts recorded to virtual times, and `rest` is the remaining recording.
+    /// Reproduces a restart of corosync on the recorded node. Other nodes may have been lost or
+    /// have returned while it was down, so one candidate is returned for each way in which that can
+    /// have happened.
     pub(super) fn observe_start(
         &self,
         offset: TimeOffset,
@@ -155,10 +147,8 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Tries to reproduce a recorded change of a node's ring, quorum or votes (`observation`).
-    /// Returns one copy of this simulation for each set of operations that could have caused the
-    /// change, with those operations applied. `offset` converts recorded to virtual times, and
-    /// `rest` is the remaining recording.
+    /// Returns one candidate for each set of operations that could have caused the observed change,
+    /// with those operations applied.
     pub(super) fn observe_change(
         &self,
         offset: TimeOffset,
@@ -190,7 +180,6 @@ impl Candidate {
         let devices = causes::devices(&view, observation);
         let is_other = |node: &u32| is_up(*node) && *node != self.node.0 && before.contains(node);
         let restarted = BTreeSet::from_iter(observation.restarted.iter().copied().filter(is_other));
-        // A list with one `Restart`, or an empty list if no node has restarted.
         let restart =
             Vec::from_iter((!restarted.is_empty()).then(|| Operation::Restart(ids(&restarted))));
         // If the members are unchanged, the causes can only be restarts, a forced ring, votes and
@@ -203,7 +192,6 @@ impl Candidate {
                 rings.push(vec![Operation::SetKey(gather)]);
             }
             let votes = causes::votes(self.node, &view, observation);
-            // Combine one cause of the ring with each guess at the votes, and add `devices`.
             let with_votes = |ring: &Vec<Operation>| {
                 Vec::from_iter(
                     votes
@@ -235,11 +223,10 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Returns the operations that give the node whose log is being replayed a ring of exactly
-    /// `members`.
+    /// Returns the operations that give the recorded node a ring of exactly `members`.
     ///
     /// They kill and cut off nodes as `loss` describes, reconnect the members that were cut off,
-    /// and start the members that are down. Also updates `separated`, the list of cut-off nodes.
+    /// and start the members that are down. Also updates `separated`.
     fn change(&mut self, loss: &causes::NodeLoss, members: &BTreeSet<u32>) -> Vec<Operation> {
         let separated = self.separated.clone();
         self.separated.retain(|node, _| !members.contains(node));
@@ -256,9 +243,8 @@ impl Candidate {
         operations
     }
 
-    /// Returns the operations that make nodes vanish from the ring as `loss` describes: a kill for
-    /// some, and a network partition for others. Adds the latter to `separated`, the list of the
-    /// nodes that are cut off.
+    /// Returns the operations that cause `loss`, and adds the nodes that it cuts off to
+    /// `separated`.
     pub(super) fn lose_nodes(&mut self, loss: &causes::NodeLoss) -> Vec<Operation> {
         let mut operations = Vec::new();
         if !loss.killed.is_empty() {
@@ -275,8 +261,8 @@ impl Candidate {
         operations
     }
 
-    /// Returns a `Partition` operation that cuts the nodes in the field `separated` off from the
-    /// node whose log is being replayed. Returns `Heal` if `separated` is empty.
+    /// Returns the operation that cuts the nodes in `separated` off from the recorded node, or
+    /// `Heal` if there are none.
     fn partition(&self) -> Operation {
         let mut groups: BTreeMap<usize, Vec<NodeId>> = BTreeMap::new();
         for (&node, &part) in &self.separated {

@@ -66,15 +66,14 @@ impl Corosync<'_> {
         Some(result)
     }
 
-    /// Passes an input to the node's votequorum, and applies the effects. Does nothing if the node
-    /// is down.
+    /// Passes an input to votequorum, and applies the effects.
     pub(crate) fn handle(&mut self, input: Input) {
         let process = &mut self.state.process;
         let Some(engine) = &mut process.engine else {
             return;
         };
-        // Remember who polls as the quorum device. While that client is connected, the device's
-        // timer is expected to be restarted, and does not keep the cluster from being idle.
+        // While the polling client is connected, the device's timer is expected to be restarted,
+        // and does not keep the cluster from being idle.
         if let Input::Request {
             client,
             request: Request::QdevicePoll { .. },
@@ -87,8 +86,6 @@ impl Corosync<'_> {
         }
     }
 
-    /// Passes an input to the node's votequorum at once, or, if the node is paused, when it is
-    /// resumed.
     pub(crate) fn handle_when_resumed(&mut self, input: Input) {
         match &mut self.state.process.paused {
             Some(deferred) => deferred.inputs.push(input),
@@ -96,8 +93,6 @@ impl Corosync<'_> {
         }
     }
 
-    /// Carries out one action that the node's votequorum has asked for, such as a multicast, a
-    /// reply to a client, a timer or a log line.
     pub(super) fn apply(&mut self, effect: Effect) {
         match effect {
             Effect::Multicast(message) => {
@@ -110,8 +105,6 @@ impl Corosync<'_> {
                 context,
                 notification,
             } => {
-                // Log the notifications for programs, but not those for the simulated quorum
-                // device.
                 if self.state.process.device_client != Some(client) {
                     let text = notifications::notification_text(context, &notification);
                     self.record_notification(client, text);
@@ -136,8 +129,6 @@ impl Corosync<'_> {
                 quorate,
             } => {
                 self.record_quorum(members.len(), quorate);
-                // Make the cluster check its invariants, such as that only one partition is
-                // quorate.
                 self.outbox.has_quorum_changed = true;
                 self.publish(OutputKind::Quorum {
                     ring,
@@ -145,7 +136,6 @@ impl Corosync<'_> {
                     quorate,
                 });
             }
-            // Tell the ring that this node has sent all of votequorum's state.
             Effect::SyncDone => {
                 self.state.process.owes_barrier = false;
                 self.multicast(TotemMessage::Barrier);
@@ -175,8 +165,6 @@ impl Corosync<'_> {
         }
     }
 
-    /// Sends an output to one client of votequorum: the simulated quorum device, or a program whose
-    /// connection is still open.
     fn send_to(&mut self, client: ClientId, kind: OutputKind) {
         if self.state.process.device_client == Some(client) {
             self.outbox.to_devices.push((self.node, kind));
@@ -185,17 +173,13 @@ impl Corosync<'_> {
         }
     }
 
-    /// Queues a change of this node's state for `Cluster::take_outputs`, if `Cluster::subscribe`
-    /// has been called for the node.
+    /// Queues an output if the node is subscribed.
     pub(super) fn publish(&mut self, kind: OutputKind) {
         if self.state.is_subscribed {
             self.output(kind);
         }
     }
 
-    /// Reports through `Cluster::take_outputs` that a cmap key of this node has been set, or
-    /// removed if `value` is `None`. Does nothing unless `Cluster::subscribe` has been called for
-    /// the node.
     pub(super) fn publish_key(&mut self, key: String, value: Option<Value>) {
         self.publish(OutputKind::Key { key, value });
     }
@@ -232,7 +216,7 @@ impl Corosync<'_> {
         }
     }
 
-    /// Adds a line to the simulation's log that a real corosync would write to its own log.
+    /// Records a line that a real corosync would write to its own log.
     pub(super) fn log(&mut self, level: &'static str, text: String) {
         let level = level.into();
         self.record(LogEvent::Log { level, text });

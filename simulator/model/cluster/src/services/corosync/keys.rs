@@ -20,8 +20,8 @@ const CANCEL_WAIT_FOR_ALL: &str = "quorum.cancel_wait_for_all";
 pub const FORCE_GATHER: &str = "runtime.force_gather";
 
 impl Corosync<'_> {
-    /// Sets a cmap key of the node's configuration, or removes the key if `value` is `None`, and
-    /// lets the affected service react. Fails if the key's name is invalid.
+    /// Sets a cmap key, or removes it if `value` is `None`, and lets the affected service react.
+    /// Fails if the key's name is invalid.
     pub(crate) fn set_key(
         &mut self,
         key: &str,
@@ -79,8 +79,6 @@ impl Corosync<'_> {
         }
     }
 
-    /// Publishes in cmap the `totem.config_version` that the member `from` has multicast, and
-    /// remembers the highest version, by which a starting node finds that its own file is outdated.
     pub(super) fn on_config_version(&mut self, from: Node, version: u64) {
         let highest = &mut self.state.process.highest_config_version;
         *highest = version.max(*highest);

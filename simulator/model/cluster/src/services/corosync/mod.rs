@@ -31,9 +31,8 @@ use crate::synchrony::Checker;
 /// The time from the beginning of a clean stop until corosync exits, which allows enough token
 /// rounds for the node's last messages.
 const STOP_TIME: Duration = Duration::from_millis(2);
-/// The time from the beginning of a clean stop until corosync exits, if messages are delayed at
-/// random (`Cluster::set_ring_races`). It is longer than [`STOP_TIME`], so that the node's last
-/// messages still arrive.
+/// Replaces [`STOP_TIME`] if messages are delayed at random (`Cluster::set_ring_races`), so that
+/// the node's last messages still arrive.
 const SEEDED_STOP_TIME: Duration = Duration::from_millis(30);
 
 /// A short-lived view of one node's corosync, which borrows the node's state and all that the
@@ -51,7 +50,6 @@ pub(crate) struct Corosync<'a> {
 }
 
 impl Services {
-    /// Returns the simulated corosync of `node`, through which its votequorum and cpg are called.
     pub(crate) fn on<'a>(&'a mut self, node: Node, events: &'a mut EventQueue) -> Corosync<'a> {
         Corosync {
             node,
@@ -104,15 +102,12 @@ impl Corosync<'_> {
             .schedule_in(time, Event::Stop(self.node, number));
     }
 
-    /// Returns whether this corosync is shutting down cleanly, and is to exit at the `Event::Stop`
-    /// with this `number`. False means that the event is outdated: the process that scheduled it
-    /// has been killed meanwhile.
+    /// Returns whether this corosync is to exit at the `Event::Stop` with this `number`. The event
+    /// is outdated if the process that scheduled it has been killed meanwhile.
     pub(crate) fn is_stopping(&self, number: u64) -> bool {
         self.state.process.stopping == Some(number)
     }
 
-    /// Ends the corosync process: closes its connections, and discards all state that is not on the
-    /// node's disk.
     pub(crate) fn exit(&mut self, exit: Exit) {
         self.record(match exit {
             Exit::Killed => LogEvent::Killed,
@@ -140,8 +135,6 @@ impl Corosync<'_> {
         self.state.process.paused.is_some()
     }
 
-    /// Continues a paused corosync, which first handles the inputs and timers that have
-    /// accumulated.
     pub(crate) fn resume(&mut self) {
         self.record(LogEvent::Resumed);
         self.publish(OutputKind::Paused(false));
@@ -169,14 +162,13 @@ impl Corosync<'_> {
         number
     }
 
-    /// Cancels a timer that [`Self::start_timer`] has started. Returns whether the timer was
-    /// running.
+    /// Returns whether the timer was running.
     pub(crate) fn cancel_timer(&mut self, number: u64) -> bool {
         self.state.process.service_timers.remove(&number)
     }
 
-    /// Reports the expiry of a timer that `start_timer` has started for a service such as cfg,
-    /// unless that timer has been cancelled. A paused node reports the expiry when it is resumed.
+    /// Reports the expiry of a timer of `start_timer`, unless the timer has been cancelled. A
+    /// paused node reports the expiry when it is resumed.
     pub(crate) fn service_timer_expired(&mut self, number: u64) {
         if self.cancel_timer(number) {
             match &mut self.state.process.paused {
@@ -186,9 +178,9 @@ impl Corosync<'_> {
         }
     }
 
-    /// Tells the node's votequorum that one of its timers has expired. `number` comes from the
-    /// [`Event::Timer`] that is due. If the timer has been cancelled or restarted since that event
-    /// was scheduled, the number is outdated and nothing happens.
+    /// `number` comes from the [`Event::Timer`] that is due. If votequorum has cancelled or
+    /// restarted the timer since that event was scheduled, the number is outdated and nothing
+    /// happens.
     pub(crate) fn timer_expired(&mut self, timer: Timer, number: u64) {
         let armed = &mut self.state.process.timers[timer_slot(timer)];
         if armed.take_if(|armed| *armed == number).is_some() {
@@ -200,8 +192,8 @@ impl Corosync<'_> {
         }
     }
 
-    /// Connects a new client to cpg or votequorum, and returns the client's id. A node that is
-    /// stopping has unloaded cpg, so that service never answers such a client.
+    /// Connects a new client to cpg or votequorum. A node that is stopping has unloaded cpg, so
+    /// that service never answers the client.
     pub(crate) fn connect(&mut self, service: Service) -> ClientId {
         let client = ClientId(self.events.new_number());
         self.clients.insert(client, self.node);
@@ -220,7 +212,6 @@ impl Corosync<'_> {
         *self.state.process.device_client.insert(client)
     }
 
-    /// Closes the connection of a client of votequorum or cpg, and tells that service.
     pub(crate) fn disconnect(&mut self, client: ClientId) {
         self.clients.remove(&client);
         self.state

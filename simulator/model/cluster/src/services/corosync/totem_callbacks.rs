@@ -2,8 +2,8 @@
 //! synchronization, and the delivery of messages.
 //!
 //! The steps are named as in corosync's `sync.c`. A new ring begins with `sync_init`. Then each
-//! [`Phase`] has a `sync_process`, in which the node sends its state, and a `sync_activate` once
-//! all members have sent theirs.
+//! [`Phase`] has a `sync_process`, in which the node sends its state and then a *barrier*, and a
+//! `sync_activate` once all members have sent their barriers.
 
 use std::sync::Arc;
 
@@ -20,12 +20,10 @@ use crate::services::state::Exit;
 use crate::synchrony::{self, Checker};
 
 impl Corosync<'_> {
-    /// Hands a message to totem, which will send it to all members of the node's ring.
     pub(crate) fn multicast(&mut self, message: TotemMessage) {
         self.outbox.to_totem.push((self.node, message));
     }
 
-    /// Tells the services that the node has entered a new ring, and begins the synchronization.
     /// `stayed` lists the members that come from the same ring as this node.
     pub(crate) fn sync_init(&mut self, ring: RingId, members: &[NodeId], stayed: Vec<u32>) {
         self.publish(OutputKind::RingInstalled {
@@ -52,8 +50,6 @@ impl Corosync<'_> {
         self.sync_process(Phase::ServiceLists);
     }
 
-    /// Multicasts the state of one service (`phase`) while a new ring synchronizes, followed by the
-    /// node's *barrier*, the message which says that the node has sent everything for this phase.
     pub(crate) fn sync_process(&mut self, phase: Phase) {
         match phase {
             Phase::ServiceLists => {
@@ -73,8 +69,6 @@ impl Corosync<'_> {
         self.multicast(TotemMessage::Barrier);
     }
 
-    /// Completes one service's `phase` of a new ring's synchronization, after all members have sent
-    /// their state. The service applies that state, and cpg and votequorum notify their clients.
     pub(crate) fn sync_activate(&mut self, phase: Phase) {
         self.state.progress.sync_phases += 1;
         match phase {
@@ -92,7 +86,6 @@ impl Corosync<'_> {
         }
     }
 
-    /// Passes each delivered message, given with its sender, to the service that it is meant for.
     pub(crate) fn deliver<'m>(&mut self, messages: impl Iterator<Item = (Node, &'m TotemMessage)>) {
         let mut messages = messages.peekable();
         while let Some((from, message)) = messages.next() {
@@ -149,10 +142,8 @@ impl Corosync<'_> {
         }
     }
 
-    /// Reports a ring or a message that this node has received to the `Checker`, which verifies
-    /// that all nodes receive them in a consistent order. The closure `check` makes the report, and
-    /// gets this node's id. The first violation is stored and turns the checker off, because all
-    /// further violations would be its consequences.
+    /// Reports a ring or a message to the `Checker`. The closure gets this node's id. The first
+    /// violation turns the checker off, because all further violations would be its consequences.
     fn check(&mut self, check: impl FnOnce(&mut Checker, u32) -> Result<(), synchrony::Error>) {
         let node = self.node.id().0;
         if let Some(Err(error)) = self.checker.as_mut().map(|checker| check(checker, node)) {
@@ -161,14 +152,11 @@ impl Corosync<'_> {
         }
     }
 
-    /// Reloads corosync.conf on this node, as the node `from` has requested. `number` identifies
-    /// that request in the output `Reloaded`, and `refusal` is given if the file is invalid. A node
-    /// also refuses a file in which the address of a node has changed.
+    /// Reloads corosync.conf, as the node `from` has requested. `refusal` is given if the file is
+    /// invalid. A node also refuses a file in which the address of a node has changed.
     fn reload(&mut self, from: Node, number: u64, refusal: Option<&Refusal>) {
         let text = format!("Config reload requested by node {}", from.id());
         self.log("notice", text);
-        // Refuse the file if it changes a node's address. A refusal in the request takes
-        // precedence.
         let (running, file) = (&self.state.config.config, &self.file.config);
         let has_moved = |node: &NodeId| running.moved_links(file, *node) != 0;
         let moved_node = self.file.ids.iter().copied().find(has_moved);
@@ -186,7 +174,6 @@ impl Corosync<'_> {
                 None => is_readable = false,
             }
         } else {
-            // Adopt the file. Keys that can't change at runtime keep their values, and are logged.
             self.record(LogEvent::Reload);
             let (keys, refused) = self.state.config.keys.reloaded(&self.file.keys);
             for key in refused {

@@ -8,15 +8,12 @@ use quorate_proto::cpg::iter_kind;
 
 use super::service::{GroupMember, GroupName};
 
-/// The most iterators over cpg's groups and members (`cpg_iteration_initialize`) that one client
-/// connection may have open.
 pub(crate) const ITERATORS_MAX: usize = 16;
 
 /// One result of an iteration: a group's name, and the node id and process id of a member. Both ids
 /// are 0 if the iteration lists only the names of groups.
 pub(super) type IterationEntry = (GroupName, u32, u32);
 
-/// The open iterators of one connection to cpg.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Iterators {
     /// Each iterator's snapshot and the position of its next entry, by the iterator's handle.
@@ -25,9 +22,7 @@ pub(super) struct Iterators {
 }
 
 impl Iterators {
-    /// Opens an iterator over a snapshot of the `members` of all cpg groups, and returns its
-    /// handle. `kind` selects the groups' names, the members of `group`, or all members. Returns
-    /// `None` if the connection has too many iterators.
+    /// Returns the handle of a new iterator, or `None` if the connection has too many.
     pub(super) fn open(&mut self, members: &[GroupMember], kind: u32, group: &[u8]) -> Option<u64> {
         if self.by_handle.len() >= ITERATORS_MAX {
             return None;
@@ -43,19 +38,18 @@ impl Iterators {
     pub(super) fn next(&mut self, handle: u64) -> Result<Option<IterationEntry>, ()> {
         let (entries, next) = self.by_handle.get_mut(&handle).ok_or(())?;
         let entry = entries.get(*next).cloned();
-        // Advance by one entry, or go back to the first after the end.
         *next = entry.as_ref().map_or(0, |_| *next + 1);
         Ok(entry)
     }
 
-    /// Closes an iterator. Returns false if the handle is unknown.
+    /// Returns false if the handle is unknown.
     pub(super) fn remove(&mut self, handle: u64) -> bool {
         self.by_handle.remove(&handle).is_some()
     }
 }
 
-/// Returns the groups and members that `cpg_iteration_next` will list, in corosync's order. `kind`
-/// selects the names of all groups, the members of `group`, or all members.
+/// Returns the entries in corosync's order. `kind` selects the names of all groups, the members of
+/// `group`, or all members.
 ///
 /// The groups come in descending order of their lowest member. Within a group the lowest member
 /// comes first, and then the other members in descending order.
@@ -109,7 +103,7 @@ mod tests {
         let mut listed = |kind, group: &[u8]| {
             let handle = iterators.open(&processes, kind, group).unwrap();
             let text = all(&mut iterators, handle);
-            // It restarts after the end.
+            // The iterator starts again after the end.
             assert_eq!(all(&mut iterators, handle), text);
             assert!(iterators.remove(handle) && !iterators.remove(handle));
             assert_eq!(iterators.next(handle), Err(()));

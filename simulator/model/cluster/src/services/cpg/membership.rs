@@ -16,8 +16,6 @@ use super::{Content, CpgMessage, CpgOutbox, reason};
 type Changes = BTreeMap<GroupName, Vec<Address>>;
 
 impl CpgService {
-    /// Adds the process `pid` on `node` to `group` when its join message arrives, and notifies the
-    /// group's clients on this node. Does nothing if the process is a member already.
     pub(super) fn on_join(&mut self, node: u32, pid: u32, group: &[u8], outbox: &mut CpgOutbox) {
         if self.add(node, pid, group) {
             let joined = [Address::new(node, pid, reason::JOIN)];
@@ -25,9 +23,7 @@ impl CpgService {
         }
     }
 
-    /// Removes the process `pid` on `node` from `group` when its leave message arrives, and
-    /// notifies the group's clients on this node. As in corosync, they are notified even if the
-    /// process was not a member.
+    /// As in corosync, the group's clients are notified even if the process was not a member.
     pub(super) fn on_leave(
         &mut self,
         node: u32,
@@ -50,8 +46,8 @@ impl CpgService {
         self.processes.retain(|process| !is_it(process));
     }
 
-    /// Returns the messages by which this node lists its own group members for the other nodes,
-    /// while a new ring synchronizes.
+    /// Returns the messages by which this node lists its own processes while a new ring
+    /// synchronizes.
     pub(crate) fn own_processes(&self) -> impl Iterator<Item = CpgMessage> {
         let own = self.processes.iter().filter(|other| other.node == self.id);
         own.map(|process| CpgMessage {
@@ -63,9 +59,7 @@ impl CpgService {
         })
     }
 
-    /// Updates the members of all cpg groups after a new ring has formed, and notifies the clients.
-    /// It removes the processes that are gone, and adds those of nodes that have joined. Called
-    /// once every node of the ring has multicast its list of processes.
+    /// Updates the members of all groups, once every node of a new ring has listed its processes.
     pub(crate) fn sync_activated(&mut self, outbox: &mut CpgOutbox) {
         self.synced_members = self.members.clone();
         self.remove_lost_nodes(outbox);
@@ -104,11 +98,8 @@ impl CpgService {
         }
     }
 
-    /// Adds the processes of nodes that have just joined the ring to their cpg groups, and notifies
-    /// those groups.
-    ///
-    /// `listed` has the group members that the other nodes have reported for the new ring. Known
-    /// members are skipped. As in corosync, the list is read in reverse order.
+    /// Adds the processes that other nodes have `listed`, unless they are members already. As in
+    /// corosync, the list is read in reverse order.
     fn add_new_nodes(&mut self, listed: &[GroupMember], outbox: &mut CpgOutbox) {
         let mut changes = Changes::new();
         for process in listed.iter().rev() {
@@ -123,8 +114,7 @@ impl CpgService {
         }
     }
 
-    /// Removes the group members on other nodes that those nodes have not `listed` during the new
-    /// ring's synchronization, because these processes have ended meanwhile.
+    /// Removes the processes that their nodes have not `listed`, because they have ended meanwhile.
     fn remove_missing_processes(&mut self, listed: &[GroupMember], outbox: &mut CpgOutbox) {
         let missing = |process: &&GroupMember| process.node != self.id && !listed.contains(process);
         let missing: Vec<_> = self.processes.iter().filter(missing).cloned().collect();
@@ -148,14 +138,12 @@ impl CpgService {
         true
     }
 
-    /// Returns a cpg group's name for a new member. To save memory, it shares the copy that the
-    /// group's other members have, if there are any.
+    /// To save memory, the members of a group share one copy of its name.
     fn shared_name(&self, group: &[u8]) -> GroupName {
         let known = self.processes.iter().find(|known| *known.group == *group);
         known.map_or_else(|| group.into(), |known| GroupName::clone(&known.group))
     }
 
-    /// Sends a membership change of a group to the local clients in that group.
     fn notify_change(
         &mut self,
         group: &[u8],
@@ -195,8 +183,7 @@ impl CpgService {
         self.send_initial_rings(outbox);
     }
 
-    /// Returns the node id and process id of each member of a cpg group, for a list of members that
-    /// is sent to a client. The processes in `left`, which are just leaving, are omitted.
+    /// Returns a group's members without the processes in `left`, which are just leaving.
     pub(super) fn members_of(&self, group: &[u8], left: &[Address]) -> Vec<Address> {
         let processes = self.processes.iter();
         let group = processes.filter(|process| *process.group == *group);
@@ -225,8 +212,7 @@ impl CpgService {
         }
     }
 
-    /// Tells all cpg clients on this node the id and the nodes of a new ring, for their
-    /// `cpg_totem_confchg_fn` callback. The newest connection is told first.
+    /// Tells all local clients of a new ring, the newest connection first.
     fn send_rings(&self, outbox: &mut CpgOutbox) {
         let clients = self.clients.iter().rev();
         let open = clients.filter(|(_, client)| !client.finalized);

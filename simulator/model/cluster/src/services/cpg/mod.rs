@@ -41,7 +41,7 @@ pub use requests::CpgReply;
 pub(crate) use service::CpgService;
 use service::GroupName;
 
-/// The reasons for which a process joins or leaves a group: the values of `cpg_reason_t`.
+/// The values of `cpg_reason_t`.
 mod reason {
     pub(super) const JOIN: u32 = 1;
     pub(super) const LEAVE: u32 = 2;
@@ -62,22 +62,18 @@ pub(crate) struct CpgMessage {
     content: Content,
 }
 
-/// The kind and payload of a message between the cpg services of two nodes: a process joins or
-/// leaves a group, is listed as a member, or multicasts data.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Content {
     Join,
     Leave {
-        /// Why the process leaves, as one of the constants in [`reason`].
+        /// One of the constants in [`reason`].
         reason: u32,
     },
-    /// Reports that a process on the sending node is already a member of a cpg group. After a new
-    /// ring has formed, each node sends one such message for each of its group members. `ring` is
-    /// that ring's sequence number, by which outdated messages are recognized.
+    /// Lists the process as a member while a ring synchronizes. `ring` is that ring's sequence
+    /// number, by which outdated messages are recognized.
     Process {
         ring: u64,
     },
-    /// The process has multicast these bytes to the group.
     Data(Vec<u8>),
     /// A part of a large message of `total` bytes. `kind` marks the first, a middle or the last
     /// part.
@@ -89,7 +85,6 @@ enum Content {
 }
 
 impl CpgMessage {
-    /// Returns whether the message carries a program's data, and not a change of membership.
     pub(crate) fn is_data(&self) -> bool {
         matches!(self.content, Content::Data(_) | Content::Fragment { .. })
     }
@@ -112,23 +107,16 @@ impl CpgMessage {
     }
 }
 
-/// Collects the results of one call into cpg: messages to multicast, and events for local clients.
 #[derive(Debug, Default)]
 pub(crate) struct CpgOutbox {
     pub(crate) messages: Vec<CpgMessage>,
-    /// Each encoded event, with the client that is to receive it.
     pub(crate) events: Vec<(ClientId, Vec<u8>)>,
-    /// The sending node's id and the message's serial number, if the queued `events` deliver a
-    /// program's multicast. Otherwise `None`. With this pair, the log shows which multicast each
-    /// delivery belongs to.
+    /// The sending node's id and the message's serial number, if `events` deliver a program's
+    /// multicast. With this pair, the log shows which multicast each delivery belongs to.
     pub(crate) delivers: Option<(u32, u64)>,
-    /// The names of the cpg groups that have grown beyond
-    /// [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX) members. The run warns of them, because a
-    /// real corosync can corrupt its heap with such a group.
+    /// The groups that have grown beyond [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX) members.
     pub(crate) oversized_groups: Vec<Vec<u8>>,
-    /// The names of the cpg groups in which an ended process of this node will stay a member, each
-    /// with how long it stays. The simulation reproduces this bug of corosync, and logs each case
-    /// from this list.
+    /// The groups in which an ended process of this node will stay as a dead member, for the log.
     pub(crate) dead_members: Vec<(GroupName, KeptUntil)>,
 }
 
@@ -142,7 +130,6 @@ impl CpgOutbox {
         });
     }
 
-    /// Queues an event for each of `clients`.
     fn notify(&mut self, clients: &[ClientId], event: &Event<'_>) {
         if !clients.is_empty() {
             let message = event.encode();

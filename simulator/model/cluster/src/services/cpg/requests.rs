@@ -9,14 +9,12 @@ use zerocopy::IntoBytes;
 use super::service::{CpgClient, CpgService, JoinState};
 use super::{Content, CpgOutbox, PROCESSES_MAX, reason};
 
-/// The flag `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF` in a request to join a cpg group. With it,
-/// the client asks to be told the current ring's id and nodes once after it has joined.
+/// `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`, by which a joining client asks to be told the current
+/// ring once.
 const DELIVER_INITIAL_TOTEM_CONF: u32 = 1;
 
-/// The answer of a node's cpg service to one request of a client.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CpgReply {
-    /// The request's result, as a `cs_error_t`. It is `CS_OK` on success.
     pub error: CsError,
     /// The encoded reply for the client, or `None` for a multicast, which gets no reply.
     pub message: Option<Vec<u8>>,
@@ -30,7 +28,7 @@ impl CpgReply {
         matches!(self.error, CS_ERR_TRY_AGAIN | CS_ERR_BUSY)
     }
 
-    /// Builds a reply that contains only a result. `reply` is the reply's id in cpg's protocol.
+    /// `reply` is the reply's id in cpg's protocol.
     fn status(reply: i32, error: CsError) -> Self {
         Self::with(error, status(reply, error))
     }
@@ -44,8 +42,7 @@ impl CpgReply {
 }
 
 impl CpgService {
-    /// Handles a request of a client, and returns the reply. Returns `None` if cpg does not know
-    /// the client.
+    /// Returns `None` if cpg does not know the client.
     pub(crate) fn handle_request(
         &mut self,
         client: ClientId,
@@ -66,7 +63,6 @@ impl CpgService {
                 let error = client.leave(group, pid, outbox);
                 CpgReply::status(reply_id::LEAVE, error)
             }
-            // A plain multicast is the only request without a reply message.
             Request::Mcast { data, .. } => CpgReply {
                 error: self.clients.get(&client)?.multicast(data, outbox),
                 message: None,
@@ -86,7 +82,6 @@ impl CpgService {
                 let reply = WordReply::new(reply_id::LOCAL_GET, CS_OK, self.id);
                 CpgReply::with(CS_OK, reply.as_bytes())
             }
-            // Opening an iterator fails only if the connection has too many.
             Request::IterInit { group, kind } => {
                 let iterators = &mut self.clients.get_mut(&client)?.iterators;
                 let handle = iterators.open(&self.processes, kind, group);
@@ -96,8 +91,6 @@ impl CpgService {
             }
             Request::IterNext { handle } => {
                 let next = self.clients.get_mut(&client)?.iterators.next(handle);
-                // `CS_ERR_NO_SECTIONS` marks the end of the iteration, and `CS_ERR_LIBRARY` an
-                // unknown handle.
                 let entry = match &next {
                     Ok(Some((group, node, pid))) => Ok((&group[..], *node, *pid)),
                     Ok(None) => Err(CS_ERR_NO_SECTIONS),
@@ -118,13 +111,11 @@ impl CpgService {
                 self.clients.get_mut(&client)?.finalized = true;
                 CpgReply::status(reply_id::FINALIZE, CS_OK)
             }
-            // Zero-copy requests are refused, as in newer versions of corosync.
             Request::ZeroCopy => CpgReply::status(reply_id::ZERO_COPY, CS_ERR_NOT_SUPPORTED),
         })
     }
 
-    /// Handles `cpg_join`: checks the request, and multicasts the join. The client becomes a member
-    /// only when that message is delivered.
+    /// The client becomes a member only when its join message is delivered.
     fn join(
         &mut self,
         client: ClientId,
@@ -169,8 +160,8 @@ impl CpgService {
 }
 
 impl CpgClient {
-    /// Handles `cpg_leave`. As in corosync, the leave is for the group that the request names, even
-    /// if the client has joined another group.
+    /// As in corosync, the leave is for the group that the request names, even if the client has
+    /// joined another group.
     fn leave(&mut self, group: &[u8], pid: u32, outbox: &mut CpgOutbox) -> CsError {
         match self.state {
             JoinState::Unjoined | JoinState::Leaving => return CS_ERR_NOT_EXIST,
@@ -191,9 +182,8 @@ impl CpgClient {
         CS_OK
     }
 
-    /// Multicasts one fragment of a large message. Returns `CS_ERR_INTERRUPT` if the group's
-    /// members have changed since the first fragment, because a new member would lack the
-    /// beginning.
+    /// Returns `CS_ERR_INTERRUPT` if the group's members have changed since the first fragment,
+    /// because a new member would lack the beginning.
     fn multicast_fragment(
         &mut self,
         total: u32,

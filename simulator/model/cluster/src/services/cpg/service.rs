@@ -12,7 +12,6 @@ use super::{Content, CpgMessage, CpgOutbox, reason};
 /// The name of a cpg group, which may contain any bytes.
 pub(super) type GroupName = Arc<[u8]>;
 
-/// A process on some node that is a member of a cpg group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct GroupMember {
     pub(super) node: u32,
@@ -20,11 +19,9 @@ pub(super) struct GroupMember {
     pub(super) group: GroupName,
 }
 
-/// How far a connection to cpg has got in joining and leaving its group. A connection can join only
-/// one group, and only once.
+/// A connection can join only one group, and only once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) enum JoinState {
-    /// The client has not called `cpg_join`.
     #[default]
     Unjoined,
     /// The client has called `cpg_join`, but its join message has not been delivered yet.
@@ -35,25 +32,21 @@ pub(super) enum JoinState {
     Leaving,
 }
 
-/// The progress of a large cpg message that a client sends in fragments: its announced size, and
-/// how many bytes the client has sent. It serves to reject fragments that exceed that size.
+/// The progress of a large message that a client sends in fragments, in bytes. It serves to reject
+/// fragments that exceed the announced size.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct Fragments {
     total: u32,
     sent: u32,
 }
 
-/// The state of one connection to a node's cpg service.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CpgClient {
     pub(super) state: JoinState,
     pub(super) group: GroupName,
     pub(super) pid: u32,
-    /// Whether the client has joined with `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`, which asks for
-    /// an event with the current ring.
+    /// Whether the client has joined with `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`.
     pub(super) initial_ring_requested: bool,
-    /// Whether the client has been told the current ring's id and nodes after joining its group. A
-    /// client asks for this one-time event with `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`.
     pub(super) initial_ring_sent: bool,
     /// Whether the client has called `cpg_finalize`, after which it receives no more events.
     pub(super) finalized: bool,
@@ -67,16 +60,14 @@ pub(super) struct CpgClient {
 }
 
 impl CpgClient {
-    /// Returns whether this client receives the messages and membership changes of `group`.
     pub(super) fn receives(&self, group: &[u8]) -> bool {
         !self.finalized
             && matches!(self.state, JoinState::Joined | JoinState::Leaving)
             && *self.group == *group
     }
 
-    /// Checks the next fragment, of `len` bytes, of a large message of `total` bytes that the
-    /// client is sending, and adds it to the bytes sent. Returns false if the fragment neither
-    /// begins nor continues that message, or would exceed its size.
+    /// Counts a fragment of `len` bytes. Returns false if the fragment neither begins nor continues
+    /// a message of `total` bytes, or would exceed that size.
     pub(super) fn accept_fragment(&mut self, fragment_kind: u32, total: u32, len: usize) -> bool {
         let before = match fragment_kind {
             kind::FIRST => Fragments { total, sent: 0 },
@@ -100,24 +91,22 @@ impl CpgClient {
 /// The cpg service of one node: its clients, and its copy of the members of all groups.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CpgService {
-    /// The id of the node on which this service runs.
     pub(super) id: u32,
     pub(super) clients: BTreeMap<ClientId, CpgClient>,
     /// The members of all groups on all nodes, in ascending order of node id and process id.
     pub(super) processes: Vec<GroupMember>,
     /// The node's latest ring, which may still be synchronizing.
     pub(super) ring: RingId,
-    /// The ids of the nodes in this node's latest ring, which may still be synchronizing.
+    /// The nodes of `ring`.
     pub(super) members: Vec<u32>,
-    /// The node ids of the members of the last ring for which cpg has synchronized.
+    /// The nodes of the last ring for which cpg has synchronized.
     pub(super) synced_members: Vec<u32>,
     /// The nodes that have left or restarted since cpg last synchronized: those of `synced_members`
     /// that have not come into the latest ring together with this node. Their processes are removed
     /// from all groups when that ring has synchronized.
     pub(super) lost: Vec<u32>,
-    /// The processes that have been reported as members of cpg groups since a new ring formed. Each
-    /// node of the ring multicasts its own. When all nodes have done so, this list is used to
-    /// update `processes`, the actual members.
+    /// The processes that the nodes have listed so far during the synchronization of `ring`. They
+    /// are applied to `processes` once all nodes have sent their lists.
     pub(super) listed: Vec<GroupMember>,
 }
 
@@ -134,8 +123,7 @@ impl CpgService {
         self.clients.insert(client, CpgClient::default());
     }
 
-    /// Removes a client whose connection has closed, and multicasts a leave so that all nodes
-    /// remove its process from its group.
+    /// Removes a client whose connection has closed, and multicasts a leave for its process.
     ///
     /// As in corosync, no leave is sent if the group's name is empty, or if the client has called
     /// `cpg_leave`. So a process stays a member until its node leaves if the name is empty, or if
@@ -159,8 +147,8 @@ impl CpgService {
         }
     }
 
-    /// Records that the node has entered a new ring. `stayed` lists the members that come from the
-    /// same ring as this node. The groups change only when the ring has synchronized.
+    /// `stayed` lists the members that come from the same ring as this node. The groups change only
+    /// when the ring has synchronized.
     pub(crate) fn ring_changed(&mut self, ring: RingId, members: &[u32], stayed: &[u32]) {
         self.ring = ring;
         self.members = members.to_vec();
@@ -169,7 +157,6 @@ impl CpgService {
         self.lost = lost.filter(|node| !stayed.contains(node)).collect();
     }
 
-    /// Handles a cpg message that totem has delivered from the node `from`.
     pub(crate) fn deliver(&mut self, from: u32, message: &CpgMessage, outbox: &mut CpgOutbox) {
         let CpgMessage {
             group,
@@ -180,8 +167,6 @@ impl CpgService {
         match content {
             Content::Join => self.on_join(from, pid, group, outbox),
             Content::Leave { reason } => self.on_leave(from, pid, group, *reason, outbox),
-            // Collect the members that nodes list for a new ring. They are applied together, once
-            // all nodes have sent their lists.
             Content::Process { ring } => {
                 // Ignore a list that is left over from an earlier ring.
                 if *ring == self.ring.seq {
@@ -213,8 +198,7 @@ impl CpgService {
         }
     }
 
-    /// Delivers a program's multicast (`event`) to the clients on this node that have joined
-    /// `group`. Drops it if no process of the sending node `from` is a member of that group.
+    /// Drops the event if no process of the sending node `from` is a member of the group.
     fn deliver_to_group(&self, from: u32, group: &[u8], event: &Event<'_>, outbox: &mut CpgOutbox) {
         if self.has_member(from, group) {
             outbox.notify(&self.receivers(group), event);
@@ -226,8 +210,7 @@ impl CpgService {
         processes.any(|process| process.node == node && *process.group == *group)
     }
 
-    /// Returns the local clients that receive a group's events. As in corosync, the newest
-    /// connection comes first.
+    /// As in corosync, the newest connection comes first.
     pub(super) fn receivers(&self, group: &[u8]) -> Vec<ClientId> {
         let clients = self.clients.iter().rev();
         let receivers = clients.filter(|(_, client)| client.receives(group));
