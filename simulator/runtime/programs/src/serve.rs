@@ -19,9 +19,7 @@ use crate::syslog::Syslog;
 
 type Result<T> = std::result::Result<T, DriverError>;
 
-/// The settings for keeping a cluster running for tests and shells, as `quorate serve` does: what
-/// makes it stop, and whether it logs syslog messages. Its other settings are in
-/// [`Setup`](crate::Setup).
+/// The settings of a served cluster that are not in [`Setup`](crate::Setup).
 #[derive(Clone, Copy, Debug)]
 pub struct ServeOptions<'a> {
     /// The descriptor that receives SIGCHLD, and the signals that terminate the command.
@@ -45,8 +43,7 @@ struct Service<'a, 'b> {
     cleanup: Option<Cleanup>,
 }
 
-/// The deadlines, in virtual and in real time, by which the `[[program]]`s of a stopping cluster
-/// have to exit after SIGTERM.
+/// The deadlines by which the programs of a stopping cluster have to exit.
 struct Cleanup {
     virtual_end: Duration,
     real_end: Instant,
@@ -64,8 +61,6 @@ impl Service<'_, '_> {
         self.interrupts > 1 || self.options.owner.is_some_and(has_exited)
     }
 
-    /// Adds a failed check for each program that has newly failed, unless the scenario's
-    /// `exit_code` expects its status.
     fn record_failures(&mut self, testbed: &mut Testbed<'_>) {
         for (index, program) in self.programs.iter().enumerate() {
             if program.failure.is_none() {
@@ -78,8 +73,8 @@ impl Service<'_, '_> {
         }
     }
 
-    /// Sends the `[[program]]`s SIGTERM one after another, and runs the cluster until they have
-    /// exited or their time to stop is over.
+    /// Sends the programs SIGTERM one after another, and runs the cluster until they have exited or
+    /// their time to stop is over.
     fn terminate(&mut self, event_loop: &mut EventLoop<'_>) -> Result<()> {
         let testbed = &event_loop.testbed;
         let Some(longest) = self.programs.iter().map(Program::time_to_stop).max() else {
@@ -99,7 +94,6 @@ impl Service<'_, '_> {
     }
 }
 
-/// Returns the failed check that reports a program's bad exit.
 fn failure_of(program: &Program) -> Check {
     Check {
         name: format!("{}: expected to succeed", program.title()),
@@ -119,7 +113,6 @@ impl Programs for Service<'_, '_> {
             }
             self.programs.collect(testbed)?;
         }
-        // Stop the loop when the cleanup is over, or once for each new signal before the cleanup.
         let has_ended = match &self.cleanup {
             Some(cleanup) => {
                 cleanup.is_over || Instant::now() > cleanup.real_end || !self.programs.has_running()
@@ -161,8 +154,6 @@ impl Programs for Service<'_, '_> {
         let Some(cleanup) = &mut self.cleanup else {
             return Ok(None);
         };
-        // During the cleanup, send one SIGTERM at a time. It is over when every process has had its
-        // signal and the virtual deadline has come.
         let has_signalled = self.programs.terminate_next(testbed);
         cleanup.is_over = !has_signalled && testbed.now() >= cleanup.virtual_end;
         Ok((has_signalled || cleanup.is_over).then_some(Duration::ZERO))

@@ -20,7 +20,6 @@ use crate::shared_log;
 use crate::supervisor::{Spec, Supervisor};
 use crate::syslog::Syslog;
 
-/// The settings from which a test cluster is started.
 #[derive(Clone, Copy, Debug)]
 pub struct Setup<'a> {
     pub scenario: &'a Scenario,
@@ -29,8 +28,7 @@ pub struct Setup<'a> {
     /// The name by which tests and `quorate ctl` find the cluster. The cluster of `quorate run` has
     /// no name.
     pub name: Option<&'a ClusterName>,
-    /// Whether virtual time follows the wall clock, skips ahead while all programs sleep, or
-    /// advances only on request. Real daemons ignore this, and follow the wall clock.
+    /// Real daemons ignore this, and follow the wall clock.
     pub pace: Pace,
     /// The corosync to run for `--real`. Without it, the nodes are simulated.
     pub corosync: Option<&'a Corosync>,
@@ -41,8 +39,8 @@ pub struct Setup<'a> {
     pub allows_users: bool,
     /// The directory for the nodes' files, if they are to outlast the cluster.
     pub keep: Option<&'a Path>,
-    /// Whether the programs' output is inherited, forwarded or also logged. A deterministic run (a
-    /// seeded schedule) ignores this, and prints each line with its node and virtual time.
+    /// A run with a seeded schedule ignores this, and prints each line with its node and virtual
+    /// time.
     pub plain_output: Mode,
     /// Whether the scheduler records what programs do, to explain why two runs differ.
     pub records_activities: bool,
@@ -98,8 +96,6 @@ impl<'a> Setup<'a> {
     }
 }
 
-/// Creates the simulated or real nodes, without starting them, and the environments of their
-/// programs.
 fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, NodeEnvironments), DriverError> {
     let Setup {
         scenario,

@@ -38,7 +38,6 @@ pub fn termination() -> SigSet {
     SigSet::from_iter([Signal::SIGINT, Signal::SIGTERM].into_iter().chain(hangup))
 }
 
-/// Returns the set of SIGCHLD and the signals of [`termination`].
 pub fn termination_and_children() -> SigSet {
     termination() | Signal::SIGCHLD
 }
@@ -54,17 +53,15 @@ pub fn block(signals: &SigSet) -> anyhow::Result<SignalFd> {
     blocked.context("signals")
 }
 
-/// Returns a descriptor that is readable while one of the signals is pending.
 fn descriptor(signals: &SigSet) -> nix::Result<SignalFd> {
     SignalFd::with_flags(signals, SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)
 }
 
-/// Whether `quorate` is about to exit, as after SIGINT or SIGTERM. While this is set, a write to a
-/// full standard output or standard error fails instead of blocking.
+/// Whether `quorate` is about to exit, as after SIGINT or SIGTERM.
 static TERMINATING: AtomicBool = AtomicBool::new(false);
 
-/// Converts a record that was read from a signalfd to its signal. For SIGINT, SIGTERM or SIGHUP it
-/// also calls `begin_termination`, so that a full output pipe cannot keep `quorate` from exiting.
+/// Returns the signal of a signalfd's record. For a signal to terminate, it also calls
+/// `begin_termination`.
 pub(crate) fn note(info: &siginfo) -> Option<Signal> {
     let signal = Signal::try_from(info.ssi_signo as i32).ok()?;
     if signal != Signal::SIGCHLD && termination().contains(signal) {
@@ -85,8 +82,8 @@ pub fn is_terminating() -> bool {
     TERMINATING.load(Ordering::Relaxed)
 }
 
-/// Waits until a descriptor is writable, as a full pipe is once its reader has read. Fails instead
-/// of waiting if the command has received a signal to terminate.
+/// Waits until a descriptor is writable. Fails instead of waiting if the command has received a
+/// signal to terminate.
 pub fn wait_writable(file: BorrowedFd<'_>) -> io::Result<()> {
     let file = PollFd::new(file, PollFlags::POLLOUT);
     if poll(&mut [file.clone()], PollTimeout::ZERO)? > 0 {
@@ -108,8 +105,8 @@ pub fn wait_writable(file: BorrowedFd<'_>) -> io::Result<()> {
 /// The number of bytes that a writable pipe accepts at once and without blocking; see pipe(7).
 pub(crate) const PIPE_BUF: usize = 4096;
 
-/// Writes all bytes to standard output or standard error, and waits while that stream is full. Once
-/// `quorate` has received a signal to terminate, a full stream makes the call fail instead.
+/// Writes to standard output or standard error, and waits as `wait_writable` does while the stream
+/// is full.
 pub fn write_all(mut stream: impl Write + AsFd, bytes: &[u8]) -> io::Result<()> {
     for part in bytes.chunks(PIPE_BUF) {
         wait_writable(stream.as_fd())?;

@@ -27,16 +27,13 @@ use rustix::time::{ClockId, Timespec, clock_gettime};
 
 use crate::signals::{self, PIPE_BUF};
 
-/// The most bytes that are discarded after the reader of standard output has gone, before programs
-/// get SIGPIPE. The C library's buffer for a pipe has this size.
+/// The C library's buffer for a pipe has this size.
 const MAX_DISCARDED: usize = 4096;
 
-/// The longest time for which output is discarded after its reader has gone, before programs get
-/// SIGPIPE.
 const MAX_DISCARD_TIME: Duration = Duration::from_secs(10);
 
-/// The poll timeout, in milliseconds, while output is being discarded because the reader of
-/// standard output has exited. After each timeout, the clock is compared with [`MAX_DISCARD_TIME`].
+/// The poll timeout while output is being discarded. After each timeout, the clock is compared with
+/// [`MAX_DISCARD_TIME`].
 const CLOCK_CHECK_MS: u16 = 1000;
 
 /// After a signal or a timeout, the command drops its remaining output if the reader has read
@@ -46,13 +43,10 @@ const STALL: Timespec = Timespec {
     tv_nsec: 0,
 };
 
-/// A pipe that replaces the command's standard output, with a thread that copies from the pipe to
-/// the original standard output. It delays SIGPIPE when the reader of the output exits early.
 #[derive(Debug)]
 pub struct Relay {
     original: File,
-    /// Whether standard error goes through the relay too, because it is the same file as standard
-    /// output.
+    /// Whether standard error goes through the relay too.
     has_standard_error: bool,
     /// The thread that copies the output, and a descriptor that is closed to stop the thread. The
     /// thread then returns the output that it has not copied.
@@ -60,8 +54,7 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// Redirects standard output through a new relay. Returns `None` if standard output is neither
-    /// a pipe nor a socket, and so needs no relay.
+    /// Returns `None` if standard output is neither a pipe nor a socket, and so needs no relay.
     pub fn start() -> io::Result<Option<Self>> {
         let original = duplicate(io::stdout().as_fd())?;
         let output = original.metadata()?;
@@ -93,9 +86,9 @@ impl Relay {
         Ok(dup2_stdout(file)?)
     }
 
-    /// Stops the thread that copies the output, restores the original standard output and standard
-    /// error, and writes the output that is still buffered. It does not wait for end of file on the
-    /// relay's pipe, which a process that cannot be killed may keep open.
+    /// Stops the thread, restores the original standard output and standard error, and writes the
+    /// output that is still buffered. It does not wait for end of file on the relay's pipe, which a
+    /// process that cannot be killed may keep open.
     ///
     /// # Errors
     ///
@@ -127,8 +120,8 @@ impl Relay {
     }
 
     /// Waits up to [`STALL`] for the original standard output to become writable, and returns true
-    /// if it does not, because its reader does not read. The wait bypasses the C library, whose
-    /// timeouts are virtual if the command runs on a simulated node.
+    /// if it does not. The wait bypasses the C library, whose timeouts are virtual if the command
+    /// runs on a simulated node.
     fn has_stalled(&self) -> bool {
         use rustix::event::{PollFd, PollFlags, poll};
         poll(
@@ -156,8 +149,8 @@ fn duplicate(stream: BorrowedFd<'_>) -> io::Result<File> {
     stream.try_clone_to_owned().map(File::from)
 }
 
-/// The programs' output that has not yet reached the original standard output: the reading end of
-/// the relay's pipe, and the bytes that have been read from it but not written.
+/// The output that has not yet reached the original standard output: the reading end of the relay's
+/// pipe, and the bytes that have been read from it but not written.
 #[derive(Debug)]
 struct Backlog {
     source: File,
@@ -165,8 +158,8 @@ struct Backlog {
 }
 
 impl Backlog {
-    /// Appends all that is in the pipe `source` to `bytes`, and returns the number of bytes read.
-    /// Emptying the pipe ensures that a program's short write is never split.
+    /// Returns the number of bytes read. Emptying the pipe ensures that a program's short write is
+    /// never split.
     fn fill(&mut self) -> io::Result<usize> {
         let len = ioctl_fionread(&self.source)?;
         (&self.source).take(len).read_to_end(&mut self.bytes)
@@ -211,7 +204,6 @@ fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> 
             PollFd::new(backlog.source.as_fd(), input),
             PollFd::new(destination.as_fd(), output),
         ];
-        // Repeat the poll if it fails, as when it is interrupted.
         while poll(&mut fds, PollTimeout::NONE).is_err() {}
         // `any` returns `None` for events that nix does not know. They count as events too.
         let [is_stopped, has_input, _] = fds.map(|fd| fd.any() != Some(false));
@@ -228,10 +220,8 @@ fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> 
     }
 }
 
-/// Reads and drops the programs' output for a while after the reader of standard output has exited,
-/// so that they do not get SIGPIPE at once. Returns after `MAX_DISCARDED` bytes, after
-/// `MAX_DISCARD_TIME`, or when `stop` is closed. The time limit applies even without any output,
-/// because `tail -f` ends only when it sees that its pipe has no reader.
+/// The time limit applies even without any output, because `tail -f` ends only when it sees that
+/// its pipe has no reader.
 fn discard(mut backlog: Backlog, stop: &OwnedFd) {
     let end = real_time() + MAX_DISCARD_TIME;
     while backlog.bytes.len() <= MAX_DISCARDED && real_time() < end {

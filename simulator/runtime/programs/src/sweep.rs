@@ -14,8 +14,8 @@ use quorate_ipc::server::remove_abandoned;
 use crate::launch::SELF;
 use crate::signals;
 
-/// How many times the cleanup process tries to remove the directories that a killed `quorate` has
-/// left behind. Once is not enough, because programs may write to them until they have been ended.
+/// One attempt is not enough, because programs may write to the directories until they have been
+/// ended.
 const ATTEMPTS: u32 = 10;
 const INTERVAL: Duration = Duration::from_millis(100);
 
@@ -31,7 +31,6 @@ pub fn sweep() -> io::Result<()> {
     Ok(())
 }
 
-/// Removes the directories of the clusters whose command has been killed.
 pub fn remove_abandoned_clusters() {
     remove_abandoned(&base());
 }

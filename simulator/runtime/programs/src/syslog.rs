@@ -12,25 +12,22 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use quorate_scenario::NodeId;
 use quorate_scenario::log::{LogEvent, Record};
 
-/// The most lines of syslog that are kept for a node until they are printed. Printing waits until
-/// the programs are blocked, so a program that logs without a pause could otherwise fill the
-/// memory.
+/// The most lines that are kept for a node until they are printed. Printing waits until the
+/// programs are blocked, so a program that logs without a pause could otherwise fill the memory.
 const MAX_UNREAD: usize = 100_000;
 
-/// Receives what the programs of a node send to syslog.
 #[derive(Debug)]
 pub(crate) struct Syslog {
     pub(crate) socket: UnixDatagram,
-    /// The syslog messages that have not been printed yet, without their priorities and dates.
+    /// The messages that have not been printed yet, without their priorities and dates.
     pub(crate) messages: Vec<String>,
-    /// The latest syslog message, even if it has already been printed.
+    /// The latest message, even if it has already been printed.
     last: String,
-    /// The virtual time at which syslog messages were last printed.
+    /// The virtual time at which messages were last printed.
     pub(crate) taken_at: Duration,
 }
 
 impl Syslog {
-    /// Creates the socket with this name in a node's directory.
     pub(crate) fn new(run_dir: &Path, name: &str) -> io::Result<Self> {
         // Reach the directory through its descriptor, because a socket's path is limited to 108
         // bytes.
@@ -45,8 +42,7 @@ impl Syslog {
         })
     }
 
-    /// Reads the pending syslog messages of all nodes. This must happen often, because senders
-    /// block once a few messages are queued.
+    /// Call this often, because senders block once a few messages are queued.
     pub(crate) fn receive_all(all: &mut BTreeMap<NodeId, Self>) {
         let sockets = all
             .values()
@@ -56,9 +52,8 @@ impl Syslog {
         }
     }
 
-    /// Calls `work` and returns its result, while another thread keeps reading the nodes' syslog
-    /// sockets. The event loop does not read them meanwhile, and senders block once a socket is
-    /// full.
+    /// Calls `work` while another thread keeps reading the sockets, because the event loop does not
+    /// read them meanwhile.
     pub(crate) fn receive_during<T>(
         all: &mut BTreeMap<NodeId, Self>,
         work: impl FnOnce() -> T,
@@ -99,7 +94,6 @@ impl Syslog {
     }
 }
 
-/// Turns a node's syslog messages into records of the log.
 pub(crate) fn label_syslog(at: Duration, node: NodeId, messages: Vec<String>) -> Vec<Record> {
     Vec::from_iter(messages.into_iter().map(|text| Record {
         at,

@@ -3,8 +3,7 @@
 use std::collections::VecDeque;
 use std::{fmt, io};
 
-/// A buffer that keeps only the last bytes that are written to it. If earlier bytes were dropped,
-/// its text begins with a line that says how many.
+/// If earlier bytes were dropped, the text of a `Tail` begins with a line that says how many.
 #[derive(Debug)]
 pub struct Tail {
     bytes: VecDeque<u8>,

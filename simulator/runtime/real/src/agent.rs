@@ -10,8 +10,7 @@ use std::os::unix::net::UnixStream;
 use quorate_scenario::message::NodeStatus;
 use serde::{Deserialize, Serialize};
 
-/// The state of one real corosync daemon. The node's agent, a `quorate agent` process beside the
-/// daemon, prints this state as a line of JSON whenever it changes.
+/// The state of one real corosync daemon.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Observation {
     /// The node's ring, members and votes, as its votequorum reports them.
@@ -20,8 +19,7 @@ pub struct Observation {
     pub is_synchronized: bool,
 }
 
-/// The socket from which the cluster reads the states of a node's corosync, which the
-/// `quorate agent` on that node prints as lines of JSON.
+/// The socket from which the cluster reads what one agent prints.
 #[derive(Debug)]
 pub(crate) struct Observations {
     socket: UnixStream,
@@ -30,8 +28,7 @@ pub(crate) struct Observations {
 }
 
 impl Observations {
-    /// Creates a pair of sockets. Returns the reader, and the socket that becomes the agent's
-    /// standard output.
+    /// Returns the reader, and the socket that becomes the agent's standard output.
     pub(crate) fn new() -> io::Result<(Self, UnixStream)> {
         let (socket, writer) = UnixStream::pair()?;
         socket.set_nonblocking(true)?;
@@ -39,8 +36,7 @@ impl Observations {
         Ok((Self { socket, unread }, writer))
     }
 
-    /// Returns the states of corosync that the node's agent has reported since the last call,
-    /// without blocking.
+    /// Returns the states that the agent has reported since the last call, without blocking.
     pub(crate) fn take(&mut self) -> Vec<Observation> {
         // The read ends with `WouldBlock` when nothing more has arrived, and keeps the bytes so
         // far.

@@ -15,9 +15,7 @@ use parking_lot::Mutex;
 
 use crate::sys;
 
-/// A handle to a child process, usually one in a node's namespaces, for which the standard library
-/// has no handle. All clones of a handle share the exit status, so any of them may reap the
-/// process.
+/// All clones of a `Child` share the exit status, so any of them may reap the process.
 #[derive(Clone, Debug)]
 pub struct Child {
     id: Pid,
@@ -36,8 +34,7 @@ impl Child {
         self.id.as_raw().unsigned_abs()
     }
 
-    /// Sends a signal to the child. The child must not have been reaped, or its id may belong to
-    /// another process.
+    /// The child must not have been reaped, or its id may belong to another process.
     pub(crate) fn signal(&self, signal: Signal) -> nix::Result<()> {
         kill(self.id, signal)
     }

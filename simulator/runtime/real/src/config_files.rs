@@ -20,12 +20,9 @@ pub(crate) const CONFIG: &str = "/etc/corosync/corosync.conf";
 pub(crate) const KEY: &str = "/etc/corosync/authkey";
 pub(crate) const HOSTS: &str = "/etc/hosts";
 
-/// The marker file by which a scenario controls the heuristics (health checks) of a node's quorum
-/// device. The heuristics fail while this file exists on the node.
+/// The heuristics of a node's quorum device fail while this file exists on the node.
 pub(crate) const HEURISTICS_FAIL: &str = "/etc/corosync/heuristics-fail";
 
-/// The prefix of the keys of corosync.conf that define the heuristics (health checks) of the quorum
-/// device.
 const HEURISTICS: &str = "quorum.device.heuristics.exec_";
 const TLS: &str = "quorum.device.net.tls";
 
@@ -40,8 +37,6 @@ const LEFT_OUT: [&str; 7] = [
     HEURISTICS,
 ];
 
-/// The keys and values that every node's corosync.conf has, so that corosync runs without
-/// privileges and leaves the host alone.
 const SETTINGS: [(&str, &str); 8] = [
     ("logging.to_stderr", "yes"),
     ("logging.to_syslog", "no"),
@@ -58,7 +53,7 @@ const SERVER_ADDRESS_V6: IpAddr = IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 
 /// The address of a corosync-qnetd whose host name has no known address, if any node uses IPv4.
 const SERVER_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 254));
 
-/// Returns the text of a node's corosync.conf, given the keys of the user's file.
+/// `keys` are those of the user's file.
 pub(crate) fn config(keys: &Keys) -> String {
     // Turn TLS off if the file turns it on or has the default. Any other value stays, so that
     // corosync-qdevice still refuses an invalid value.
@@ -69,14 +64,12 @@ pub(crate) fn config(keys: &Keys) -> String {
     if keys.str("quorum.device.model") == Some("net") && has_valid_tls {
         overrides.push((TLS.to_owned(), "off".to_owned()));
     }
-    // Replace all of the user's heuristics by one command, which tests for the marker file.
     if keys.iter().any(|(key, _)| key.starts_with(HEURISTICS)) {
         overrides.push((
             format!("{HEURISTICS}step"),
             format!("/usr/bin/env test ! -e {HEURISTICS_FAIL}"),
         ));
     }
-    // Copy the user's other keys, except those of `LEFT_OUT` and those in `overrides`.
     let is_kept = |key: &str| {
         let is_left_out = LEFT_OUT.iter().any(|start| key.starts_with(start));
         let is_exception = key == "logging.debug" || key.starts_with("uidgid.config.");
@@ -84,7 +77,6 @@ pub(crate) fn config(keys: &Keys) -> String {
         (!is_left_out || is_exception) && !is_overridden
     };
     let kept = keys.iter().filter(|(key, _)| is_kept(key));
-    // Remove the `%interface` from link-local addresses.
     let kept = kept.map(|(key, value)| {
         let text = value.to_string();
         match literal_address(&text) {
@@ -98,8 +90,6 @@ pub(crate) fn config(keys: &Keys) -> String {
 /// Returns the text of a node's `/etc/hosts`. Each host name of corosync.conf gets the address that
 /// the name had when the user's file was read.
 pub(crate) fn hosts(config: &ClusterConfig) -> String {
-    // Collect the name of each link with that link's address, and each node's own name with its
-    // first address.
     let mut names = Vec::new();
     for node in config.nodes() {
         for (link, address) in node.links() {
@@ -112,7 +102,6 @@ pub(crate) fn hosts(config: &ClusterConfig) -> String {
     }
     names.extend(server(config).map(|server| (server.address, server.name)));
     let mut text = "127.0.0.1 localhost\n".to_owned();
-    // Write each name once, and skip those that are numeric addresses.
     let mut seen = std::collections::BTreeSet::new();
     for (address, name) in names {
         let is_new = seen.insert(name);
@@ -135,7 +124,6 @@ pub(crate) fn key(cluster: &[u8], keys: &Keys) -> Vec<u8> {
     key
 }
 
-/// Returns the addresses of all links of all nodes in a configuration.
 pub(crate) fn addresses(config: &ClusterConfig) -> impl Iterator<Item = IpAddr> {
     let links = config.nodes().iter().flat_map(|node| node.links());
     links.map(|(_, address)| address)
@@ -158,14 +146,13 @@ pub(crate) fn prefix(config: &ClusterConfig) -> u8 {
     }
 }
 
-/// The machine that runs corosync-qnetd, the server for quorum devices of the model `net`.
+/// The machine that runs corosync-qnetd.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Server<'a> {
     /// The host name or address by which corosync.conf names the server.
     name: &'a str,
     pub(crate) address: IpAddr,
-    /// The cluster node that also runs corosync-qnetd, or `None` if the server is a separate
-    /// machine.
+    /// The cluster node that also runs the server, or `None` for a separate machine.
     pub(crate) node: Option<NodeId>,
 }
 
@@ -175,16 +162,13 @@ pub(crate) fn server_socket(config: &ClusterConfig) -> Option<(IpAddr, Option<St
     Some((server(config)?.address, port.map(ToString::to_string)))
 }
 
-/// Returns where corosync-qnetd runs, or `None` if the configuration has no quorum device of the
-/// model `net`.
+/// Returns `None` if the configuration has no quorum device of the model `net`.
 pub(crate) fn server(config: &ClusterConfig) -> Option<Server<'_>> {
     let keys = config.keys();
     if keys.str("quorum.device.model") != Some("net") {
         return None;
     }
     let name = keys.str("quorum.device.net.host")?;
-    // The server's name may be that of a node, or have a known address. Otherwise make an address
-    // up.
     let made_up = if addresses(config).all(|address| address.is_ipv6()) {
         SERVER_ADDRESS_V6
     } else {

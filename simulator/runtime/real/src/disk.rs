@@ -1,5 +1,5 @@
-//! Stores the files of a node that differ from the host's: its *private* directories, of which the
-//! node has its own version, and its accounts.
+//! Stores the files of a node that differ from the host's: its private directories, and its
+//! accounts.
 //!
 //! Programs on different nodes write to the same paths, such as `/var/lib/x`, and each node must
 //! see only its own version. A [`Disk`] keeps these versions in an ordinary directory of the host,
@@ -21,24 +21,20 @@ const RUN: &str = "/run";
 /// The directory for POSIX shared memory, which is new and empty at each boot of a node.
 const SHARED_MEMORY: &str = "/dev/shm";
 
-/// The directories and files of which a node has its own, private version in place of the host's.
-/// They are stored in one directory of the host, where the node's `/var/lib/x` is
-/// `DIRECTORY/var/lib/x`.
+/// The node's `/var/lib/x` is stored as `DIRECTORY/var/lib/x` on the host.
 #[derive(Debug)]
 pub struct Disk {
     directory: PathBuf,
-    /// The private directories, of which the node has its own version, as sorted absolute paths
-    /// without symbolic links.
+    /// The private directories, as sorted absolute paths without symbolic links.
     paths: Vec<PathBuf>,
     /// The bind mounts that replace single files on the node, such as `/etc/hosts`. They follow the
-    /// mounts of the node's own directories.
+    /// mounts of the private directories.
     files: Vec<Mount>,
 }
 
 impl Disk {
     /// Creates a node's disk, whose files are stored in the host's `directory`. Each of the
-    /// absolute `paths` becomes a private directory: the node sees its own version, which starts
-    /// empty, in place of the host's.
+    /// absolute `paths` becomes a private directory, which starts empty.
     ///
     /// # Errors
     ///
@@ -65,8 +61,8 @@ impl Disk {
     }
 
     /// Gives the node its own version of a file, with the permissions `mode`, or changes that
-    /// version. Below a private directory (one of which the node has its own version), the file is
-    /// an ordinary file that programs may replace. Elsewhere it is a bind mount.
+    /// version. Below a private directory, the file is an ordinary file that programs may replace.
+    /// Elsewhere it is a bind mount.
     ///
     /// # Errors
     ///
@@ -114,7 +110,7 @@ impl Disk {
         files.try_for_each(|(path, text)| self.add_file(path, text.as_bytes(), 0o644))
     }
 
-    /// Returns the mounts that put the node's own directories and files in place when it boots, and
+    /// Returns the mounts that put the private directories and files in place when it boots, and
     /// creates those directories that are missing. The mounts always include a new `/dev/shm`.
     ///
     /// # Errors
@@ -131,7 +127,7 @@ impl Disk {
         Ok(mounts)
     }
 
-    /// Removes the node's own directories in `/run` and `/dev/shm`, whose contents a real machine
+    /// Removes the private directories in `/run` and `/dev/shm`, whose contents a real machine
     /// would lose in a power cut. The node's processes must have ended.
     ///
     /// # Errors
@@ -145,9 +141,8 @@ impl Disk {
         stored.try_for_each(|path| remove_tree(&path).map_err(Error::at(&path)))
     }
 
-    /// Writes the node's version of the file `path` into the disk's directory on the host, without
-    /// adding a mount. The node sees the file only if it is below one of the node's own
-    /// directories, or if [`Self::add_file`] has added it.
+    /// Writes the node's version of a file, without adding a mount. The node sees the file only if
+    /// it is below a private directory, or if [`Self::add_file`] has added it.
     pub(crate) fn write(&self, path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
         let source = self.stored(path);
         // A program may have left a symbolic link. Outside the node's namespaces, following that

@@ -9,8 +9,6 @@ use std::{fmt, fs, io};
 
 use nix::errno::Errno;
 
-/// The error for a node that could not be set up. The message says what has failed. If the kernel
-/// has refused a step, the message also names the setting that would permit the step.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Error(String);
@@ -25,9 +23,7 @@ impl Error {
         move |error| Self::new(path.display(), error)
     }
 
-    /// Returns the error for a system call that the kernel has refused while setting up a node's
-    /// namespaces, with a remedy if the host's settings suggest one. `action` completes the words
-    /// "cannot ...".
+    /// `action` completes the words "cannot ...".
     pub(crate) fn refused(stage: Stage, action: impl fmt::Display, errno: Errno) -> Self {
         let read = |path: &str| fs::read_to_string(path).ok();
         let remedy = remedy(stage, errno, read).map(|remedy| format!("; {remedy}"));
@@ -48,8 +44,7 @@ impl From<Error> for io::Error {
     }
 }
 
-/// The part of the setup of a node's namespaces that the kernel has refused. It narrows down which
-/// setting of the host is to blame.
+/// The part of the setup of a node's namespaces that the kernel has refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// The creation of the namespaces.
@@ -70,11 +65,8 @@ pub(crate) enum Stage {
 /// The kinds of namespaces that a node needs, as the sysctls `user.max_KIND_namespaces` name them.
 const LIMITS: [&str; 6] = ["user", "mnt", "net", "pid", "ipc", "uts"];
 
-/// Returns advice on the host's setting, such as a sysctl, that has probably made this stage of
-/// creating namespaces fail with `errno`. `read` reads a file of `/proc`, and is a parameter so
-/// that tests can imitate other hosts.
+/// `read` reads a file of `/proc`, and is a parameter so that tests can imitate other hosts.
 fn remedy(stage: Stage, errno: Errno, read: impl Fn(&str) -> Option<String>) -> Option<String> {
-    // `is` tests whether a sysctl has a value, and `set` words the advice to give it one.
     let is = |name: &str, value: &str| {
         let text = read(&format!("/proc/sys/{}", name.replace('.', "/")));
         text.is_some_and(|text| text.trim() == value)

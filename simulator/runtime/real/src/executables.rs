@@ -21,7 +21,6 @@ pub(crate) fn find_program(name: &str, package: &str) -> io::Result<PathBuf> {
     std::path::absolute(found.ok_or_else(missing)?)
 }
 
-/// The corosync executable that the nodes of a real cluster run.
 #[derive(Clone, Debug)]
 pub struct Corosync {
     pub(crate) file: PathBuf,

@@ -14,8 +14,7 @@
 //! In this crate, the *host* is the computer on which the tests run, as opposed to the nodes.
 //!
 //! A node's *private* paths are directories, such as `/var/lib/x`, of which it has its own version
-//! in place of the host's. A *step* is an entry of a scenario, such as `kill = 3`. A *ring* is
-//! corosync's term for one membership.
+//! in place of the host's.
 #![deny(unsafe_code)]
 
 mod accounts;

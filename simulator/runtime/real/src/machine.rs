@@ -16,28 +16,23 @@ use crate::disk::Disk;
 use crate::mounts::Mount;
 use crate::namespaces::{Namespaces, Setup};
 
-/// The computer of one node, through all its boots: its disk, and its namespaces while it has
-/// power. If the kernel refuses namespaces, the errors of the methods say what it has refused.
+/// If the kernel refuses namespaces, the errors of a machine's methods say what it has refused.
 #[derive(Debug)]
 pub struct Machine {
     hostname: String,
     pub(crate) disk: Disk,
-    /// The paths of the host that stay visible on the node, even if they are below a directory that
-    /// the node has replaced by its own version.
+    /// The paths of the host that stay visible on the node, even below a private directory.
     kept: Vec<PathBuf>,
     /// The file from which other processes learn how to enter the node's namespaces. The file is
     /// empty after the node has lost power.
     address: PathBuf,
-    /// The namespaces of the present boot. They exist from the start of the first program or check
-    /// until the node loses power.
+    /// The namespaces of the present boot.
     namespaces: Option<Namespaces>,
 }
 
 impl Machine {
     /// Creates a machine that has not booted yet. The host's paths in `kept` stay visible on the
-    /// node, even below directories that the `disk` replaces. Each boot writes its
-    /// [address](Namespaces::address), by which other processes can enter the node, to the file
-    /// `address`.
+    /// node. Each boot writes its [address](Namespaces::address) to the file `address`.
     #[must_use]
     pub fn new(hostname: String, disk: Disk, kept: Vec<PathBuf>, address: PathBuf) -> Self {
         Self {
@@ -73,7 +68,7 @@ impl Machine {
         self.booted()?.spawn(command)
     }
 
-    /// Returns the node's namespaces, or `None` while the node has no power.
+    /// Returns `None` if the node has not booted, or its namespaces have ended.
     pub(crate) fn namespaces(&self) -> Option<&Namespaces> {
         self.namespaces
             .as_ref()

@@ -32,9 +32,7 @@ use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_PRIVATE, MS_REC, c_ulong}
 use crate::error::Error;
 use crate::sys::Call;
 
-/// The path by which a node's init process reaches the node's future root directory during the
-/// setup. That directory is mounted on top of `/`, where `/` still means the host's tree, and `/..`
-/// leads into the new mount.
+/// The path by which the first process reaches the node's future root directory.
 pub(crate) const NEW_ROOT: &str = "/..";
 
 /// The files through which a program could reset the host, as some programs do when they lose
@@ -46,15 +44,10 @@ const MASKED: [&str; 2] = ["/proc/sysrq-trigger", "/proc/sys/kernel/sysrq"];
 /// and need not exist on the host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Mount {
-    /// An empty directory in memory (a tmpfs) at this path.
+    /// An empty tmpfs at this path.
     Memory(PathBuf),
     /// A file or directory of the host that appears at another path on the node.
-    Bind {
-        /// The path of the file or directory on the host.
-        source: PathBuf,
-        /// The path at which the node sees the file or directory.
-        path: PathBuf,
-    },
+    Bind { source: PathBuf, path: PathBuf },
     /// A file or directory of the host that stays visible at its own path, even below another
     /// mount.
     Keep(PathBuf),
@@ -74,8 +67,8 @@ impl Mount {
 /// Returns the system calls that build a node's file system with these mounts, and make it the
 /// root.
 pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
-    // First plan the requested mounts. `mounted` lists those that are planned so far, and `rebuilt`
-    // collects the host's directories that lack a mount point.
+    // `mounted` lists the requested mounts that are planned so far, and `rebuilt` collects the
+    // host's directories that lack a mount point.
     let mut mounted: Vec<(PathBuf, &Mount)> = Vec::new();
     let mut rebuilt = BTreeSet::new();
     let mut requested = Calls::default();
@@ -84,7 +77,6 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
     // the same path.
     mounts.sort_by_key(|(path, mount)| (path.clone(), mount.is_keep()));
     for (path, mount) in mounts {
-        // Find the innermost earlier mount that contains this path.
         let enclosing = mounted.iter().rfind(|(outer, _)| path.starts_with(outer));
         // A `Keep` is needed only if a mount above its path hides the host's file.
         let is_hidden =
@@ -155,21 +147,18 @@ pub(crate) fn resolve(path: &Path) -> PathBuf {
     resolved
 }
 
-/// Converts a path for a system call. Fails if the path contains a NUL.
 pub(crate) fn c_string(path: &Path) -> Result<CString, Error> {
     CString::new(path.as_os_str().as_bytes())
         .map_err(|_| Error::new(format_args!("{path:?}"), "it contains a NUL"))
 }
 
-/// Translates a path on the node to the path that the node's init process must use while it builds
-/// the node's file system, before its `chroot`. Until then the node's root is at `/..`, so
+/// Translates a path on the node to the path that the first process must use before its `chroot`:
 /// `/etc/hosts` becomes `/../etc/hosts`.
 fn in_new_root(path: &Path) -> Result<CString, Error> {
     c_string(&Path::new(NEW_ROOT).join(path.strip_prefix("/").unwrap_or(path)))
 }
 
-/// The system calls that a node's init process will make to build the node's file system. The
-/// methods only append to the list, and mount nothing themselves.
+/// The methods only append to this list, and mount nothing themselves.
 #[derive(Default)]
 struct Calls(Vec<Call>);
 
@@ -196,16 +185,15 @@ impl Calls {
         self.mount(source, path, c"", MS_BIND | MS_REC, c"")
     }
 
-    /// Appends the system call that mounts an empty tmpfs at `path` on the node. The tmpfs is
-    /// world-writable if the host's directory at that path is.
+    /// The tmpfs is world-writable if the host's directory at `path` is.
     fn memory(&mut self, path: &Path) -> Result<(), Error> {
         let is_public = path.metadata().is_ok_and(|meta| meta.mode() & 0o002 != 0);
         let options = if is_public { c"mode=1777" } else { c"mode=755" };
         self.mount("tmpfs".as_ref(), path, c"tmpfs", 0, options)
     }
 
-    /// Appends the system calls that put `/dev/null` in the place of the watchdog devices, and of
-    /// the other files that could reset the host.
+    /// Puts `/dev/null` in the place of the watchdog devices, and of the other files that could
+    /// reset the host.
     fn mask_reset_files(&mut self) -> Result<(), Error> {
         // Skip what cannot be read, be it `/dev` itself or one of its entries.
         let devices = fs::read_dir("/dev").into_iter().flatten().flatten();
@@ -233,10 +221,7 @@ impl Calls {
         Ok(())
     }
 
-    /// Appends the system calls that cover a host's directory with a tmpfs on the node, and
-    /// bind-mount or link its entries back in. Mount points can then be created there without
-    /// changing the host. A symbolic link is left out if a later mount in `mounted` takes its
-    /// place.
+    /// A symbolic link is left out if a later mount in `mounted` takes its place.
     fn rebuild(&mut self, directory: &Path, mounted: &[(PathBuf, &Mount)]) -> Result<(), Error> {
         self.memory(directory)?;
         for entry in fs::read_dir(directory).map_err(Error::at(directory))? {

@@ -53,14 +53,12 @@ pub struct Setup {
 /// stops all their processes at one instant, and waits for the processes to end.
 #[derive(Debug)]
 pub struct Namespaces {
-    /// The process with the id 1 in the PID namespace.
     first: Child,
-    /// The socket to the node's init, the process `first`. Closing the socket makes that process
-    /// kill all the others.
+    /// Closing this socket makes the first process kill all the others.
     control: UnixStream,
     pub(crate) opened: OpenNamespaces,
     /// The processes that were started in the namespaces and may still run. They must be reaped,
-    /// because the node's init process cannot end before that.
+    /// because the first process cannot end before that.
     children: Mutex<Vec<Child>>,
 }
 
@@ -78,7 +76,6 @@ impl Namespaces {
         if let Some(name) = &setup.hostname {
             calls.push(Call::Hostname(mounts::c_string(name.as_ref())?));
         }
-        // Start the first process in new namespaces. It makes no call until it receives a byte.
         let kinds = Kind::ALL.iter();
         let kinds = kinds.filter(|(kind, ..)| !setup.privileged || *kind != Kind::User);
         let flags = kinds.map(|(.., flag)| *flag).collect();
@@ -96,8 +93,7 @@ impl Namespaces {
         if !setup.privileged {
             map_ids(first).map_err(Error::of_id_map)?;
         }
-        // The first process has waited for its user id. Let it make the calls, and read which call
-        // has failed and with which errno, where 0 means that all have succeeded.
+        // The first process has waited for its user id. Let it make the calls, and read its answer.
         namespaces.control.write_all(&[0]).map_err(lost)?;
         let call = read_number(&namespaces.control).map_err(lost)?;
         match read_number(&namespaces.control).map_err(lost)? {
@@ -108,14 +104,14 @@ impl Namespaces {
         Ok(namespaces)
     }
 
-    /// Returns the host's process id of the first process (the init) of the namespaces.
+    /// Returns the host's process id of the first process.
     #[must_use]
     pub fn id(&self) -> u32 {
         self.first.id()
     }
 
     /// Returns the text with which another process can [open](OpenNamespaces::open) these
-    /// namespaces, such as `4711 pid:[4026532301]`. The text has the id of their init process and
+    /// namespaces, such as `4711 pid:[4026532301]`. The text has the id of their first process and
     /// the identity of their PID namespace.
     #[must_use]
     pub fn address(&self) -> String {
@@ -172,7 +168,6 @@ impl Drop for Namespaces {
         // The first process closes its end of the socket after it has killed the other processes.
         let _ = self.control.set_read_timeout(Some(END_TIMEOUT));
         let _ = self.control.read_to_end(&mut Vec::new());
-        // Reap all processes, with pauses that grow as the wait gets longer.
         let children = self.children.get_mut();
         let start = Instant::now();
         children.push(self.first.clone());
@@ -213,8 +208,6 @@ fn map_ids(process: Pid) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the error for a failed setup of a node: the node's init process has made the system call
-/// `calls[at]`, which has failed with `errno`.
 fn failure(calls: &[Call], at: usize, errno: Errno) -> Error {
     let shown = |path: &CString| {
         let path = path.to_string_lossy();

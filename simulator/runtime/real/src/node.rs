@@ -36,23 +36,21 @@ const LAST_LINES: usize = 3;
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) machine: Rc<RefCell<Machine>>,
-    /// The secret from which this node's authkey is derived. All nodes of a cluster have the same
-    /// secret.
+    /// The cluster's secret, from which this node's authkey is derived.
     key: Vec<u8>,
     /// Whether the node has power, and is therefore attached to the network.
     pub(crate) is_on: bool,
     pub(crate) state: DaemonState,
     /// The corosync.conf that is installed on this node, which may differ from that of other nodes.
     pub(crate) config: ClusterConfig,
-    /// The last state of corosync that the node's `quorate agent` has reported, or `None` if
-    /// corosync has not answered since its start.
+    /// The last state that the agent has reported, or `None` if corosync has not answered since its
+    /// start.
     pub(crate) observed: Option<Observation>,
     corosync: Option<Child>,
-    /// The `quorate agent` that observes this node's corosync, and the socket with its reports.
     agent: Option<(Child, Observations)>,
     qdevice: Option<Child>,
-    /// Whether the scenario has suspended corosync-qdevice by SIGSTOP, so that its vote is not to
-    /// be expected.
+    /// Whether a step has stopped corosync-qdevice by SIGSTOP, so that its vote is not to be
+    /// expected.
     is_qdevice_frozen: bool,
     /// Whether corosync-qdevice starts along with corosync, like an enabled service of systemd.
     is_qdevice_enabled: bool,
@@ -130,8 +128,8 @@ impl Node {
         Ok(())
     }
 
-    /// Returns the command, not yet started, that runs the executable `file` as a daemon. Its
-    /// output is appended to the log `NAME.log` in the node's directory.
+    /// Returns the command that runs `file` as a daemon. Its output is appended to `NAME.log` in
+    /// the node's directory.
     pub(crate) fn daemon(&self, file: &Path, name: &str) -> io::Result<Command> {
         let log = self.open_log(name)?;
         let mut command = isolated_command(file.as_os_str());
@@ -180,9 +178,8 @@ impl Node {
         Vec::from_iter(lines.iter().rev().map(text)).join("; ")
     }
 
-    /// Returns the states of this node's corosync (ring, members and votes) that its
-    /// `quorate agent` has reported since the last call. The first report shows that corosync
-    /// answers clients, so this function then starts corosync-qdevice.
+    /// Returns the states that the agent has reported since the last call. The first report shows
+    /// that corosync answers clients, so this function then starts corosync-qdevice.
     pub(crate) fn observe(&mut self) -> io::Result<Vec<Observation>> {
         let new = self
             .agent
@@ -196,9 +193,7 @@ impl Node {
         Ok(new)
     }
 
-    /// Starts corosync-qdevice on this node, at most once for each start of corosync. Does nothing
-    /// unless corosync.conf has a quorum device, corosync-qdevice is enabled, and corosync has
-    /// begun to answer clients.
+    /// Starts corosync-qdevice if it is configured, enabled and due.
     pub(crate) fn start_qdevice(&mut self) -> io::Result<()> {
         let has_device = self.config.keys().str("quorum.device.model").is_some();
         if !(has_device && self.is_qdevice_enabled && self.is_qdevice_due) {
@@ -215,8 +210,7 @@ impl Node {
         Ok(())
     }
 
-    /// Enables and starts corosync-qdevice, or disables and stops it, like `systemctl enable --now`
-    /// and `systemctl disable --now`.
+    /// Acts like `systemctl enable --now` or `systemctl disable --now`.
     pub(crate) fn set_qdevice_enabled(&mut self, is_enabled: bool) -> io::Result<()> {
         if is_enabled && self.config.keys().str("quorum.device.model").is_none() {
             return Err(io::Error::other("corosync.conf has no quorum device"));
@@ -236,7 +230,7 @@ impl Node {
         self.qdevice.is_some() && !self.is_qdevice_frozen
     }
 
-    /// Sends a signal to corosync-qdevice. After SIGKILL, also waits for the daemon's end.
+    /// After SIGKILL, this also waits for the daemon's end.
     pub(crate) fn signal_qdevice(&mut self, signal: Signal) -> io::Result<()> {
         let missing = || io::Error::other("no quorum device runs");
         self.qdevice.as_ref().ok_or_else(missing)?.signal(signal)?;
@@ -295,15 +289,13 @@ impl Node {
         Ok(())
     }
 
-    /// Kills corosync-qnetd if it runs on this node.
     pub(crate) fn kill_qnetd(&mut self) {
         self.qnetd.take().into_iter().for_each(kill_and_reap);
     }
 
-    /// Sends an operation, such as `set_votes` in the syntax of scenarios, to this node's corosync,
-    /// and returns the number of the resulting `cs_error_t`. `agent` is the command line of
-    /// `quorate agent`, which is run on the node to make the call. If the agent prints anything but
-    /// a number, that text becomes the error.
+    /// Sends an operation, in the syntax of scenarios, to this node's corosync, and returns the
+    /// number of the resulting `cs_error_t`. `agent` is the agent's command line. If the agent
+    /// prints anything but a number, that text becomes the error.
     pub(crate) fn request(&mut self, agent: &[OsString], operation: &str) -> io::Result<u32> {
         let mut output = File::from(memfd_create("agent", MFdFlags::MFD_CLOEXEC)?);
         let mut command = agent_command(agent);
@@ -322,8 +314,7 @@ impl Node {
     }
 
     /// Returns the connections of programs to this node's corosync, with the process ids that the
-    /// programs have on the node. The agent and corosync-qdevice are left out. `id` is the id of
-    /// this node.
+    /// programs have on the node. The agent and corosync-qdevice are left out.
     pub(crate) fn connections(&self, id: NodeId) -> Vec<Connection> {
         if self.state == DaemonState::Down {
             return Vec::new();
@@ -367,7 +358,6 @@ impl Node {
     }
 }
 
-/// Asks a daemon to end by SIGTERM, and kills the daemon if it is still running after ten seconds.
 fn terminate(mut child: Child) {
     const GRACE_PERIOD: Duration = Duration::from_secs(10);
     const INTERVAL: Duration = Duration::from_millis(10);
@@ -385,7 +375,6 @@ fn terminate(mut child: Child) {
     kill_and_reap(child);
 }
 
-/// Kills a daemon with SIGKILL unless it has already exited, and waits for its end.
 fn kill_and_reap(mut child: Child) {
     if let Ok(None) = child.try_wait() {
         let _ = child.signal(Signal::SIGKILL);

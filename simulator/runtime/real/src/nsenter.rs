@@ -22,18 +22,11 @@ use crate::{mounts, sys};
 /// A kind of Linux namespace. A node has one namespace of each kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// The user namespace, which isolates user ids and privileges.
     User,
-    /// The IPC namespace, which isolates System V IPC and message queues.
     Ipc,
-    /// The UTS namespace, which isolates the host name.
     Uts,
-    /// The network namespace, which isolates interfaces and abstract sockets.
     Network,
-    /// The mount namespace, which isolates the tree of file systems.
     Mount,
-    /// The PID namespace, which isolates process ids. A process cannot enter it itself; only its
-    /// later children do.
     Pid,
 }
 
@@ -55,8 +48,7 @@ impl Kind {
 pub struct OpenNamespaces(Vec<(Kind, Arc<File>)>);
 
 impl OpenNamespaces {
-    /// Opens those namespaces of a process whose `CLONE_NEW…` flags are in `kinds`, so that other
-    /// processes can enter them.
+    /// Opens those namespaces of a process whose `CLONE_NEW…` flags are in `kinds`.
     pub(crate) fn of(process: u32, kinds: CloneFlags) -> Result<Self, Error> {
         let kinds = Kind::ALL.iter().filter(|(.., flag)| kinds.contains(*flag));
         let files = kinds.map(|(kind, name, _)| {

@@ -4,7 +4,6 @@ use std::ptr;
 
 use nix::sys::signal::Signal;
 
-/// Returns whether this process ignores a signal.
 #[must_use]
 pub fn is_ignored(signal: Signal) -> bool {
     // SAFETY: all zeros are a valid `sigaction`, and the call may write to that local variable. The
@@ -16,13 +15,11 @@ pub fn is_ignored(signal: Signal) -> bool {
     }
 }
 
-/// Resets the action of a signal in this process to the default.
 pub fn restore_default(signal: Signal) {
     // SAFETY: `SIG_DFL` installs no handler, so no code of this process runs in a signal's context.
     unsafe { libc::signal(signal as i32, libc::SIG_DFL) };
 }
 
-/// Makes this process ignore a signal.
 pub fn ignore(signal: Signal) {
     // SAFETY: `SIG_IGN` installs no handler, so no code of this process runs in a signal's context.
     unsafe { libc::signal(signal as i32, libc::SIG_IGN) };

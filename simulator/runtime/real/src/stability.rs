@@ -2,8 +2,8 @@
 //!
 //! The simulation knows when nothing is left to happen, but no real daemon says so. A real cluster
 //! therefore counts as idle when no node has changed for a while. That wait is short if the rings
-//! (the memberships) are those that the network allows. Otherwise the wait is longer than any
-//! timeout that may still change them.
+//! are those that the network allows. Otherwise the wait is longer than any timeout that may still
+//! change them.
 //!
 //! For example, with a token timeout of 3 s and a consensus timeout of 3.6 s:
 //!
@@ -26,59 +26,49 @@ use std::time::Duration;
 
 use quorate_conf::ClusterConfig;
 
-/// The time for which no node may report a new state before the rings (memberships) count as final,
-/// if they are those that the network allows.
+/// The time for which no node may change before the rings count as final, if they are those that
+/// the network allows.
 const QUIET_TIME: Duration = Duration::from_millis(400);
 
-/// The time that knet, corosync's transport, needs to notice that a link works. It comes on top of
-/// the timeouts of the membership protocol.
+/// The time that knet needs to notice that a link works. It comes on top of the timeouts of the
+/// membership protocol.
 const LINK_UP: Duration = Duration::from_secs(3);
 
-/// The time that a cluster gets to stop changing after a step of the scenario, as a multiple of
-/// [`longest_wait`]. After that time the scenario continues anyway.
+/// The time after a step at which a cluster is overdue, as a multiple of [`longest_wait`].
 const ROUNDS: u32 = 5;
 
-/// How the rings (memberships) that the nodes report compare with the rings that the network
-/// allows.
+/// How the rings that the nodes report compare with the rings that the network allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RingState {
-    /// A node is starting, stopping or synchronizing, so it is too early to compare the nodes'
-    /// memberships with what the network allows.
+    /// A node is starting, stopping or synchronizing, so it is too early to compare.
     Changing,
     /// Nodes that reach each other are in different rings, a ring has nodes that cannot reach each
     /// other, or a quorum device has not cast the vote that it should.
     Mismatched,
-    /// The nodes' memberships match the network, but may not last, because the scenario blocks some
-    /// directions or drops packets at random. A node may already be forming the next ring without
-    /// having reported anything yet.
+    /// The rings match the network, but may not last, because the scenario blocks some directions
+    /// or drops packets at random. A node may already be forming the next ring without having
+    /// reported anything yet.
     Lossy,
     /// Each ring consists of exactly the nodes that reach each other.
     Matching,
 }
 
-/// Decides whether a real cluster is idle, so that the scenario may continue. It tracks when the
-/// last step of the scenario ran, and when a node last reported a new state. All times count from
-/// the start of the cluster.
+/// All times count from the start of the cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Stability {
-    /// The time at which the scenario's last step ran. If the nodes never stop changing, the
-    /// scenario gives up waiting for them a fixed time after this.
     step_at: Duration,
-    /// Whether the scenario's last step may have effects that show only after one of corosync's
-    /// timeouts, as a killed node does.
+    /// Whether the last step may have effects that show only after one of corosync's timeouts, as a
+    /// killed node does.
     has_timeouts: bool,
-    /// The time of the scenario's last step, or of the last new state of a node if that was later.
+    /// The time of the last step or change.
     changed_at: Duration,
-    /// Whether the cluster has come to rest at least once since the scenario's last step, which
-    /// means that no node has reported a new state for long enough.
+    /// Whether the cluster has been quiet at least once since the last step.
     was_quiet: bool,
 }
 
 impl Stability {
-    /// Records that a step of the scenario runs now, which restarts the wait for the nodes to stop
-    /// changing. `has_timeouts` says whether the step's effects may show only after one of
-    /// corosync's timeouts. `was_idle` says whether the wait after the previous step was over; if
-    /// not, that step's timeouts may still be running too.
+    /// Records a step. `was_idle` says whether the wait after the previous step was over; if not,
+    /// that step's timeouts may still be running too.
     pub(crate) fn step(&mut self, now: Duration, has_timeouts: bool, was_idle: bool) {
         let has_timeouts = has_timeouts || (self.has_timeouts && !was_idle);
         *self = Self {
@@ -89,15 +79,12 @@ impl Stability {
         };
     }
 
-    /// Records that a node has a new state now, such as another ring or other votes, which restarts
-    /// the wait for the cluster to become idle.
     pub(crate) fn changed(&mut self, now: Duration) {
         self.changed_at = now;
     }
 
-    /// Updates whether the cluster is at rest, which it is once no node has reported a new state
-    /// for long enough. If the nodes start to change again after a rest, they get a new time limit
-    /// to come to rest, as after a step of the scenario.
+    /// Notes whether the cluster is quiet. If it changes again afterwards, it gets a new time
+    /// limit.
     pub(crate) fn observe(&mut self, now: Duration, rings: RingState, config: &ClusterConfig) {
         if self.is_quiet(now, rings, config) {
             self.was_quiet = true;
@@ -107,20 +94,15 @@ impl Stability {
         }
     }
 
-    /// Returns when something last happened in the cluster: a step of the scenario, or a new state
-    /// of a node.
     pub(crate) fn changed_at(&self) -> Duration {
         self.changed_at
     }
 
-    /// Returns whether the scenario's next step may run: the nodes have stopped changing, or their
-    /// time to do so is over.
     pub(crate) fn is_idle(&self, now: Duration, rings: RingState, config: &ClusterConfig) -> bool {
         self.is_quiet(now, rings, config) || self.is_overdue(now, config)
     }
 
-    /// Returns whether the scenario continues although the nodes are still changing, because the
-    /// time limit for them to come to rest has passed.
+    /// Returns whether the scenario continues although the nodes are still changing.
     pub(crate) fn has_given_up(
         &self,
         now: Duration,
@@ -130,9 +112,6 @@ impl Stability {
         self.is_overdue(now, config) && !self.is_quiet(now, rings, config)
     }
 
-    /// Returns whether the nodes have been unchanged for so long that no further change is
-    /// expected. That time is short if their `rings` (memberships) match the network, and otherwise
-    /// outlasts corosync's timeouts.
     fn is_quiet(&self, now: Duration, rings: RingState, config: &ClusterConfig) -> bool {
         let quiet = match rings {
             RingState::Changing => Duration::MAX,
@@ -148,8 +127,6 @@ impl Stability {
         now.saturating_sub(self.changed_at) >= quiet
     }
 
-    /// Returns whether the nodes have kept changing for so long after the scenario's last step,
-    /// without ever coming to rest, that the scenario should no longer wait for them.
     fn is_overdue(&self, now: Duration, config: &ClusterConfig) -> bool {
         let end = self.step_at + ROUNDS * longest_wait(config);
         now >= end && !self.was_quiet
@@ -161,9 +138,7 @@ fn detection_time(config: &ClusterConfig) -> Duration {
     config.timing().token + config.timing().consensus
 }
 
-/// Returns for how long votes may still change after the membership has become stable: the timeout
-/// of a quorum device or the window of `last_man_standing`, whichever is longer. Zero if neither is
-/// configured.
+/// Returns for how long votes may still change after the last ring has formed.
 fn vote_delay(config: &ClusterConfig) -> Duration {
     let keys = config.keys();
     let milliseconds =
@@ -176,8 +151,8 @@ fn vote_delay(config: &ClusterConfig) -> Duration {
     device.max(window).unwrap_or_default()
 }
 
-/// Returns for how long the nodes must report nothing new before any timeout of corosync that could
-/// still change a membership or a vote has surely expired.
+/// Returns for how long the nodes must be unchanged before any timeout of corosync that could still
+/// change a ring or a vote has surely expired.
 fn longest_wait(config: &ClusterConfig) -> Duration {
     2 * detection_time(config) + LINK_UP + vote_delay(config)
 }

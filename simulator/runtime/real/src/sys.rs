@@ -21,8 +21,7 @@ use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::SigSet;
 use nix::unistd::{Pid, chdir};
 
-/// A system call with which the first process (the init) of new namespaces sets up the node. The
-/// parent prepares the arguments, because that process must not allocate memory.
+/// A system call with which the first process of new namespaces sets up the node.
 #[derive(Debug)]
 pub(crate) enum Call {
     Mount {
@@ -38,10 +37,8 @@ pub(crate) enum Call {
         source: CString,
         target: CString,
     },
-    /// A call of mkdir(2), which is no error if the path already exists.
     Directory(CString),
-    /// The creation of an empty file as a mount point, which is no error if the path already
-    /// exists.
+    /// The creation of an empty file as a mount point.
     File(CString),
     Symlink {
         content: CString,
@@ -53,8 +50,7 @@ pub(crate) enum Call {
 }
 
 impl Call {
-    /// Makes this system call, such as a mount or mkdir, as one step of setting up a node's new
-    /// namespaces. It is no error if a file to be created already exists.
+    /// It is no error if a file or directory to be created already exists.
     fn make(&self) -> Result<(), Errno> {
         // SAFETY: every pointer is null where the call permits that, or points to a NUL-terminated
         // string that outlives the call. The calls only read these strings.
@@ -133,7 +129,7 @@ unsafe fn fork_with(flags: CloneFlags) -> Result<libc::pid_t, Errno> {
     Errno::result(id as libc::pid_t)
 }
 
-/// Starts the first process (the init) of new namespaces, which always include a PID namespace.
+/// Starts the first process of new namespaces, which always include a PID namespace.
 ///
 /// The process waits for a byte on `control`, and then makes the `calls`. It answers with two
 /// `u32`: the index of the call that has failed and its errno, or zeros. From then on it echoes
@@ -151,8 +147,6 @@ pub(crate) fn start_first_process(
     }
 }
 
-/// Runs as the init (pid 1) of a node's new namespaces. Makes the setup `calls`, reports the result
-/// on the socket `control`, and kills all the node's processes once that socket is closed.
 /// `start_first_process` describes the protocol.
 fn first_process(calls: &[Call], control: RawFd) -> ! {
     let _ = SigSet::all().thread_block();
@@ -301,8 +295,8 @@ pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::R
     }
 }
 
-/// Runs in the child of `packet_socket`. Enters the `namespaces`, opens a packet socket on the
-/// `interface`, and puts it in the place of the descriptor `reserved`, where the parent finds it.
+/// Runs in the child of `packet_socket`, and puts the socket in the place of the descriptor
+/// `reserved`, where the parent finds it.
 fn open_packet_socket(
     namespaces: &[Arc<File>],
     interface: c_int,

@@ -1,9 +1,5 @@
 //! Defines what the event loop tells the scheduler ([`Agenda`]: what is due), and what the
 //! scheduler answers ([`Next`]: what happens next).
-//!
-//! A scenario *step* is one entry of the test's script, such as stopping a node. An *action* is
-//! done to programs: a start, a signal, or the command of a property. Programs have *settled* once
-//! they have finished reacting to the last change of the cluster.
 
 use std::time::Duration;
 
@@ -20,75 +16,67 @@ pub enum Pace {
     Manual,
 }
 
-/// The scheduler's input: when the next cluster event, scenario step and action on programs are
-/// due, and what the event loop is waiting for. All times are virtual.
+/// The scheduler's input. All times are virtual.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Agenda {
     pub now: Duration,
-    /// The virtual time of the cluster model's next event, such as the arrival of a message between
-    /// nodes or a timeout of corosync; `None` if none is scheduled.
+    /// The time of the model's next event, such as the arrival of a message or a timeout of
+    /// corosync.
     pub event: Option<Duration>,
-    /// Whether virtual time should skip to the next event of the simulated cluster, such as a
-    /// message's arrival or a timeout, even if nothing else is due. This is false if only periodic
-    /// events are left that nobody waits for.
+    /// Whether virtual time should skip to `event` even if nothing else is due. This is false if
+    /// only periodic events are left that nobody waits for.
     pub is_event_awaited: bool,
     pub step: StepDue,
-    /// The time of the next action on programs, such as starting or signalling one. Virtual time
-    /// stops there until the action has been carried out.
+    /// The time of the next action. Virtual time stops there until the action has been carried out.
     pub action: Option<Duration>,
     pub time_request: TimeRequest,
-    /// Whether the programs, if they are blocked, count as settled: they have finished reacting to
-    /// the last change of the cluster.
+    /// Whether the programs, if they are blocked, count as settled.
     pub is_settled: bool,
-    /// Whether a scenario step, a control client or the event loop's caller is waiting for the
-    /// programs to settle (finish reacting).
+    /// Whether a step, a control client or the event loop's caller is waiting for the programs to
+    /// settle.
     pub awaits_settling: bool,
     /// Whether a program started by the run or by a control client is still running.
     pub has_programs: bool,
 }
 
-/// When the next step of a scenario is due.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum StepDue {
-    /// No scenario step is left, or the next step does not depend on time.
+    /// No step is left, or the next step does not depend on time.
     #[default]
     Never,
-    /// The next scenario step is due at this virtual time.
     At(Duration),
-    /// The next scenario step is due once the programs have finished reacting, but no later than
-    /// the given time, so that a later step is not delayed.
+    /// The step is due once the programs have settled, but no later than the given time, so that a
+    /// later step is not delayed.
     Settled(Option<Duration>),
 }
 
-/// How far control clients, such as `quorate ctl`, have asked virtual time to advance.
+/// How far control clients have asked virtual time to advance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TimeRequest {
-    /// No control client has asked time to advance.
     #[default]
     None,
-    /// Virtual time should advance until the programs have settled (finished reacting).
+    /// Virtual time should advance until the programs have settled.
     Settled,
     /// Virtual time should advance to the given time, and no further.
     Time(Duration),
 }
 
-/// The scheduler's decision on what the event loop does next. The order of the variants breaks ties
-/// at equal times: `Event` comes first, then `Time`, `Step` and `Deadline`.
+/// What the event loop does next. The order of the variants breaks ties at equal times: `Event`
+/// comes first, then `Time`, `Step` and `Deadline`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Next {
-    /// Run the next event of the cluster model, such as the arrival of a message or a timeout.
+    /// Run the model's next event.
     Event,
-    /// Advance to this virtual time. At that time, a daemon's delayed reply or event is to be
-    /// delivered, or a program is to be started or signalled.
+    /// Advance to this virtual time, at which a daemon's delayed reply or event, or an action, is
+    /// due.
     Time(Duration),
-    /// Begin the next step of the scenario.
     Step,
     /// Advance to this virtual time, at which a program's timeout or timer expires, and [end that
     /// wait](crate::Scheduler::wake).
     Deadline(Duration),
-    /// Run the next scenario step, and jump straight to the virtual time at which its expectations
-    /// can be checked. Programs do not run in between. This is chosen if time follows the wall
-    /// clock (`Pace::Real`), or would otherwise stand still.
+    /// Run the next step, and jump straight to the virtual time at which its expectations can be
+    /// checked. Programs do not run in between. This is chosen if time follows the wall clock
+    /// (`Pace::Real`), or would otherwise stand still.
     WholeStep,
     /// Advance virtual time to `until` and no further. Ask the scheduler again after the real time
     /// `timeout`, if there is one.
@@ -99,8 +87,7 @@ pub enum Next {
 }
 
 impl Agenda {
-    /// Returns the virtual time to which the clock moves when the event loop carries out `next`,
-    /// such as the time of the next cluster event or scenario step.
+    /// Returns the virtual time to which the clock moves when the event loop carries out `next`.
     #[must_use]
     pub fn time_of(&self, next: Next) -> Duration {
         match (next, self.step) {

@@ -11,15 +11,13 @@ use nix::sys::signal::Signal;
 use crate::launch::TERMINATION_TIMEOUT;
 use crate::supervisor::{Program, Supervisor};
 
-/// Records that `quorate run` has received SIGINT, SIGTERM or SIGHUP, and how long the run still
-/// waits for its programs to exit.
 #[derive(Debug)]
 pub(super) struct Interrupt {
     pub(super) signal: Signal,
     /// What the run had yet to examine when the first signal came, as text for the user.
     pub(super) unexamined: Option<String>,
-    /// The real time at which the run stops waiting for the programs to react to the signal. It is
-    /// `None` if the main program may take as long as it likes.
+    /// When the run stops waiting for the programs, or `None` if the main program may take as long
+    /// as it likes.
     deadline: Option<Instant>,
 }
 
@@ -32,8 +30,7 @@ impl Interrupt {
         }
     }
 
-    /// Sets the real time at which the interrupted run stops waiting for its programs to exit, to
-    /// `TERMINATION_TIMEOUT` from now. A deadline from an earlier signal is kept.
+    /// A deadline from an earlier signal is kept.
     pub(super) fn set_deadline(&mut self) {
         self.deadline
             .get_or_insert_with(|| Instant::now() + TERMINATION_TIMEOUT);
@@ -43,9 +40,8 @@ impl Interrupt {
         self.deadline.is_some()
     }
 
-    /// Returns whether the interrupted run is to end now, because the programs have exited or their
-    /// time is over. Processes in the background are not awaited, because a terminal's signal does
-    /// not reach a daemon, and a script's helper may never end.
+    /// Processes in the background are not awaited, because a terminal's signal does not reach a
+    /// daemon, and a script's helper may never end.
     pub(super) fn ends_run(&self, programs: &Supervisor<'_>) -> bool {
         let is_reacting = match programs.main() {
             Some(main) => main.is_in_foreground(),

@@ -13,40 +13,33 @@ use quorate_event_loop::Testbed;
 use quorate_random::Rng;
 use quorate_scenario::Scenario;
 
-/// The upper bound for the random interval between two checks of the invariants. If the scenario's
-/// last step is longer ago than this, the time since that step is the bound, so checks become rarer
-/// while nothing happens.
+/// The upper bound for the random interval between two checks. If the last step is longer ago than
+/// this, the time since that step is the bound.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(10);
 const SHORTEST_INTERVAL: Duration = Duration::from_millis(1);
 
-/// Once this much virtual time has passed since the last step, no further check of the invariants
-/// is scheduled, so that virtual time can come to rest.
+/// Once this much virtual time has passed since the last step, no further check is scheduled, so
+/// that virtual time can come to rest.
 const HORIZON: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The possible upper bounds for the random delay between a change of membership and an extra run
-/// of the scenario's `invariant` commands. One bound is picked at random each time, so that the
-/// commands can catch both a quick and a slow failover while it is half done.
+/// The upper bounds for the delay between a membership change and an extra check. One bound is
+/// picked each time, so that the checks can catch both a quick and a slow failover while it is half
+/// done.
 const AFTER_CHANGE: [Duration; 3] = [
     Duration::from_millis(20),
     Duration::from_millis(300),
     Duration::from_secs(2),
 ];
 
-/// Chooses at random, from the run's seed, the virtual times at which the run executes the
-/// scenario's `invariant` commands, which must succeed whenever they are run.
 #[derive(Debug)]
 pub(super) struct InvariantTimes {
     rng: Rng,
-    /// The number of the scenario's steps that had run when that was last looked up. A different
-    /// number means that a new step has run.
+    /// The number of steps that had run when `observe` was last called.
     steps: usize,
-    /// The virtual time of the scenario's last step, or of the run's start. The intervals between
-    /// the checks of the invariants grow with the time since then.
+    /// The virtual time of the last step, or of the run's start.
     since: Duration,
-    /// The last value read from `Nodes::rings`, a number that changes whenever a node enters a new
-    /// membership (ring). It only serves to detect such a change.
+    /// The last value of `Nodes::rings`, which changes whenever a node enters a new ring.
     rings: u64,
-    /// The virtual time at which the invariants are next due.
     pub(super) next: Option<Duration>,
 }
 
@@ -65,17 +58,15 @@ impl InvariantTimes {
         times
     }
 
-    /// Sets `next`, the virtual time of the next check of the invariants, to a random time after
-    /// `now`. Sets it to `None` if the scenario's last step is at least `HORIZON` ago.
+    /// Chooses the time of the next check.
     pub(super) fn choose(&mut self, now: Duration) {
         let passed = now.saturating_sub(self.since);
         let interval = SHORTEST_INTERVAL + self.rng.below(LONGEST_INTERVAL.max(passed));
         self.next = (passed < HORIZON).then(|| now + interval);
     }
 
-    /// Schedules the scenario's `invariant` commands earlier if something has happened since the
-    /// last call. After a step of the scenario, they are due at once. After a change of the
-    /// cluster's membership, a coin toss decides whether they are due after a short random delay.
+    /// Brings the next check forward if a step has run or the membership has changed since the last
+    /// call.
     pub(super) fn observe(&mut self, scenario: &Scenario, testbed: &Testbed<'_>) {
         let now = testbed.now();
         let steps = testbed.player().position();
@@ -92,8 +83,6 @@ impl InvariantTimes {
         }
     }
 
-    /// With a chance of one in two, brings the next check forward to a random time soon after
-    /// `now`. A check that is due earlier stays.
     fn check_soon_by_chance(&mut self, now: Duration) {
         let is_chosen = self.rng.one_in(2);
         if is_chosen {
@@ -104,8 +93,8 @@ impl InvariantTimes {
     }
 }
 
-/// Returns the seed for the times after the step with this index. It comes from the text of the
-/// step's operation, and not from the index, which changes when a search removes earlier steps.
+/// The seed comes from the text of the step's operation, and not from its index, which changes when
+/// a search removes earlier steps.
 fn seed_of_step(scenario: &Scenario, index: usize) -> u64 {
     let operation = scenario.steps[index].operation.as_ref();
     let text = operation.map(ToString::to_string).unwrap_or_default();

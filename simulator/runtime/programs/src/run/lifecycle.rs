@@ -22,60 +22,51 @@
 
 use super::properties::Goal;
 
-/// The stages that `quorate run` goes through: running the scenario with its programs, finishing
-/// the scenario without waiting for them, and ending the programs that are left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     /// The programs are running, and each step waits for them to react.
     Running(Part),
-    /// The main program has ended, or the run is cut short, as by a timeout. The scenario's
-    /// remaining steps, and its `invariant`, `progress` and `eventually` commands, run without
-    /// giving the programs time to react. The value says how far the scenario has come.
+    /// The main program has ended, or the run is cut short, as by a timeout. The remaining steps
+    /// run without giving the programs time to react, and the properties are still examined.
     Remainder(Part),
-    /// The verdict is known. The programs that are left get SIGTERM, and SIGKILL if they do not end
-    /// in time.
+    /// The scenario is over, or is given up. The programs that are left get SIGTERM, and SIGKILL if
+    /// they do not end in time.
     Cleanup,
     Over,
 }
 
-/// The part of the scenario that a run has reached: its steps, its properties, or the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Part {
-    /// The scenario's steps are running, or the programs are still reacting to the last step.
+    /// The steps are running, or the programs are still reacting to the last step.
     Steps,
-    /// The scenario's faults have been undone for `progress` or `eventually`, and the programs are
-    /// still reacting to that.
+    /// The run has made the goal's repairs, and the programs are still reacting to them.
     Repaired(Goal),
-    /// The commands of `progress` or `eventually` are retried until they succeed.
+    /// The goal's commands are retried until they succeed.
     Awaiting(Goal),
-    /// The scenario's `invariant` commands run one last time, before the programs get SIGTERM.
+    /// The invariants are checked one last time.
     Concluding,
     /// The scenario is over, and one process after another gets SIGTERM.
     Terminating,
 }
 
-/// The two occasions on which a run checks whether to move to its next phase: at the start of each
-/// iteration of the event loop, and when the programs have finished reacting.
+/// The occasions on which a run may move to its next phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Moment {
-    /// The event loop begins an iteration. The programs may be running or blocked.
+    /// The loop begins a pass. The programs may be running or blocked.
     Pass,
-    /// The cluster is stable, and all programs are blocked without a timeout in the near future.
     Settled,
 }
 
-/// The state of the main program, which is the program after `--` or the scenario's `[main]`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum MainProgram {
     #[default]
     Running,
     Ended,
-    /// There is no main program whose exit could end the run. Either the run has none, or a step of
-    /// the scenario has ended it and the run goes on without it, for example until it is restarted.
+    /// The run has no main program, or a step has ended it and the run goes on without it, for
+    /// example until it is restarted.
     Absent,
 }
 
-/// Says whether any program of the run is still active.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum AllPrograms {
     /// A program runs, or will start without a further step.
@@ -86,56 +77,47 @@ pub(super) enum AllPrograms {
     None,
 }
 
-/// Says whether the scenario has steps left, and whether waiting for them takes real time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Steps {
-    /// The scenario has steps left, and the run can reach them at once by skipping virtual time.
+    /// Steps are left, and the run can reach them at once by skipping virtual time.
     #[default]
     InVirtualTime,
-    /// The scenario has steps left, and the run has to wait for them in real time, because time
-    /// cannot skip, as with real daemons.
+    /// Steps are left, and time cannot skip, as with real daemons.
     InRealTime,
     Finished,
 }
 
-/// How far the run has come with the scenario's `progress` and `eventually` commands (its *goals*),
-/// which are retried after the last step until they succeed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Goals {
-    /// The run has not begun this group of commands, `progress` or `eventually`, which is next. It
-    /// will first undo faults that the scenario has injected, and then try the commands.
+    /// The run has not begun this goal, which is next.
     Next(Goal),
-    /// A `progress` or `eventually` property is being tried, and has not held yet.
+    /// A goal is being tried, and has not held yet.
     Unmet,
-    /// All `progress` and `eventually` properties have held, or the scenario has none.
+    /// All goals have held, or the scenario has none.
     #[default]
     Met,
 }
 
-/// A snapshot of a run's programs, steps, properties and timeout, from which `Phase::next` decides
-/// whether the run moves on. Keeping it apart from the run lets the decision be tested without
-/// processes.
+/// What `Phase::next` needs to know about a run. Keeping it apart from the run lets the decision be
+/// tested without processes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Facts {
     pub(super) main: MainProgram,
     pub(super) programs: AllPrograms,
     pub(super) steps: Steps,
     pub(super) goals: Goals,
-    /// Whether the scenario has any `invariant`, `progress` or `eventually`.
     pub(super) has_properties: bool,
     pub(super) has_invariants: bool,
     /// Whether the main program gets SIGTERM when the scenario is over, as with `--stop-at-end` or
     /// `[main]`.
     pub(super) stops_at_end: bool,
-    /// Whether an `invariant`, `progress` or `eventually` command is running, or an invariant is
-    /// due now.
+    /// Whether the command of a property is running, or an invariant is due.
     pub(super) is_examining: bool,
     /// Whether a program that a step has killed is about to restart.
     pub(super) awaits_restart: bool,
-    /// Whether the run is to end at once, without the rest of its scenario. That is so, for
-    /// example, if a program could not be executed or an `invariant` command has failed.
+    /// Whether the run is to end at once, for example because a program could not be executed or an
+    /// invariant has failed.
     pub(super) is_abandoned: bool,
-    /// Whether the real time of `--timeout` is over.
     pub(super) has_timed_out: bool,
     /// Whether `quorate run` has received a signal to terminate, and no longer waits for the
     /// programs to react.
@@ -143,10 +125,8 @@ pub(super) struct Facts {
 }
 
 impl Phase {
-    /// The transition function of a run's state machine: returns the phase to enter now, or `None`
-    /// to change nothing. `moment` says whether the programs have just finished reacting, and
-    /// `facts` describes the run. While programs are being ended, the result can be the present
-    /// phase again, which tells the caller to send the next SIGTERM.
+    /// Returns the phase to enter now, or `None` to change nothing. While programs are being ended,
+    /// the result can be the present phase again, which tells the caller to send the next SIGTERM.
     pub(super) fn next(self, moment: Moment, facts: &Facts) -> Option<Self> {
         match (self, moment) {
             (Self::Running(part), Moment::Pass) => {
@@ -184,9 +164,7 @@ impl Phase {
 }
 
 impl Part {
-    /// Returns whether the run has no more reason to wait for its programs. While the run is ending
-    /// them with SIGTERM, that is once all have exited. Before that, it is once the main program
-    /// has ended, or if the run has no programs.
+    /// Returns whether the run has no more reason to wait for its programs.
     fn are_programs_done(self, facts: &Facts) -> bool {
         match (self, facts.main, facts.programs) {
             // After the final SIGTERM, wait for all programs, because any of them may still fail
@@ -199,9 +177,7 @@ impl Part {
         }
     }
 
-    /// Returns what the run does next now that the programs have finished reacting. The order is:
-    /// the scenario's steps, `progress`, `eventually`, a last check of the invariants, and ending
-    /// the programs. Returns `None` if the present part is not over.
+    /// Returns the next part, or `None` if the present part is not over.
     fn after_settling(self, facts: &Facts) -> Option<Self> {
         match self {
             Self::Terminating => Some(Self::Terminating),

@@ -1,4 +1,4 @@
-//! Defines the options of `quorate run` that are not keys of a scenario.
+//! The options of `quorate run` that are not keys of a scenario.
 
 use quorate_scenario::NodeId;
 
@@ -14,12 +14,11 @@ pub struct RunOptions {
     pub allows_no_connection: bool,
     /// Whether `--check-determinism` will compare this run with a second run.
     pub has_second_run: bool,
-    /// The scenario's `invariant` commands are skipped until this many steps have run. That saves
-    /// time when `quorate search` shortens a failing scenario. The skipped commands are still
-    /// scheduled, so that the run's timing stays the same.
+    /// Invariants are skipped until this many steps have run, which saves time when a search
+    /// shrinks a history. They are still scheduled, so that the run's timing stays the same.
     pub invariants_from: usize,
-    /// Whether the run ends as soon as the property `progress` has held, without trying
-    /// `eventually`. That saves time when a search shrinks a failing scenario.
+    /// Whether the run ends as soon as `progress` has held, without trying `eventually`. That saves
+    /// time when a search shrinks a history.
     pub ends_after_progress: bool,
     /// Whether `--timeout` starts anew whenever the run reaches a step or virtual time advances, so
     /// that it expires only if the run hangs. The runs of a search use this.

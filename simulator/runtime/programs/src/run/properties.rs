@@ -23,27 +23,21 @@ use super::invariant_times::InvariantTimes;
 use super::options::RunOptions;
 use crate::supervisor::Supervisor;
 
-/// The first interval between attempts of `progress` or `eventually`. Later intervals are longer.
+/// The first interval between attempts of a goal. Later intervals are longer.
 const FIRST_RETRY: Duration = Duration::from_millis(500);
-/// The virtual time after which a property's command that has not ended is polled again. Later
-/// intervals are longer.
+/// The virtual time after which a command that has not ended is polled again. Later intervals are
+/// longer.
 const FIRST_POLL: Duration = Duration::from_millis(1);
 
-/// One of the scenario's keys `progress` and `eventually`. Each lists shell commands that are
-/// retried after the scenario's last step until they succeed, to show that the programs recover. A
-/// run tries `progress` first, and then `eventually`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Goal {
-    /// The scenario's `progress` commands. They must succeed on the nodes that have quorum, while
-    /// partitions remain and lost nodes stay down.
+    /// Must hold on the nodes that have quorum, while partitions remain and lost nodes stay down.
     Progress,
-    /// The scenario's `eventually` commands. They must succeed after the run has repaired the whole
-    /// cluster, which shows that the programs recover.
+    /// Must hold after the run has repaired the whole cluster.
     Eventually,
 }
 
 impl Goal {
-    /// Returns the key under which a scenario lists this kind of property.
     pub(super) fn key(self) -> &'static str {
         match self {
             Self::Progress => "progress",
@@ -52,29 +46,21 @@ impl Goal {
     }
 }
 
-/// One pending run of a property's shell command on one node. A property that covers three nodes
-/// gives three tasks.
+/// One pending run of a property's command on one node.
 #[derive(Clone, Copy, Debug)]
 struct Task<'a> {
     property: &'a Property,
-    /// Says under which key the scenario lists the shell command: `progress` or `eventually`, or
-    /// `invariant` if this is `None`.
+    /// This is `None` for an invariant.
     goal: Option<Goal>,
     node: NodeId,
 }
 
 impl Task<'_> {
-    /// Returns whether this shell command runs on just one node, that of the run's main program.
-    /// `invariant` and `eventually` commands do so unless the scenario names their nodes, whereas
-    /// `progress` commands run on all nodes by default.
     fn is_on_main_node(&self) -> bool {
         self.property.nodes == PropertyNodes::Default && self.goal != Some(Goal::Progress)
     }
 
-    /// Returns whether this shell command should run on its node now, or be skipped. A `progress`
-    /// command runs only where corosync is up and has quorum, and the programs are not deliberately
-    /// left stopped or ended. Other commands run on any node that has power, and always if they
-    /// default to the main program's node.
+    /// Returns whether the command should run on its node now, and not be skipped.
     fn applies(&self, programs: &Supervisor<'_>, testbed: &Testbed<'_>) -> bool {
         let (nodes, node) = (testbed.nodes(), self.node);
         if self.goal == Some(Goal::Progress) {
@@ -96,48 +82,40 @@ impl Task<'_> {
     }
 }
 
-/// Runs a scenario's *properties*, the shell commands under `invariant`, `progress` and
-/// `eventually` that test the programs' state. It starts one command at a time, and records whether
-/// each has succeeded in time.
 #[derive(Debug)]
 pub(super) struct Properties<'a> {
     scenario: &'a Scenario,
     options: RunOptions,
     invariant_times: InvariantTimes,
-    /// The `invariant` commands that are to run now, one entry for each command and node.
+    /// The invariants that are to run now.
     due: VecDeque<Task<'a>>,
-    /// The kinds of property, `progress` and `eventually`, that the run has not begun to try.
+    /// The goals that the run has not begun to try.
     goals: VecDeque<Goal>,
-    /// The `progress` or `eventually` properties that are being tried and have not held yet.
+    /// The tasks of the present goal that have not held yet.
     unmet: VecDeque<Task<'a>>,
     attempts: Attempts,
     running: Option<RunningTask<'a>>,
-    /// The earliest virtual time at which the next `invariant`, `progress` or `eventually` command
-    /// may start. It is moved ahead while threads of the programs are waiting to run, so that the
-    /// command does not see a half-finished reaction.
+    /// The earliest virtual time at which the next command may start. It is moved ahead while
+    /// threads are ready, so that the command does not see a half-finished reaction.
     not_before: Duration,
     check_delay: CheckDelay,
-    /// The last shell command that has ended. It is kept because its `quorate launch` process can
-    /// run the next command too, which is faster than starting a new one.
+    /// The last command that has ended. Its launcher can run the next command too, which is faster
+    /// than starting a new launcher.
     ended: Option<RunningCommand>,
-    /// Maps the name of each `invariant`, `progress` or `eventually` command that has been due to
-    /// whether it has run. It is false if every node was skipped, for example for lack of quorum.
+    /// Maps the name of each property that has been due to whether it has run on any node.
     examined: BTreeMap<String, bool>,
-    /// Whether the run is to end now, without running further commands. This is set when an
-    /// `invariant`, `progress` or `eventually` command has failed for good. It is also set when
-    /// `progress` has succeeded and `quorate search` has asked to skip `eventually`.
+    /// Whether the run is to end now, because a property has failed for good, or because of
+    /// `ends_after_progress`.
     ends_run: bool,
 }
 
-/// The virtual times at which the run began to try `progress` or `eventually`, and at which it
-/// tries next.
+/// The virtual times at which the run began to try the present goal, and at which it tries next.
 #[derive(Debug, Default)]
 struct Attempts {
     began: Duration,
     next: Duration,
 }
 
-/// A property whose command has been started, and has not ended yet.
 #[derive(Debug)]
 struct RunningTask<'a> {
     task: Task<'a>,
@@ -175,20 +153,17 @@ impl<'a> Properties<'a> {
         self.ends_run
     }
 
-    /// Returns whether any `invariant`, `progress` or `eventually` command has been started in this
-    /// run, which shows that the run has tested something.
+    /// Returns whether any property's command has been started, which shows that the run has tested
+    /// something.
     pub(super) fn has_examined(&self) -> bool {
         self.examined.values().any(|has_run| *has_run)
     }
 
-    /// Returns the `invariant`, `progress` or `eventually` command that is running now, if there is
-    /// one.
     pub(super) fn command(&self) -> Option<&RunningCommand> {
         Some(&self.running.as_ref()?.command)
     }
 
-    /// Reads the exit status of a property's shell command, if the `quorate launch` process that
-    /// runs the command has sent it. Does not block.
+    /// Reads a command's exit status if its launcher has sent it. Does not block.
     pub(super) fn collect(&mut self) {
         let running = self.running.iter_mut().map(|running| &mut running.command);
         running
@@ -201,20 +176,16 @@ impl<'a> Properties<'a> {
         self.running.is_some() || !self.due.is_empty()
     }
 
-    /// Returns whether a `progress` or `eventually` property is being tried and has not held yet.
     pub(super) fn is_unmet(&self) -> bool {
         !self.unmet.is_empty()
     }
 
-    /// Returns which of the scenario's `progress` and `eventually` commands the run is trying now,
-    /// or will try next. Returns `None` if all have succeeded.
+    /// Returns the goal that the run is trying or will try next, or `None` if all have held.
     pub(super) fn awaited(&self) -> Option<Goal> {
         let present = self.unmet.front().and_then(|task| task.goal);
         present.or(self.goals.front().copied())
     }
 
-    /// Schedules a check of the invariants if a step of the scenario has run or the membership has
-    /// changed since the last call.
     pub(super) fn observe(&mut self, testbed: &Testbed<'_>) {
         if !self.scenario.properties.invariants.is_empty() {
             self.invariant_times.observe(self.scenario, testbed);
@@ -230,8 +201,6 @@ impl<'a> Properties<'a> {
         }
     }
 
-    /// Returns one `Task` for each pair of a shell command and a node on which it is to run. `goal`
-    /// selects the scenario's `progress` or `eventually` commands, and `None` its `invariant`s.
     fn tasks(&self, goal: Option<Goal>) -> VecDeque<Task<'a>> {
         let of_property = |property: &'a Property| {
             let nodes = match &property.nodes {
@@ -248,15 +217,12 @@ impl<'a> Properties<'a> {
         self.list(goal).iter().flat_map(of_property).collect()
     }
 
-    /// Queues each of the scenario's `invariant` commands to run now on each of its nodes.
     pub(super) fn examine_invariants(&mut self) {
         self.due = self.tasks(None);
     }
 
-    /// Prepares to try the scenario's `progress` commands, or its `eventually` commands if
-    /// `progress` is done. It queues them, and starts the time limit (`within`) in which they must
-    /// succeed. They are scheduled for the end of that limit; call [`Self::attempt`] to run them
-    /// earlier.
+    /// Queues the tasks of the next goal, and starts its `within`. They are scheduled for the end
+    /// of that time, unless [`Self::attempt`] brings them forward.
     pub(super) fn begin_attempts(&mut self, now: Duration) {
         if let Some(goal) = self.goals.pop_front() {
             let next = now + self.scenario.properties.within;
@@ -265,14 +231,12 @@ impl<'a> Properties<'a> {
         }
     }
 
-    /// Lets the queued `progress` or `eventually` commands run now, and not only at the end of
-    /// their time limit. Call this once the scenario's faults have been undone and the programs
-    /// have finished reacting to that.
+    /// Lets the goal's tasks run now. Call this once the programs have settled after the repairs.
     pub(super) fn attempt(&mut self, now: Duration) {
         self.attempts.next = self.attempts.next.min(now);
     }
 
-    /// Returns the virtual time at which a property's command next has to be started or polled.
+    /// Returns the virtual time at which a command next has to be started or polled.
     pub(super) fn due(&self, now: Duration) -> Option<Duration> {
         if self.ends_run {
             return None;
@@ -286,8 +250,8 @@ impl<'a> Properties<'a> {
         Some(next.max(self.not_before))
     }
 
-    /// Collects the result of a property's command, or starts the next command. All programs must
-    /// be blocked.
+    /// Collects the result of the running command, or starts the next command. All programs must be
+    /// blocked.
     pub(super) fn act(
         &mut self,
         programs: &mut Supervisor<'_>,
@@ -299,8 +263,6 @@ impl<'a> Properties<'a> {
         }
     }
 
-    /// Judges the result of the command in `running` if it has ended or timed out. Otherwise
-    /// schedules its next poll, after a growing interval.
     fn poll_command(
         &mut self,
         mut running: RunningTask<'a>,
@@ -325,7 +287,7 @@ impl<'a> Properties<'a> {
         Ok(())
     }
 
-    /// Starts or skips the next command that is due, once no thread is waiting to run.
+    /// Starts or skips the next command that is due, once no thread is ready.
     fn start_next_command(
         &mut self,
         programs: &mut Supervisor<'_>,
@@ -340,17 +302,14 @@ impl<'a> Properties<'a> {
             self.examine_invariants();
             self.invariant_times.choose(now);
         }
-        // Invariants go first. A `progress` or `eventually` stays in its queue until it has held.
+        // Invariants go first. A goal's task stays in its queue until it has held.
         let retry = self.unmet.front().filter(|_| self.attempts.next <= now);
         let Some(task) = self.due.pop_front().or(retry.copied()) else {
             return Ok(());
         };
-        // While a search shrinks a scenario, it may skip the invariants of the first steps.
         if task.goal.is_none() && testbed.player().position() < self.options.invariants_from {
             return Ok(());
         }
-        // Skip a node on which the property need not hold, but remember whether it has applied
-        // anywhere.
         let applies = task.applies(programs, testbed);
         let name = check_name(task.property, task.goal);
         *self.examined.entry(name).or_default() |= applies;
@@ -361,7 +320,6 @@ impl<'a> Properties<'a> {
             }
             return Ok(());
         }
-        // Start the command, with the previous command's launcher if possible.
         let (node, text) = (task.node, task.property.command.as_str());
         let ended = self.ended.take();
         let environments = &mut programs.environments;
@@ -378,24 +336,18 @@ impl<'a> Properties<'a> {
         Ok(())
     }
 
-    /// Returns whether the run should end now that the shell command `task` has succeeded. That is
-    /// so if the option `ends_after_progress` is set, and `task` was the last of the scenario's
-    /// `progress` commands that still had to succeed.
+    /// Returns whether the run should end now that `task` has held or was skipped.
     fn was_last(&self, task: Task<'_>) -> bool {
         self.options.ends_after_progress
             && task.goal == Some(Goal::Progress)
             && self.unmet.is_empty()
     }
 
-    /// Handles the result of an `invariant`, `progress` or `eventually` command. A failed invariant
-    /// fails the run at once. The other two are scheduled again until they succeed or their time
-    /// limit is over, and the outcome goes to the verdict. `result` is `None` if the command has
-    /// timed out.
+    /// `result` is `None` if the command has timed out.
     fn judge(&mut self, testbed: &mut Testbed<'_>, task: Task<'_>, result: Option<CommandResult>) {
         let (now, within) = (testbed.now(), self.scenario.properties.within);
         let mut failure = describe_failure(result.as_ref());
-        // An invariant is recorded only if it fails. `progress` and `eventually` are retried at
-        // growing intervals, and fail only when `within` is over.
+        // An invariant is recorded only if it fails. A goal fails only when `within` is over.
         if let Some(goal) = task.goal {
             let began = self.attempts.began;
             let deadline = began + within;
@@ -431,9 +383,8 @@ impl<'a> Properties<'a> {
         });
     }
 
-    /// Returns entries for the verdict: a pass for each `invariant` command that has always
-    /// succeeded, and a warning for each `invariant`, `progress` or `eventually` command that was
-    /// skipped on all its nodes. The list is empty if such a command has ended the run early.
+    /// Returns a check for each invariant that has always held, and for each property that was
+    /// skipped on all its nodes.
     pub(super) fn checks(&self, now: Duration) -> Vec<Check> {
         if self.ends_run {
             return Vec::new();
@@ -455,8 +406,6 @@ impl<'a> Properties<'a> {
         checks
     }
 
-    /// Returns the reason to show the user if a property's command has run on none of its nodes,
-    /// such as `none of its nodes was quorate`. `goal` is `None` for an invariant.
     fn skip_reason(&self, goal: Option<Goal>) -> &'static str {
         if goal != Some(Goal::Progress) {
             "none of its nodes had power"
@@ -470,8 +419,7 @@ impl<'a> Properties<'a> {
     }
 }
 
-/// Says how a property's command has failed, or returns `None` if it has succeeded. `result` is
-/// `None` if the command has timed out.
+/// Returns `None` if the command has succeeded. `result` is `None` if it has timed out.
 fn describe_failure(result: Option<&CommandResult>) -> Option<String> {
     let Some(&CommandResult { status, .. }) = result else {
         return Some(format!("it was still running after {COMMAND_TIMEOUT:?}"));
@@ -485,7 +433,6 @@ fn describe_failure(result: Option<&CommandResult>) -> Option<String> {
     }
 }
 
-/// Returns the name of a property in the verdict: its key in the scenario, and its command.
 fn check_name(property: &Property, goal: Option<Goal>) -> String {
     format!(
         "{} {}",

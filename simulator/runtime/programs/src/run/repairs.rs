@@ -6,9 +6,7 @@ use quorate_scenario::{DaemonState, Nodes, Operation, OutstandingFaults, Scenari
 use super::properties::Goal;
 use crate::supervisor::Supervisor;
 
-/// Returns the operations that undo what the scenario's steps have broken, before `goal` is tried:
-/// first faults and the network, then nodes, then programs. For `progress`, partitions and stopped
-/// nodes are left as they are.
+/// Returns the repairs for `goal`: first faults and the network, then nodes, then programs.
 pub(super) fn repairs(
     goal: Goal,
     scenario: &Scenario,
@@ -53,9 +51,8 @@ pub(super) fn repairs(
     repairs
 }
 
-/// Returns the operations that bring programs back before the scenario's `progress` or `eventually`
-/// commands (`goal`) are tried. They start each program that a step has ended, and send SIGCONT to
-/// each that a step has stopped. For `progress`, a node is skipped if its corosync is down, or if
+/// Returns the operations that start the programs that steps have ended, and continue those that
+/// steps have stopped. For `progress`, a node is skipped if its corosync is down, or if
 /// `progress_while_stopped` or `progress_while_ended` says to leave its programs as they are.
 pub(super) fn program_repairs(
     goal: Goal,

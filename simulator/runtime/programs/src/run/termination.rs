@@ -11,13 +11,10 @@ use quorate_event_loop::Testbed;
 use crate::launch::TERMINATION_TIMEOUT;
 use crate::supervisor::{Supervisor, Timestamp};
 
-/// Programs get SIGTERM one after another, each when the previous one has finished reacting. This
-/// is the longest real time for which the run waits for that, unless the run has to be
-/// deterministic.
+/// The longest real time for which the run waits for the programs to settle between two SIGTERMs,
+/// unless it has to be deterministic.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The state of a run that is ending its programs. It decides when the next process gets SIGTERM,
-/// and when a program that has not exited gets SIGKILL.
 #[derive(Debug)]
 pub(super) struct Termination {
     began: Timestamp,
@@ -28,7 +25,7 @@ pub(super) struct Termination {
 }
 
 impl Termination {
-    /// Begins to end the run. From now on, no program is started or restarted.
+    /// From now on, no program is started or restarted.
     pub(super) fn begin(programs: &mut Supervisor<'_>, now: Duration) -> Self {
         programs.begin_shutdown(Signal::SIGTERM);
         Self {
@@ -38,7 +35,7 @@ impl Termination {
         }
     }
 
-    /// Sends SIGTERM to the next process. Returns false if every process has had its signal.
+    /// Returns false if every process has had its signal.
     pub(super) fn signal_next(
         &mut self,
         programs: &mut Supervisor<'_>,
@@ -48,9 +45,9 @@ impl Termination {
         programs.terminate_next(testbed)
     }
 
-    /// Sends SIGTERM to the next process without waiting for the programs to finish reacting, so
-    /// that a busy program cannot hold up the end of the run. Does nothing if the previous signal
-    /// was sent less than [`BUSY_TIMEOUT`] ago.
+    /// Sends SIGTERM to the next process without waiting for the programs to settle, so that a busy
+    /// program cannot hold up the end of the run. Does nothing if the previous signal was sent less
+    /// than [`BUSY_TIMEOUT`] ago.
     pub(super) fn hasten(&mut self, programs: &mut Supervisor<'_>, testbed: &Testbed<'_>) {
         if self
             .last_signal
@@ -60,9 +57,9 @@ impl Termination {
         }
     }
 
-    /// Kills the programs that have not exited within their timeout after SIGTERM, measured in real
-    /// time. A program is spared while virtual time is still advancing and has not reached the
-    /// timeout, because on a busy machine virtual time can pass more slowly than real time.
+    /// Kills the programs that have not exited within their time to stop, measured in real time. A
+    /// program is spared while virtual time is still advancing and has not reached that limit,
+    /// because on a busy machine virtual time can pass more slowly than real time.
     pub(super) fn kill_late_programs(&mut self, programs: &mut Supervisor<'_>, now: Duration) {
         if now != self.clock.virtual_time {
             self.clock = Timestamp::at(now);
@@ -74,17 +71,16 @@ impl Termination {
         });
     }
 
-    /// Kills all programs if `TERMINATION_TIMEOUT` of real time has passed since the run began to
-    /// end them, whatever their own `stop_timeout`. This is for runs that have timed out or were
-    /// interrupted.
+    /// Kills all programs after `TERMINATION_TIMEOUT`, whatever their own `stop_timeout`. This is
+    /// for runs that have timed out or were interrupted.
     pub(super) fn kill_all_if_late(&self, programs: &mut Supervisor<'_>) {
         programs.kill_late_programs(self.began, |_, _| {
             self.began.real.elapsed() > TERMINATION_TIMEOUT
         });
     }
 
-    /// Restarts the real-time timeouts between SIGTERM and SIGKILL. Call this after a debugger has
-    /// held up the run, because that time must not count against the programs.
+    /// Call this after a debugger has held up the run, because that time must not count against the
+    /// programs.
     pub(super) fn restart_timeouts(&mut self) {
         self.began.real = Instant::now();
         self.clock.real = self.began.real;

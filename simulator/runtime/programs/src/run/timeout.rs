@@ -10,22 +10,18 @@ use std::time::{Duration, Instant};
 use super::lifecycle::Part;
 use crate::launch::TERMINATION_TIMEOUT;
 
-/// The virtual time that must pass for a run of `quorate search` to count as making progress while
-/// it stays at one step of its scenario. Such progress restarts the run's `--timeout`.
+/// The virtual time that counts as progress.
 const MIN_ADVANCE: Duration = Duration::from_secs(1);
 
 /// The virtual time, on top of the scenario's `settle`, after which a run that stays at one step is
-/// taken to hang. Until then, a run of `quorate search` restarts its `--timeout` whenever virtual
-/// time advances.
+/// taken to hang.
 const ENDLESS_AFTER: Duration = Duration::from_secs(120);
 
-/// The number of iterations of the event loop for which all programs must stay blocked after
-/// SIGTERM to count as deadlocked. Unlike real time, iterations do not add up while the machine
-/// gives the run no processor.
+/// The number of passes for which all programs must stay blocked after SIGTERM to count as
+/// deadlocked. Unlike real time, passes do not add up while the machine gives the run no processor.
 const DEADLOCK_PASSES: u32 = 200;
 
-/// A snapshot of how far a run has come in its scenario and in virtual time. Comparing snapshots
-/// shows whether the run makes progress or hangs.
+/// How far a run has come in its scenario and in virtual time.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Position {
     pub(super) step: usize,
@@ -40,28 +36,20 @@ pub(super) struct Position {
     pub(super) are_programs_blocked: bool,
 }
 
-/// The real time at which `--timeout` expires, with the record of the run's progress that can
-/// postpone it.
 #[derive(Debug)]
 pub(super) struct Deadline {
     timeout: Duration,
     end: Instant,
-    /// How much virtual time the run may wait at one step of its scenario before it is taken to
-    /// hang.
     endless_after: Duration,
     step: usize,
     part: Part,
-    /// The virtual time at which the run reached its present step of the scenario, or was last in a
-    /// wait that the scenario limits, such as `after`. Once this is `endless_after` ago, the run is
-    /// taken to hang.
+    /// The virtual time at which the run reached its present step or part, or was last in a bounded
+    /// wait.
     waiting_since: Duration,
-    /// The virtual time at which `--timeout` was last restarted because the run had made progress.
-    /// Further progress in virtual time is measured from here.
+    /// The virtual time at which progress last restarted the timeout.
     advanced_at: Duration,
     has_waited_too_long: bool,
-    /// Counts the consecutive iterations of the event loop in which all programs were asleep
-    /// although the run had begun to end them with SIGTERM. A high count means that they are
-    /// deadlocked.
+    /// The consecutive passes in which all programs were blocked while the run was terminating.
     blocked_passes: u32,
 }
 
@@ -92,10 +80,8 @@ impl Deadline {
         self.end = Instant::now() + self.timeout;
     }
 
-    /// Restarts the countdown of `--timeout` if the run has made progress, so that only a hanging
-    /// run times out. Progress is a new step of the scenario, or another second of virtual time.
-    /// Virtual time stops counting as progress once the run has spent too much of it at one step,
-    /// or in waiting for its programs to exit.
+    /// Restarts the timeout if the run has made progress. While the run is terminating, virtual
+    /// time counts as progress only for `TERMINATION_TIMEOUT`.
     pub(super) fn extend_on_advance(&mut self, position: Position) {
         let now = position.virtual_time.unwrap_or_default();
         let is_new_step = position.step != self.step || position.part != self.part;
@@ -122,9 +108,7 @@ impl Deadline {
         }
     }
 
-    /// Returns whether a run that has timed out really hangs, and was not merely slow: it has
-    /// waited at one step of its scenario for minutes of virtual time, or its programs stay blocked
-    /// after SIGTERM.
+    /// Returns whether a run that has timed out really hangs, and was not merely slow.
     pub(super) fn is_run_endless(&self) -> bool {
         self.has_waited_too_long || self.blocked_passes >= DEADLOCK_PASSES
     }

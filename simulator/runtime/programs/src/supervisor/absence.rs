@@ -10,17 +10,12 @@ use quorate_scenario::{NodeId, Nodes};
 use super::{Program, Supervisor};
 
 impl Supervisor<'_> {
-    /// Returns whether the run leaves the programs on `node` stopped or ended, as the scenario's
-    /// steps have left them, while it tries the `progress` commands. That tests whether the other
-    /// nodes can work without them. A scenario asks for it with `progress_while_stopped` or
-    /// `progress_while_ended`. The `progress` commands do not run on such a node.
+    /// Returns whether the programs on `node` stay absent. `progress` is not tried on such a node.
     pub(crate) fn stays_absent(&self, node: NodeId, cluster: &dyn Nodes) -> bool {
         self.stays_stopped(node) || (self.may_stay_ended(node) && self.can_spare(node, cluster))
     }
 
-    /// Cancels the automatic restart (`restart_after`) of each program that a step of the scenario
-    /// has ended, so that it stays down while the `progress` commands are tried. The run starts it
-    /// again itself, when it repairs the cluster after the last step.
+    /// The run starts these programs itself, when it repairs the cluster.
     pub(crate) fn cancel_restarts_after_steps(&mut self) {
         for program in &mut self.all {
             if program.awaits_restart_after_step() {
@@ -39,10 +34,10 @@ impl Supervisor<'_> {
         self.scenario.progress_while_ended && self.programs_on(node).any(has_ended)
     }
 
-    /// Returns whether the cluster should be able to work without the programs on `node`, so that
-    /// the run can leave them ended while it tries the scenario's `progress` commands. That is so
-    /// if the nodes that keep their programs have enough votes for a quorum. It is also so if
-    /// `node` has no quorum, because its partition is not tested anyway.
+    /// Returns whether the cluster should be able to work without the programs on `node`. That is
+    /// so if the nodes that keep their programs have enough votes for a quorum, and one of them has
+    /// a program under test. It is also so if `node` has no quorum, because its partition is not
+    /// tested anyway.
     fn can_spare(&self, node: NodeId, cluster: &dyn Nodes) -> bool {
         let Some(status) = cluster.votequorum(node).filter(|status| status.quorate) else {
             return true;

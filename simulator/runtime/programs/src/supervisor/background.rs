@@ -26,28 +26,23 @@ use crate::launch::Leftovers;
 use crate::launch::reports::{Pipe, Report};
 use crate::node_environments::Role;
 
-/// Tracks the processes of a program that may daemonize: the process that was started, and those
-/// that it leaves behind. This decides whose exit status counts as the program's. It is reset at
-/// each start. Process ids are as seen by the program's parent, `quorate launch`, which may be in
-/// another PID namespace.
+/// What is known about a program's processes since its last start. Process ids are as seen by the
+/// launcher, which may be in another PID namespace.
 #[derive(Debug, Default)]
 pub(super) struct Background {
-    /// The exit status of the program's first process, once that process has ended.
     first_status: Option<i32>,
     /// The exit status of a daemon that has failed. It replaces the launcher's status as the status
     /// of the program.
     pub(super) status: Option<i32>,
     /// The exit that is presumed to have ended the program, although some of its processes still
-    /// run. It is set when a process that uses corosync exits with 0, because the rest may be mere
-    /// helpers such as `tail -f`. It is reset to `None` if one of them turns out to use corosync
-    /// too.
+    /// run. See `presume_end`.
     pub(super) last_exit: Option<Ended>,
     /// The processes that have loaded a client library, and the processes that have connected to
     /// corosync together with their ancestors.
     pub(super) clients: BTreeSet<u32>,
-    /// The ids of the children of the program's parent (`quorate launch`) at the program's first
-    /// SIGTERM, or `None` before that. They include the program's daemons, because that parent
-    /// adopts orphans. An orphan that is not in this set is a worker whose parent has exited since.
+    /// The launcher's children at the program's first SIGTERM. They include the program's daemons,
+    /// because the launcher adopts orphans. An orphan that is not in this set is a worker whose
+    /// parent has exited since.
     before_sigterm: Option<BTreeSet<u32>>,
     has_warned: bool,
 }
@@ -59,16 +54,13 @@ fn ids_on_node(processes: Vec<u32>) -> impl Iterator<Item = u32> {
 }
 
 impl Background {
-    /// Records that a process has connected to corosync. `lineage` is the process followed by its
-    /// ancestors.
+    /// `lineage` is the process that has connected, followed by its ancestors.
     pub(super) fn add_client(&mut self, lineage: Vec<u32>) {
         self.clients.extend(ids_on_node(lineage));
         self.last_exit = None;
     }
 
-    /// Remembers which children the program's parent (`quorate launch`) has just before the
-    /// program's first SIGTERM. That parent adopts orphans. So a child that appears later is a
-    /// worker whose parent has exited on the signal, and is not mistaken for a daemon.
+    /// Call this just before the program gets SIGTERM.
     pub(super) fn expect_sigterm(&mut self, launcher: u32) {
         self.before_sigterm
             .get_or_insert_with(|| ids_on_node(children(launcher)).collect());
@@ -84,11 +76,9 @@ impl Program {
         self.child.is_some() && !(is_followed && self.life.background.first_status == Some(0))
     }
 
-    /// Records `ended`, the successful exit of one of the program's processes, as the exit of the
-    /// whole program. Other processes of the program may still run, but they are presumed to be
-    /// helpers such as `tail -f`. This applies only to a program from the command line that has
-    /// connected to corosync. The presumption is withdrawn if another of the program's processes
-    /// turns out to use corosync.
+    /// Records the successful exit of a process as the exit of the whole program, if the program
+    /// has connected to corosync and is from the command line. Its other processes are presumed to
+    /// be helpers. The presumption is withdrawn if one of them turns out to use corosync.
     fn presume_end(&mut self, ended: Ended) {
         let background = &mut self.life.background;
         if self.spec.role == Role::Foreground
@@ -100,10 +90,9 @@ impl Program {
         }
     }
 
-    /// Decides whether the exit of `process`, an orphan such as a daemon that this program has
-    /// forked, fails the whole program, and returns true if so. For some exits that do not count,
-    /// it warns the user. `awaits_client` says that no process of the program has connected to
-    /// corosync yet, so that any orphan may be its daemon.
+    /// Returns whether the exit of an orphan fails the whole program. For some exits that do not
+    /// count, it warns the user. `awaits_client` says that no process of the program has connected
+    /// to corosync yet, so that any orphan may be its daemon.
     fn judge_orphan(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -125,8 +114,7 @@ impl Program {
             return true;
         }
         let is_client = awaits_client || background.clients.contains(&process);
-        // A *late* orphan has lost its parent only after the program was sent SIGTERM, and so is a
-        // worker rather than a daemon.
+        // A late orphan is a worker rather than a daemon.
         let is_late = background
             .before_sigterm
             .as_ref()
@@ -169,8 +157,6 @@ impl Program {
             // A script or a master may signal its children, and exit without waiting for them.
             return (is_service || is_client) && !is_late && background.last_exit.is_none();
         }
-        // An error counts for any process of a `[[program]]`, and otherwise only for a daemon that
-        // uses corosync.
         let counts = is_service || (is_client && (!is_late || self.life.has_outlasted_stop));
         if !counts {
             self.warn(
@@ -220,10 +206,8 @@ impl Supervisor<'_> {
         }
     }
 
-    /// Handles the new exits of processes that programs have left in the background. A program is
-    /// presumed to have ended when such a process has used corosync and exits with 0. This function
-    /// withdraws that presumption if another of its processes is still connected to corosync. Call
-    /// it while the programs are blocked (asleep in the kernel).
+    /// Reads the launchers' reports, and withdraws the presumed end of each program that still has
+    /// a process connected to corosync. Call it while the programs are blocked.
     pub(crate) fn follow_background(&mut self, testbed: &mut Testbed<'_>) {
         self.read_reports(testbed);
         for program in &mut self.all {

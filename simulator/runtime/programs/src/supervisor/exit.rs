@@ -18,8 +18,7 @@ use crate::syslog::Syslog;
 /// and more failures would bury the first.
 const MAX_FAILURES: u32 = 3;
 
-/// A program that fails within this virtual time after its start is taken to be in a crash loop.
-/// Only such failures count towards `MAX_FAILURES`, after which it is not restarted.
+/// Only a failure within this virtual time after a program's start counts towards `MAX_FAILURES`.
 const START_TIME: Duration = Duration::from_secs(10);
 
 /// The exit status that is assumed for a program which has a sanitizer's report but no error
@@ -27,8 +26,6 @@ const START_TIME: Duration = Duration::from_secs(10);
 const REPORTED: i32 = 66;
 
 impl Supervisor<'_> {
-    /// Handles the exit of the program with this index, whose status is `code`: prints its last
-    /// output, decides whether the exit is a failure, and schedules the restart.
     pub(super) fn record_exit(&mut self, testbed: &mut Testbed<'_>, index: usize, code: i32) {
         self.output.borrow_mut().close(index);
         self.forward(testbed);
@@ -54,12 +51,11 @@ impl Supervisor<'_> {
             },
         };
         program.life.ended = Some(ended);
-        // Note whether any operation has hit the cluster while this program was running.
         let steps = &self.scenario.steps[program.life.steps_before..ended.steps];
         self.has_met_operation |=
             !program.spec.is_client && steps.iter().any(|step| step.operation.is_some());
 
-        // Only the program's first failure is kept. A sanitizer's report makes any exit a failure.
+        // Only the program's first failure is kept.
         let kind = ExitKind::of(ended, circumstances);
         let mut has_failed = kind.is_failure();
         if program.failure.is_none() {
@@ -73,7 +69,6 @@ impl Supervisor<'_> {
         }
 
         let program = &mut self.all[index];
-        // Schedule the restart, unless the program keeps failing right after its start.
         let is_unexpected = has_failed && self.scenario.exit_code != Some(code);
         if is_unexpected && ended.at < program.life.began_at + START_TIME {
             program.failures_in_a_row += 1;
@@ -93,8 +88,6 @@ impl Supervisor<'_> {
         self.register(testbed);
     }
 
-    /// Saves what could explain a program's exit: its last line, a sanitizer's report, and after a
-    /// crash the backtrace and the core file.
     fn keep_evidence(&mut self, testbed: &Testbed<'_>, index: usize, ended: Ended) {
         let program = &mut self.all[index];
         let output = self.output.borrow().last_of(index);

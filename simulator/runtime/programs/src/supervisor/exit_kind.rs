@@ -7,29 +7,25 @@ use super::program::Ended;
 /// The exit statuses by which shells and `quorate launch` say that they cannot execute a program.
 pub(super) const NOT_EXECUTED: [i32; 2] = [126, 127];
 
-/// The facts that decide whether a program's non-zero exit status fails the run: which signals
-/// Quorate has sent to the program, and whether the scenario lets it exit with an error.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Circumstances<'a> {
-    /// The signal with which a step of the scenario has ended the program, or has asked it to end.
+    /// The signal with which a step has ended the program, or has asked it to end.
     pub(super) step_signal: Option<Signal>,
     /// The signals that have been used to end the whole run.
     pub(super) shutdown_signals: &'a [Signal],
-    /// Whether an error status is excused. That is so if the program has a `restart_after`, and has
-    /// lost corosync or its disk, or if the scenario allows restarts. Such a program is like a
+    /// Whether an error status is excused. The program must have a `restart_after`, and either it
+    /// has lost corosync or its disk, or the scenario allows restarts. Such a program is like a
     /// service that exits and lets systemd restart it instead of reconnecting.
     pub(super) may_exit: bool,
 }
 
-/// Says whether a program's exit fails the run, and whether a restart follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ExitKind {
     /// The program has succeeded, or has ended because of a step's SIGTERM or the end of the run.
     /// It is not restarted.
     Finished,
-    /// The program has ended for a reason that does not fail the run: a step of the scenario has
-    /// killed it, or its error status is excused, as after losing corosync. It is restarted if the
-    /// scenario gives it a `restart_after`.
+    /// The program has not failed: a step has killed it, or its error status or abort is excused.
+    /// It is restarted if it has `restart_after`.
     Interrupted,
     /// The program has failed, and is restarted if it has `restart_after`.
     Failed,
@@ -38,8 +34,6 @@ pub(super) enum ExitKind {
 }
 
 impl ExitKind {
-    /// Classifies a program's exit by its status, and by the signals that a step or the end of the
-    /// run has sent to it.
     pub(super) fn of(ended: Ended, circumstances: Circumstances<'_>) -> Self {
         use Signal::{SIGKILL, SIGTERM};
         let Circumstances {
@@ -47,8 +41,6 @@ impl ExitKind {
             shutdown_signals,
             may_exit,
         } = circumstances;
-        // The columns are the exit status, the signal that has killed the program, and the signal
-        // that a step has sent.
         match (ended.code, ended.signal(), step_signal) {
             (0, ..) => Self::Finished,
             (_, Some(signal), _) if shutdown_signals.contains(&signal) => Self::Finished,

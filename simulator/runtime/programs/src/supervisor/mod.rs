@@ -59,18 +59,15 @@ use crate::syslog::{Syslog, label_syslog};
 use exit_kind::NOT_EXECUTED;
 use program::Life;
 
-/// A pending action that makes a program run: its start, or a signal to it. Such actions are
-/// queued, because a deterministic run (a seeded schedule) lets only one process run at a time. It
-/// carries out the next action only when all programs are blocked (asleep in the kernel).
+/// A queued action that makes a program run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wake {
     Start,
-    /// Sends a signal that a step of the scenario has requested before the program had been
-    /// started. The signal follows the program's start in the queue.
+    /// Sends a signal that a step has requested while the program's start was still queued.
     AfterStart(scenario::Signal),
-    /// Sends the program SIGTERM, as a step of the scenario has requested.
+    /// Sends a step's SIGTERM.
     Terminate,
-    /// Sends SIGCONT to a stopped program, as a step of the scenario has requested.
+    /// Sends a step's SIGCONT.
     Continue,
     /// Ends the program's remaining processes, because a daemon that it has forked has failed.
     End,
@@ -85,7 +82,7 @@ pub struct Supervisor<'a> {
     pub(crate) output: Rc<RefCell<ProgramOutput>>,
     /// All programs, with the main program first.
     pub(crate) all: Vec<Program>,
-    /// The starts and signals that have yet to be carried out, each with the index of its program.
+    /// The pending actions, each with the index of its program.
     queue: VecDeque<(usize, Wake)>,
     /// The pipe through which the launchers report exits. [`Self::begin`] creates the pipe.
     pipe: Option<Pipe>,
@@ -93,13 +90,10 @@ pub struct Supervisor<'a> {
     /// The signals that have been used to end the run. Once there is such a signal, no program
     /// starts.
     shutdown_signals: Vec<Signal>,
-    /// The virtual time at which the supervisor next asks which processes are connected to a real
-    /// corosync (`--real`). That has to be polled, because a real daemon does not report new
-    /// clients.
+    /// The virtual time at which `look_up_real_connections` is next due.
     next_lookup: Duration,
-    /// Whether any program under test was running while a step of the scenario changed something,
-    /// for example partitioned the cluster. If so, the run has tested something. The flag is
-    /// updated whenever a program exits.
+    /// Whether a step's operation has hit the cluster while a program under test was running, which
+    /// shows that the run has tested something. The flag is updated whenever a program exits.
     pub(crate) has_met_operation: bool,
 }
 
@@ -132,9 +126,8 @@ pub fn specs(scenario: &Scenario, mut specs: Vec<Spec>) -> anyhow::Result<Vec<Sp
 }
 
 impl<'a> Supervisor<'a> {
-    /// Creates the supervisor, and queues the start of all programs without starting any. In a
-    /// deterministic run (a seeded schedule), the seed chooses the order in which the nodes start
-    /// their programs.
+    /// Queues the start of all programs. With a seeded schedule, the seed chooses the order in
+    /// which the nodes start their programs.
     pub(crate) fn new(
         scenario: &'a Scenario,
         specs: &[Spec],
@@ -167,9 +160,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Starts the programs, after opening the pipe through which their parents (`quorate launch`)
-    /// report exits. In a deterministic run (a seeded schedule) the starts stay queued, and
-    /// `wake_next` carries them out one by one.
+    /// Opens the launchers' pipe, and starts the programs. With a seeded schedule the starts stay
+    /// queued, and `wake_next` carries them out one by one.
     pub(crate) fn begin(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
         // The programs of a node wait for `power_on` if only a later corosync.conf lists the node,
         // or if the setup has powered it off.
@@ -209,13 +201,11 @@ impl<'a> Supervisor<'a> {
         Program::main_of(&self.all)
     }
 
-    /// Returns the process id of each running program's launcher, from which all processes of that
-    /// program descend.
+    /// Returns the process id of each running program's launcher.
     fn running(&self) -> impl Iterator<Item = u32> {
         self.all.iter().filter_map(Program::process)
     }
 
-    /// Returns whether any program is running.
     pub(crate) fn has_running(&self) -> bool {
         self.running().next().is_some()
     }
@@ -246,9 +236,8 @@ impl<'a> Supervisor<'a> {
             .min()
     }
 
-    /// Returns the index in `self.queue`, the list of pending starts and signals of programs, of
-    /// the first entry that can be carried out now. A start is skipped while the corosync on its
-    /// node is still starting up, as with systemd's `After=`.
+    /// Returns the position in `queue` of the first entry that can be carried out now. A start
+    /// waits while the corosync on its node is still starting up, as with systemd's `After=`.
     fn first_ready(&self, testbed: &Testbed<'_>) -> Option<usize> {
         self.queue.iter().position(|&(index, wake)| {
             !matches!(wake, Wake::Start | Wake::AfterStart(_))
@@ -280,9 +269,8 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    /// Returns the exit status that counts for the program with this index, whose parent
-    /// (`quorate launch`) has ended with `status`. If a daemon that the program has forked has
-    /// failed, the result is that daemon's status instead.
+    /// Returns the exit status that counts for a program whose launcher has ended with `status`.
+    /// The status of a failed daemon takes precedence.
     fn exit_code(&mut self, testbed: &mut Testbed<'_>, index: usize, status: ExitStatus) -> i32 {
         self.read_reports(testbed);
         self.queue.retain(|queued| *queued != (index, Wake::End));
@@ -290,9 +278,8 @@ impl<'a> Supervisor<'a> {
         daemon_status.unwrap_or(launch::code(status))
     }
 
-    /// Cuts a node's power after one of its programs has called reboot(2) in the node's own
-    /// namespaces, as it does to fence itself. If the call `restarts` the node, the power is turned
-    /// on again.
+    /// Cuts a node's power after one of its programs has called reboot(2), as it does to fence
+    /// itself. If the call `restarts` the node, the power is turned on again.
     fn reset(&mut self, testbed: &mut Testbed<'_>, node: NodeId, restarts: bool) -> io::Result<()> {
         let mut operations = vec![Operation::PowerOff(vec![node])];
         if restarts {
@@ -306,8 +293,8 @@ impl<'a> Supervisor<'a> {
         self.follow(testbed)
     }
 
-    /// Catches up with the cluster: assigns each process that has newly connected to corosync to
-    /// its program, and signals or starts programs as the scenario's steps have requested.
+    /// Assigns each process that has newly connected to corosync to its program, and carries out
+    /// what steps have requested.
     pub(crate) fn follow(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
         for process in findings::take_new_processes(testbed) {
             let is_parent = |program: &&mut Program| {
@@ -330,17 +317,13 @@ impl<'a> Supervisor<'a> {
         for (target, action) in testbed.take_program_actions() {
             self.act_on(testbed, &target, action)?;
         }
-        // Without a seeded schedule nothing has to wait for the programs to block, so carry out all
-        // that is due.
+        // Without a seeded schedule, nothing has to wait for the programs to block.
         if !self.scenario.schedule.is_seeded() {
             while self.wake_next(testbed)? {}
         }
         Ok(())
     }
 
-    /// Carries out an action that a step of the scenario has requested for the node and the
-    /// programs in `target`. It signals or starts the programs, cuts the node's power, or installs
-    /// a new corosync.conf on the node.
     fn act_on(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -376,9 +359,8 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    /// Signals, starts or (for a power cut) kills the program with this index, as a step of the
-    /// scenario has requested. Starts, SIGTERM and SIGCONT are only queued here. For SIGKILL,
-    /// SIGSTOP and a power cut, the event loop has already frozen the program's processes.
+    /// Starts, SIGTERM and SIGCONT are only queued here. For SIGKILL, SIGSTOP and a power cut, the
+    /// program's processes are already frozen.
     fn act(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -386,15 +368,12 @@ impl<'a> Supervisor<'a> {
         action: ProgramAction,
     ) -> io::Result<()> {
         let program = &mut self.all[index];
-        // Handle everything but a signal to a running program here.
         let signal = match action {
             ProgramAction::Start => {
                 self.queue.push_back((index, Wake::Start));
                 return Ok(());
             }
             ProgramAction::PowerOff => {
-                // A power cut also cancels the program's queued starts and signals, and its
-                // restart.
                 self.queue.retain(|(queued, _)| *queued != index);
                 self.kill(testbed, index)?;
                 self.all[index].restart_at = None;
@@ -402,8 +381,6 @@ impl<'a> Supervisor<'a> {
             }
             ProgramAction::Configure => return Ok(()),
             ProgramAction::Signal(signal) if program.child.is_none() => {
-                // The program does not run. Keep the signal for later if its start is queued, and
-                // otherwise drop it.
                 if self.queue.contains(&(index, Wake::Start)) {
                     self.queue.push_back((index, Wake::AfterStart(signal)));
                 }
@@ -417,8 +394,7 @@ impl<'a> Supervisor<'a> {
         };
         testbed.log_event(program.spec.node, event);
         program.life.is_stopped |= signal == scenario::Signal::Stop;
-        // SIGTERM and SIGCONT make the program run, so they wait in the queue. For SIGSTOP the
-        // program is already frozen, and only a queued SIGCONT must not undo that.
+        // For SIGSTOP the program is already frozen, and only a queued SIGCONT must not undo that.
         match signal {
             scenario::Signal::Kill => self.kill(testbed, index)?,
             scenario::Signal::Term => self.queue.push_back((index, Wake::Terminate)),
@@ -444,7 +420,6 @@ impl<'a> Supervisor<'a> {
             self.look_up_real_connections(testbed);
         }
         let program = &mut self.all[index];
-        // The second value is the program's launcher, which exists only while the program runs.
         match (wake, program.process()) {
             (Wake::Start, None) if self.shutdown_signals.is_empty() => {
                 self.spawn(testbed, index)?
@@ -474,8 +449,8 @@ impl<'a> Supervisor<'a> {
         Ok(true)
     }
 
-    /// Returns the start or signal to carry out now, with the index of its program. A queued one is
-    /// removed from the queue, and goes before an automatic restart.
+    /// Returns the action to carry out now, with the index of its program. A queued action goes
+    /// before an automatic restart.
     fn take_next_wake(&mut self, testbed: &mut Testbed<'_>) -> Option<(usize, Wake)> {
         let Some(position) = self.first_ready(testbed) else {
             let now = testbed.now();
@@ -492,7 +467,6 @@ impl<'a> Supervisor<'a> {
         Some((index, wake))
     }
 
-    /// Starts the program with this index under a new launcher.
     fn spawn(&mut self, testbed: &mut Testbed<'_>, index: usize) -> io::Result<()> {
         let program = &mut self.all[index];
         let Spec { node, role, .. } = program.spec;
@@ -502,7 +476,6 @@ impl<'a> Supervisor<'a> {
             BACKTRACE.to_str().unwrap_or_default(),
             backtrace_file(testbed, index).into(),
         ));
-        // Create the pipes for the program's output, and describe the process to start.
         let output = self
             .output
             .borrow_mut()
@@ -530,7 +503,6 @@ impl<'a> Supervisor<'a> {
         program.child = Some(self.environments.spawn(testbed, start)?);
         program.starts += 1;
         program.restart_at = None;
-        // Forget what was known about the program's previous execution.
         program.life = Life {
             began_at: testbed.now(),
             steps_before: testbed.player().position(),
@@ -547,8 +519,8 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    /// Kills the program with this index and its descendants, waits for their end, and records the
-    /// exit. The kill is no failure, but a crash that has preceded it still is.
+    /// Kills a program, waits for its end, and records the exit. The kill is no failure, but a
+    /// crash that has preceded it still is.
     fn kill(&mut self, testbed: &mut Testbed<'_>, index: usize) -> io::Result<()> {
         let program = &mut self.all[index];
         let Some(child) = &mut program.child else {
@@ -638,9 +610,7 @@ impl<'a> Supervisor<'a> {
             })
     }
 
-    /// Returns a warning (a skipped check) for each program that the scenario cannot have tested,
-    /// because it never started, or exited with 0 or aborted before the scenario's first step. For
-    /// the main program, only an abort counts.
+    /// Returns a skipped check for each program that the scenario cannot have tested.
     pub(crate) fn untested(&self, now: Duration) -> impl Iterator<Item = Check> {
         let has_steps = !self.scenario.steps.is_empty();
         let main_count = usize::from(self.main().is_some());
@@ -662,9 +632,8 @@ impl<'a> Supervisor<'a> {
         })
     }
 
-    /// Returns warnings (skipped checks) if the run could not verify that the programs connect to
-    /// corosync, reconnect, and read their events: because the daemons are real, or because no
-    /// program under test has connected. `allows_no_connection` turns off the latter warning.
+    /// Returns skipped checks if the run could not examine how the programs use corosync, because
+    /// the daemons are real, or because no program under test has connected.
     pub(crate) fn unexamined_usage(
         &self,
         testbed: &mut Testbed<'_>,
@@ -678,9 +647,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Returns how many of the scenario's steps had run by the time the last program exited. Any
-    /// later step has run without programs, and so has tested nothing. Returns `None` if a program
-    /// is still running, or none was started.
+    /// Returns how many steps had run by the time the last program exited. Any later step has
+    /// tested nothing. Returns `None` if a program is still running, or none was started.
     pub(crate) fn steps_seen(&self) -> Option<usize> {
         let started = self.all.iter().filter(|program| program.starts > 0);
         let seen: Option<Vec<_>> = started
@@ -689,8 +657,7 @@ impl<'a> Supervisor<'a> {
         seen?.into_iter().max()
     }
 
-    /// Records that the run is ending its programs with this signal. From now on, dying of the
-    /// signal is no failure, and no program starts.
+    /// From now on, dying of this signal is no failure, and no program starts.
     pub(crate) fn begin_shutdown(&mut self, signal: Signal) {
         self.shutdown_signals.push(signal);
         self.queue.clear();
@@ -699,7 +666,6 @@ impl<'a> Supervisor<'a> {
             .for_each(|program| program.restart_at = None);
     }
 
-    /// Sends a signal to all running programs.
     pub(crate) fn signal(&self, signal: Signal) {
         self.running().for_each(|launcher| send(launcher, signal));
     }
@@ -726,7 +692,6 @@ impl<'a> Supervisor<'a> {
         })
     }
 
-    /// Continues the programs that a step has stopped.
     pub(crate) fn resume(&mut self) {
         self.all.iter_mut().for_each(Program::resume);
     }
@@ -758,9 +723,8 @@ fn pipe_path(testbed: &Testbed<'_>) -> PathBuf {
     testbed.directory().join("launchers")
 }
 
-/// Returns the path of the file `SUBJECT-of-program-INDEX` in the cluster's directory, for the
-/// program with the index `program`. A sanitizer or the preload library writes the details of the
-/// program's failure to such a file.
+/// Returns the file to which a sanitizer or the preload library writes the details of a program's
+/// failure.
 fn file_of(testbed: &Testbed<'_>, program: usize, subject: &str) -> PathBuf {
     testbed
         .directory()

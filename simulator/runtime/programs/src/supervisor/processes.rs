@@ -14,7 +14,7 @@ use quorate_schedule::process::{
 
 use crate::launch::{LAUNCH, SELF};
 
-/// Sends a signal to a process, and ignores that the process may already have ended.
+/// Ignores that the process may already have ended.
 pub(super) fn send(process: u32, signal: Signal) {
     let _ = kill(Pid::from_raw(process as i32), signal);
 }
@@ -27,14 +27,11 @@ pub(super) fn continue_descendants(process: u32) {
     signal_descendants(process, rustix::process::Signal::CONT);
 }
 
-/// Chooses which processes of a program to send SIGTERM. `launcher` is the program's parent,
-/// `quorate launch`. The result is the topmost processes that have `connected` to corosync, or the
-/// children of `launcher` if there are none. These are expected to end their own helpers. So a
-/// wrapper script gets its signal only after the daemon that it runs has ended.
+/// Returns the processes of a program that get SIGTERM: the topmost processes that have `connected`
+/// to corosync, or the children of `launcher` if there are none. These are expected to end their
+/// own helpers. So a wrapper script gets its signal only after the daemon that it runs has ended.
 pub(super) fn to_terminate(launcher: u32, connected: &BTreeSet<u32>) -> Vec<u32> {
     let started = children(launcher);
-    // Search the tree of processes from the top, and stop at the first connected process of each
-    // branch.
     let (mut found, mut next) = (Vec::new(), started.clone());
     while let Some(process) = next.pop() {
         if connected.contains(&process) && !is_zombie(process) {
@@ -49,7 +46,6 @@ pub(super) fn to_terminate(launcher: u32, connected: &BTreeSet<u32>) -> Vec<u32>
     found
 }
 
-/// Returns whether a process ignores SIGTERM, so that the signal cannot excuse its later exit.
 pub(super) fn ignores_sigterm(process: u32) -> bool {
     has_signal(process, process, "SigIgn", Signal::SIGTERM as u32)
 }
@@ -65,8 +61,8 @@ fn first_of_program(process: u32, launcher: u32) -> u32 {
     same.last().unwrap_or(process)
 }
 
-/// Returns whether the `quorate launch` process with this id has yet to execute its program: it has
-/// no child, or a child is still a copy of the launcher.
+/// Returns whether the launcher has yet to execute its program: it has no child, or a child is
+/// still a copy of the launcher.
 pub(super) fn is_launching(launcher: u32) -> io::Result<bool> {
     let launch = format!("{SELF}\0{LAUNCH}\0");
     let own = std::fs::metadata(SELF)?;

@@ -50,15 +50,12 @@ impl Spec {
     }
 }
 
-/// One program on one node, as the supervisor tracks it through all its restarts.
 #[derive(Debug)]
 pub(crate) struct Program {
     pub(crate) spec: Spec,
-    /// The program's launcher (its parent, `quorate launch`), while the program runs.
+    /// The program's launcher, while the program runs.
     pub(super) child: Option<Child>,
-    /// How many times the program has been started.
     pub(super) starts: u64,
-    /// What has happened to the program since its last start.
     pub(super) life: Life,
     pub(super) has_ever_connected: bool,
     /// The virtual time at which the program will be restarted automatically.
@@ -77,13 +74,12 @@ pub(crate) struct Program {
     pub(super) reported_at: Option<Duration>,
     /// How many times in a row the program has failed soon after its start.
     pub(super) failures_in_a_row: u32,
-    /// The status and the time of the program's first exit, which restarts do not overwrite. It
-    /// stays `None` if the program exits only once the run has begun to end its programs.
+    /// The program's first exit. It stays `None` if the program exits only once the run has begun
+    /// to end its programs.
     pub(super) first_end: Option<Ended>,
 }
 
 /// What the supervisor knows about one execution of a program, from a start to the following exit.
-/// Each restart begins a new `Life`.
 #[derive(Debug, Default)]
 pub(super) struct Life {
     /// The program's processes that have connected to corosync.
@@ -104,12 +100,11 @@ pub(super) struct Life {
     pub(super) began_without_corosync: bool,
     /// Whether a step has stopped the program with SIGSTOP.
     pub(super) is_stopped: bool,
-    /// The signal with which a step of the scenario has ended the program, or has asked it to end.
+    /// The signal with which a step has ended the program, or has asked it to end.
     pub(super) step_signal: Option<Signal>,
     pub(super) ended: Option<Ended>,
 }
 
-/// One moment of a run, in both virtual and real time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timestamp {
     pub(crate) virtual_time: Duration,
@@ -125,7 +120,6 @@ impl Timestamp {
     }
 }
 
-/// The status and the moment of a program's exit.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Ended {
     /// The exit status, as a shell shows it.
@@ -154,14 +148,11 @@ impl Ended {
         }
     }
 
-    /// Returns the signal that has killed the program, if the exit status stands for one.
     pub(crate) fn signal(self) -> Option<Signal> {
         Signal::try_from(self.code - 128).ok()
     }
 
-    /// Returns `a process in its background` if the exit status comes from a process that the
-    /// program has left behind, for use in a message. Returns `None` for the program's first
-    /// process.
+    /// Returns the subject for a message about the exit, or `None` for the program's first process.
     pub(crate) fn subject(self) -> Option<&'static str> {
         self.is_of_orphan.then_some("a process in its background")
     }
@@ -173,7 +164,6 @@ impl Ended {
 }
 
 impl Program {
-    /// Returns the main program of a run, which is the first program of the command line.
     pub(crate) fn main_of(all: &[Self]) -> Option<&Self> {
         all.first()
             .filter(|first| first.spec.role == Role::Foreground)
@@ -198,8 +188,7 @@ impl Program {
         }
     }
 
-    /// Returns the process id of the program's launcher, from which all processes of the program
-    /// descend.
+    /// Returns the process id of the program's launcher.
     pub(crate) fn process(&self) -> Option<u32> {
         self.child.as_ref().map(Child::id)
     }
@@ -211,12 +200,10 @@ impl Program {
         }
     }
 
-    /// Returns the program's processes that have connected to corosync since its last start.
     pub(crate) fn connected(&self) -> &BTreeSet<u32> {
         &self.life.connected
     }
 
-    /// Returns whether a step has stopped the program with SIGSTOP.
     pub(crate) fn is_stopped(&self) -> bool {
         self.life.is_stopped
     }
@@ -234,12 +221,10 @@ impl Program {
         ended.signal().is_none_or(|signal| signal == step_signal) || step_signal == Signal::SIGKILL
     }
 
-    /// Returns whether the program has ended by an abort that the scenario allows.
     pub(crate) fn has_aborted_on_purpose(&self) -> bool {
         self.failure.is_none() && self.life.ended.is_some_and(|ended| ended.is_allowed_abort)
     }
 
-    /// Returns whether a step has ended the program, and its automatic restart is still to come.
     pub(crate) fn awaits_restart_after_step(&self) -> bool {
         self.restart_at.is_some() && self.was_ended_by_step()
     }
@@ -264,14 +249,12 @@ impl Program {
         Some(failures.min_by_key(|ended| ended.at)?.code)
     }
 
-    /// Names the program for a message, as in `node 2: daemon`.
     pub(crate) fn title(&self) -> String {
         format!("node {}: {}", self.spec.node, self.spec.name)
     }
 
-    /// Returns the program's entry in the run's results, named like
-    /// `node 2: daemon: exits successfully`. The entry is a failure if `failure` is given. Its time
-    /// is that of the program's exit, or `now` if the program has not exited.
+    /// Returns the program's check in the verdict, which has failed if `failure` is given. `now` is
+    /// used only if the program has not exited.
     pub(crate) fn check(&self, failure: Option<Ended>, now: Duration) -> Check {
         let at = failure.or(self.ended()).map_or(now, |ended| ended.at);
         let end = failure.map(|ended| self.describe(ended));
@@ -284,8 +267,6 @@ impl Program {
         }
     }
 
-    /// Describes the program's failure: by its sanitizer's report if it has one, and otherwise by
-    /// its exit status.
     pub(crate) fn describe(&self, failure: Ended) -> ProgramEnd {
         match &self.report {
             Some(report) => ProgramEnd::Sanitizer(report.summary.clone()),

@@ -15,14 +15,13 @@ use quorate_spawn::environment::Variable;
 
 const SUMMARY: &str = "SUMMARY: ";
 
-/// An error that a sanitizer, such as AddressSanitizer, has found in a program. It fails the
-/// program whatever its exit status.
+/// An error that a sanitizer has found in a program. It fails the program whatever its exit status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SanitizerReport {
     /// The summary line, which is the same in every run, as in
     /// `ThreadSanitizer: data race main.c:7 in work`.
     pub(crate) summary: String,
-    /// All lines of the sanitizer's report, if the program's output contains them.
+    /// The lines of the report before its summary, if the program's output contains them.
     pub(crate) text: String,
 }
 
@@ -62,7 +61,6 @@ impl SanitizerReport {
         } else {
             line.trim_start_matches(SUMMARY)
         };
-        // The text of the report runs from the sanitizer's first line up to its summary.
         let is_first =
             |line: &str| line.contains("Sanitizer: ") || line.contains(": runtime error: ");
         let lines = output

@@ -18,19 +18,16 @@ use super::{Program, Supervisor, Timestamp};
 use crate::launch::{self, TERMINATION_TIMEOUT};
 use crate::node_environments::Role;
 
-/// The interval at which the supervisor looks up which processes are connected to a real corosync,
-/// which does not announce its clients as a simulated one does.
+/// The interval of `look_up_real_connections`.
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Program {
-    /// Returns the time that the program gets from SIGTERM to SIGKILL.
     pub(crate) fn time_to_stop(&self) -> Duration {
         self.spec.stop_timeout.unwrap_or(TERMINATION_TIMEOUT)
     }
 
-    /// Returns the virtual time by which the program must exit: the time of its SIGTERM plus its
-    /// `stop_timeout` from the scenario. Returns `None` if it has no `stop_timeout`, has had no
-    /// SIGTERM, or has already exited or been killed.
+    /// Returns the virtual time by which the program must exit. Returns `None` if it has no
+    /// `stop_timeout`, has had no SIGTERM, or has already exited or been killed.
     fn stop_deadline(&self) -> Option<Duration> {
         if self.child.is_none() || self.life.has_outlasted_stop {
             return None;
@@ -38,7 +35,6 @@ impl Program {
         Some(self.life.stopping_since?.virtual_time + self.spec.stop_timeout?)
     }
 
-    /// Kills the program, and records that it has not exited in time after SIGTERM.
     fn kill_as_late(&mut self) {
         // Send the signal only once, because a second one makes the launcher give up.
         if let (Some(launcher), false) = (self.process(), self.life.has_outlasted_stop) {
@@ -83,9 +79,8 @@ impl Program {
 }
 
 impl Supervisor<'_> {
-    /// Finds out which processes of each program are connected to a real corosync (`--real`), and
-    /// records them. That has to be polled, because real daemons do not report new clients. When
-    /// the program is to end, SIGTERM goes to the processes that have connected.
+    /// Records which processes of each program are connected to a real corosync, so that SIGTERM
+    /// can go to them. That has to be polled, because real daemons do not report new clients.
     pub(super) fn look_up_real_connections(&mut self, testbed: &Testbed<'_>) {
         if !self.environments.has_real_daemons || !self.has_running() {
             return;

@@ -43,8 +43,7 @@ pub(super) fn has_corosync(testbed: &Testbed<'_>, node: NodeId) -> bool {
         && testbed.backend.serves_since(node).is_some()
 }
 
-/// Selects from `all`, the daemons' records of how each process has used corosync, those of the
-/// processes that `program` has had since its last start.
+/// Selects the records of the processes that `program` has had since its last start.
 fn processes_of<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a ClientProcess> {
     let own = all
         .iter()
@@ -52,10 +51,8 @@ fn processes_of<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a Clie
     own.collect()
 }
 
-/// Returns a failed check for each program that, since its last start, has not connected to
-/// corosync, has not reconnected, or does not read its events, unless the scenario allows that.
-/// Running programs are only examined if they `have_settled`, which means that they have had their
-/// time to react.
+/// Returns a failed check for each program that has committed a misuse since its last start, unless
+/// the scenario allows that. Running programs are only examined if they `have_settled`.
 pub(crate) fn failures(
     testbed: &mut Testbed<'_>,
     programs: &[Program],
@@ -99,7 +96,7 @@ pub(crate) fn failures(
 
 /// Returns a warning that the run has tested nothing, if none of the programs under test has ever
 /// connected to corosync. It warns only if they were evidently meant to: they run on several nodes,
-/// or a test tool (a program with `client = true`) has connected.
+/// or a program with `client = true` has connected.
 pub(super) fn ignored_corosync(programs: &[Program], at: Duration) -> Option<Check> {
     let (clients, servers): (Vec<_>, Vec<_>) =
         programs.iter().partition(|program| program.spec.is_client);
@@ -116,9 +113,8 @@ pub(super) fn ignored_corosync(programs: &[Program], at: Duration) -> Option<Che
     Some(Check::skipped("the programs use corosync", at, reason))
 }
 
-/// Returns a warning (a skipped check) for each rule that a run with real daemons cannot verify:
-/// that programs connect to corosync, reconnect, and read their events. Only simulated daemons
-/// record that. Rules that the scenario waives are left out.
+/// Returns a skipped check for each misuse that the scenario forbids, because only simulated
+/// daemons record what programs do.
 pub(super) fn unexamined_on_real_daemons(
     programs: &[Program],
     scenario: &Scenario,

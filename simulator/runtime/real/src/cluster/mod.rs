@@ -10,9 +10,8 @@
 //! times. Such a period is an *overlap*, and causes only a warning. It becomes a *violation* if it
 //! still lasts when the cluster is idle.
 //!
-//! The cluster is *idle* when its nodes have stopped changing, as the module `stability` decides.
-//! `operations` carries out the steps of a scenario, and `network_faults` those that affect the
-//! network.
+//! The module `stability` decides when the cluster is idle. `operations` carries out the steps of a
+//! scenario, and `network_faults` those that affect the network.
 
 mod network_faults;
 mod operations;
@@ -41,59 +40,46 @@ use crate::network::{Network, Rules, SERVER};
 use crate::node::Node;
 use crate::stability::{RingState, Stability};
 
-/// A cluster of real corosync daemons, each on its own [`Machine`], connected by a private network.
 #[derive(Debug)]
 pub struct RealCluster {
     corosync: Corosync,
-    /// The command line of the agent, which runs on a node to query its corosync and to send it
-    /// requests.
+    /// The command line of `quorate agent`.
     agent: Vec<OsString>,
     /// The corosync.conf of the scenario or of the last reload. A single node may have a different
     /// file.
     config: ClusterConfig,
     nodes: BTreeMap<NodeId, Node>,
-    /// The separate machine for corosync-qnetd, the server of the quorum devices.
+    /// The separate machine for corosync-qnetd.
     server: Node,
     /// Whether corosync-qnetd should run. The step `qnetd_down` makes this false.
     is_server_up: bool,
     network: Network,
     /// The real time from the start of the cluster to the last poll.
     now: Duration,
-    /// Decides whether the daemons have stopped changing, so that the scenario may continue. It
-    /// judges by the time since the scenario's last step, and since a node last reported a new
-    /// state.
     stability: Stability,
-    /// The ids of the rings (memberships) that have been logged, so that each ring is logged once,
-    /// although all its members report it.
+    /// The ids of the rings that have been logged. Each ring is logged once, although all its
+    /// members report it.
     rings: BTreeSet<String>,
     /// For each node, the time at which its corosync first answered after its latest start.
     up_since: BTreeMap<NodeId, Duration>,
-    /// A message for each split brain that has lasted: two partitions were still quorate when the
-    /// nodes had stopped changing.
     violations: Vec<String>,
-    /// Whether a split brain (two quorate partitions) was found when the nodes had last stopped
-    /// changing. This flag keeps the same split brain from being reported again at every poll.
+    /// Whether two partitions were quorate when the cluster was last idle. This flag keeps the same
+    /// violation from being reported again at every poll.
     is_violating: bool,
-    /// A message for each passing split brain: a period in which two partitions were quorate, and
-    /// which ended before the nodes had stopped changing.
     overlaps: Vec<String>,
     /// The time since which two partitions have been quorate, if they are now.
     overlap_since: Option<Duration>,
-    /// Whether the log already has a warning that the nodes form no common ring or never stop
-    /// changing. Each step of the scenario resets this flag.
+    /// Whether `warn_of_instability` has warned since the last step.
     has_warned: bool,
-    /// The new entries for the run's log, such as changes of rings and quorum, until the event loop
-    /// takes them.
     log: Vec<Record>,
-    /// The requests of the scenario's steps to start, signal or power off the user's programs. They
-    /// wait here for the event loop, because the cluster controls only the daemons.
+    /// What steps have requested for the programs. The requests wait here for the event loop,
+    /// because the cluster controls only the daemons.
     actions: Vec<(Target, ProgramAction)>,
 }
 
 impl RealCluster {
     /// Creates a cluster whose nodes are all down. `machines` has a machine for each node of the
-    /// scenario, and the machine for corosync-qnetd as node 0. `agent` is the command line of
-    /// `quorate agent`.
+    /// scenario, and the machine for corosync-qnetd as node 0.
     ///
     /// # Errors
     ///
@@ -111,11 +97,9 @@ impl RealCluster {
             find_program("corosync-qdevice", "corosync-qdevice")?;
             find_program("corosync-qnetd", "corosync-qnetd")?;
         }
-        // Draw the secret from which each node's authkey is derived.
+        // Each node's authkey is derived from this secret.
         let mut key = [0; 256];
         File::open("/dev/urandom")?.read_exact(&mut key)?;
-        // Install corosync.conf and the key on each machine. That of corosync-qnetd is then kept
-        // apart from the cluster nodes.
         let nodes = machines
             .iter()
             .map(|(id, machine)| Ok((*id, Node::new(Rc::clone(machine), &config, &key)?)));
@@ -155,7 +139,6 @@ impl RealCluster {
         }
     }
 
-    /// Stores a state that a node's agent has reported, and logs a new ring or a change of quorum.
     fn record_observation(&mut self, id: NodeId, observation: Observation) -> io::Result<()> {
         let before = self.node(id)?.observed.replace(observation.clone());
         self.stability.changed(self.now);
@@ -170,7 +153,6 @@ impl RealCluster {
             let members = status.members.clone();
             self.record(None, LogEvent::Ring { ring, members });
         }
-        // Log a node's quorum only if the ring or the votes have changed.
         let previous = before.as_ref().and_then(quorum_event);
         let changed = quorum_event(&observation).filter(|new| previous.as_ref() != Some(new));
         if let Some((_, event)) = changed {
@@ -205,8 +187,8 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Returns the members of each quorate ring if two of these rings have no node in common, which
-    /// is a split brain. Otherwise returns an empty list.
+    /// Returns the members of each quorate ring if two of these rings have no node in common.
+    /// Otherwise returns an empty list.
     fn quorate_sides(&self) -> Vec<Vec<u32>> {
         let observed = self
             .running()
@@ -225,14 +207,11 @@ impl RealCluster {
         }
     }
 
-    /// Measures for how long two partitions are quorate at once. `sides` is the result of
-    /// [`Self::quorate_sides`], and is empty unless they are now. Logs a warning if such a period
-    /// ends before the nodes have stopped changing; one that lasts longer is reported as a
-    /// violation instead.
+    /// `sides` is the result of [`Self::quorate_sides`]. An overlap is logged when it ends, unless
+    /// it has become a violation.
     fn track_overlap(&mut self, sides: &[Vec<u32>]) {
-        /// The time for which two partitions must be quorate at once to cause a warning. The
-        /// reports of two nodes about the same change may arrive this far apart, so a shorter time
-        /// proves nothing.
+        /// The reports of two nodes about the same change may arrive this far apart, so a shorter
+        /// overlap proves nothing.
         const SHORTEST: Duration = Duration::from_millis(200);
 
         if !sides.is_empty() {
@@ -249,9 +228,7 @@ impl RealCluster {
         }
     }
 
-    /// Updates whether the cluster is idle, which means that its nodes have stopped changing. If it
-    /// is, reports a violation if two partitions are quorate, and warns if the nodes form no common
-    /// ring on an intact network or have never come to rest.
+    /// Updates whether the cluster is idle. If it is, reports a violation or an instability.
     fn check_health(&mut self) {
         self.stability
             .observe(self.now, self.ring_state(), &self.config);
@@ -270,8 +247,6 @@ impl RealCluster {
         self.warn_of_instability();
     }
 
-    /// Warns if the nodes form no common ring (membership) on an intact network, or if they never
-    /// stop changing. Warns at most once after each step of the scenario.
     fn warn_of_instability(&mut self) {
         if self.has_warned {
             return;
@@ -298,9 +273,9 @@ impl RealCluster {
             .filter(|(_, node)| node.state.is_reachable())
     }
 
-    /// Compares the ring (membership) that each running node reports with the nodes that the
-    /// network lets it reach. The result decides how long the nodes must stay unchanged before the
-    /// cluster counts as idle.
+    /// Compares the ring that each running node reports with the nodes that the network lets it
+    /// reach. The result decides how long the nodes must stay unchanged before the cluster counts
+    /// as idle.
     fn ring_state(&self) -> RingState {
         let rules = self.network.rules();
         let mut ring_state = if rules.cuts.is_empty() && rules.loss.is_empty() {
@@ -369,8 +344,7 @@ impl RealCluster {
     }
 }
 
-/// Returns the log event for the quorum that a node has reported, along with the ring in which it
-/// holds. Returns `None` while the node is still synchronizing.
+/// Returns `None` while the node is still synchronizing.
 fn quorum_event(observation: &Observation) -> Option<(RingId, LogEvent)> {
     let status = &observation.status;
     let event = LogEvent::Quorum {
@@ -456,15 +430,14 @@ impl RealCluster {
         node?.observed.as_ref().and(self.up_since.get(&id).copied())
     }
 
-    /// Returns when something last happened in the cluster: a step of the scenario, or a change in
-    /// a node's state. The time counts from the start of the cluster.
+    /// Returns the time of the last step, or of the last change in a node's state.
     #[must_use]
     pub fn changed_at(&self) -> Duration {
         self.stability.changed_at()
     }
 
-    /// Returns the connections of the user's programs to corosync, with the process ids that the
-    /// programs have on their nodes.
+    /// Returns the connections of programs to corosync, with the process ids that the programs have
+    /// on their nodes.
     #[must_use]
     pub fn connections(&self) -> Vec<Connection> {
         let of_node = |(id, node): (&NodeId, &Node)| node.connections(*id);
@@ -566,8 +539,6 @@ impl Nodes for RealCluster {
     }
 
     fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
-        // Refuse the operation before anything changes, if one of its nodes is unknown or in the
-        // wrong state.
         let transition = operation.transition();
         for node in transition.nodes.into_iter().filter(|node| *node != SERVER) {
             match self.daemon_state(node) {

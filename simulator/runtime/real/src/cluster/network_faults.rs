@@ -8,7 +8,7 @@ use super::RealCluster;
 use crate::network::{Rules, SERVER};
 
 impl RealCluster {
-    /// Splits the network into these groups, which replace an earlier partition.
+    /// These groups replace an earlier partition.
     pub(super) fn partition(&mut self, groups: &[Vec<NodeId>]) {
         self.network.change(|rules| rules.groups = groups.to_vec());
         let ids = |group: &Vec<NodeId>| {
@@ -30,8 +30,6 @@ impl RealCluster {
         self.record(None, LogEvent::Healed);
     }
 
-    /// Drops all packets from the nodes `cut.from` to the nodes `cut.to`, and optionally in the
-    /// other direction.
     pub(super) fn cut(&mut self, cut: &Cut) {
         self.network.change(|rules| {
             for &from in &cut.from {
@@ -45,14 +43,12 @@ impl RealCluster {
         });
     }
 
-    /// Makes the network drop a percentage of the packets from and to one node.
     pub(super) fn lose_packets(&mut self, loss: &PacketLoss) {
         self.network
             .change(|rules| rules.loss.insert(loss.node, loss.percent));
     }
 
-    /// Cuts one network link of a node. Warns if any corosync has started so recently that knet,
-    /// its transport, will be slow to notice the cut.
+    /// Warns if any corosync has started so recently that knet will be slow to notice the cut.
     pub(super) fn link_down(&mut self, node: NodeId, link: u8) {
         self.network
             .change(|rules| rules.links_down.insert((node, link.into())));

@@ -5,7 +5,7 @@
 //! react. They write the same events to the log as the simulation does.
 //!
 //! Here the *server* is corosync-qnetd, which runs on a cluster node or on a separate machine with
-//! the id `SERVER`. A *device* is a node's corosync-qdevice, and the *agent* is `quorate agent`.
+//! the id `SERVER`. A *device* is a node's corosync-qdevice.
 
 use std::io;
 
@@ -43,7 +43,6 @@ pub(super) fn has_timeouts(operation: &Operation) -> bool {
 }
 
 impl RealCluster {
-    /// Carries out an operation of a scenario, such as `kill` or `partition`, on the real daemons.
     /// Returns corosync's answer if the operation changes votes, and otherwise `CS_OK`.
     pub(super) fn operate(&mut self, operation: &Operation) -> io::Result<CsError> {
         match operation {
@@ -78,9 +77,8 @@ impl RealCluster {
         Ok(CsError::CS_OK)
     }
 
-    /// Carries out a scenario's operation that blocks or drops packets, or that affects
-    /// corosync-qnetd or a quorum device. The log has no kind of entry for these operations, so
-    /// each is logged as a `Fault` with the operation's text.
+    /// The log has no kind of entry for these operations, so each is logged as a `Fault` with the
+    /// operation's text.
     fn inject_fault(&mut self, operation: &Operation) -> io::Result<()> {
         match operation {
             Operation::Cut(cut) => self.cut(cut),
@@ -109,8 +107,7 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Stops corosync-qnetd, the server of the quorum devices, for the scenario step `qnetd_down`,
-    /// or restarts it for `qnetd_up` (`is_up`). A restart also starts each corosync-qdevice that a
+    /// Stops the server, or restarts it if `is_up`. A restart also starts each device that a
     /// running node has yet to start.
     fn switch_server(&mut self, is_up: bool) -> io::Result<()> {
         let host = self
@@ -129,7 +126,6 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Freezes, continues or kills the corosync-qdevice of a node.
     fn signal_device(&mut self, device: &Device) -> io::Result<()> {
         let signal = match device.action {
             DeviceAction::Hang(true) => Signal::SIGSTOP,
@@ -141,8 +137,6 @@ impl RealCluster {
         })
     }
 
-    /// Makes the heuristics of a node's quorum device pass or fail, by removing or creating the
-    /// marker file that their command tests.
     fn set_heuristics(&mut self, result: &Heuristics) -> io::Result<()> {
         let machine = self.node(result.node)?.machine.borrow();
         let file = machine.disk.stored(config_files::HEURISTICS_FAIL.as_ref());
@@ -154,8 +148,8 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Installs a new corosync.conf on all nodes, reloads it, and moves corosync-qnetd if its
-    /// address has changed. `request` is the operation that contains `reload`, and is passed on to
+    /// Installs a new corosync.conf on all nodes, reloads it, and moves the server if its address
+    /// has changed. `request` is the operation that contains `reload`, and is passed on to
     /// corosync.
     fn reload(&mut self, reload: &Reload, request: &Operation) -> io::Result<()> {
         let (node, config) = reload.loaded.as_ref().ok_or(io::ErrorKind::InvalidInput)?;
@@ -183,8 +177,7 @@ impl RealCluster {
         self.start_server()
     }
 
-    /// Sets or deletes a cmap key on a node, and logs the change. `request` is the operation that
-    /// contains `change`.
+    /// `request` is the operation that contains `change`.
     fn set_key(&mut self, change: &Key, request: &Operation) -> io::Result<()> {
         let (node, key, value) = change.typed().map_err(io::Error::other)?;
         self.require(node, request)?;
@@ -196,8 +189,6 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Applies `change` to one node after another. Stops at the first error, and adds the node to
-    /// its message.
     fn on_each(
         &mut self,
         nodes: &[NodeId],
@@ -209,8 +200,6 @@ impl RealCluster {
             .try_for_each(|&id| change(self, id).map_err(|error| named(id, error)))
     }
 
-    /// Starts corosync on a node. First boots the node's machine, and starts corosync-qnetd, if
-    /// necessary.
     fn up(&mut self, id: NodeId) -> io::Result<()> {
         for other in Vec::from_iter(self.nodes.keys().copied()) {
             self.withdraw_foreign_addresses(other)?;
@@ -223,8 +212,6 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Gives a node's machine power and attaches it to the network, unless the machine is already
-    /// on.
     fn boot(&mut self, id: NodeId) -> io::Result<()> {
         let node = self.node(id)?;
         if node.is_on {
@@ -245,8 +232,8 @@ impl RealCluster {
             .node(id)
             .into_iter()
             .flat_map(|node| node.links());
-        // The separate machine of corosync-qnetd is in no nodelist, and gets the server's address
-        // as its link 0.
+        // The server's separate machine is in no nodelist, and gets the address of the server as
+        // its link 0.
         let addresses = own.chain(server.filter(|_| id == SERVER)).collect();
         let own_server = config_files::server(&node.config).map(|server| server.address);
         let peers = config_files::addresses(&node.config)
@@ -290,13 +277,13 @@ impl RealCluster {
         }
     }
 
-    /// Returns the node on which corosync-qnetd runs, which is [`SERVER`] for a separate machine,
-    /// or `None` if the cluster has no such server.
+    /// Returns the node on which the server runs, which is [`SERVER`] for a separate machine, or
+    /// `None` if the cluster has no server.
     fn server_host(&self) -> Option<NodeId> {
         config_files::server(&self.config).map(|server| server.node.unwrap_or(SERVER))
     }
 
-    /// Starts corosync-qnetd if it should run and is not running. A separate machine is booted for
+    /// Starts the server if it should run and is not running. A separate machine is booted for
     /// that, but on a cluster node the server starts only while that node has power.
     fn start_server(&mut self) -> io::Result<()> {
         let Some(host) = self.server_host().filter(|_| self.is_server_up) else {
@@ -373,15 +360,14 @@ impl RealCluster {
     }
 
     /// Makes the call to a node's corosync that an operation such as `set_votes` stands for, and
-    /// returns corosync's answer. The call goes through a `quorate agent`, because only a process
-    /// on the node can connect.
+    /// returns corosync's answer.
     fn request(&mut self, id: NodeId, operation: &Operation) -> io::Result<CsError> {
         let agent = self.agent.clone();
         let number = self.node(id)?.request(&agent, &operation.to_string())?;
         Ok(CsError::from_number(number as _).unwrap_or(CsError::CS_ERR_LIBRARY))
     }
 
-    /// Sends an operation to a node's corosync, and fails unless corosync accepts it.
+    /// Like `request`, but fails unless corosync accepts the operation.
     fn require(&mut self, id: NodeId, operation: &Operation) -> io::Result<()> {
         match self.request(id, operation)? {
             CsError::CS_OK => Ok(()),

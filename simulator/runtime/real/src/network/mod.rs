@@ -40,8 +40,7 @@ use crate::executables::find_program;
 use crate::namespaces::Namespaces;
 use crate::nsenter::Kind;
 
-/// The interface index of `wire`, the end of each node's veth pair at which this process reads and
-/// writes frames.
+/// The interface index of `wire`.
 const WIRE: i32 = 99;
 
 /// The size of the longest frame. The kernel passes on IP packets of up to 64 KiB without
@@ -52,8 +51,7 @@ const MAX_FRAME: usize = HEADERS + (1 << 16) + 40;
 /// cannot hold up the frames of the others.
 const BATCH: usize = 64;
 
-/// A private Ethernet between the namespaces of nodes. A thread forwards the frames, until this
-/// value is dropped.
+/// A thread forwards the frames until the `Network` is dropped.
 #[derive(Debug)]
 pub struct Network {
     switch: Arc<Mutex<Switch>>,
@@ -104,7 +102,6 @@ impl Network {
             }
         }
         let known = known.map(|port| port.socket);
-        // For a node that is not connected yet, first create the veth pair of `wire` and `eth0`.
         let mut script = match known {
             Some(_) => String::new(),
             None => format!(
@@ -152,19 +149,16 @@ impl Network {
         )
     }
 
-    /// Disconnects a node from the network, so that it neither sends nor receives frames.
     pub(crate) fn detach(&mut self, node: NodeId) -> io::Result<()> {
         self.switch.lock().ports.remove(&node);
         self.changes.write_all(&[0])
     }
 
-    /// Returns a copy of the rules that currently decide which packets arrive.
     pub(crate) fn rules(&self) -> Rules {
         self.switch.lock().rules.clone()
     }
 
-    /// Changes the rules that decide which packets arrive. The change takes effect at one instant
-    /// for all nodes.
+    /// The change takes effect at one instant for all nodes.
     pub fn change<T>(&self, change: impl FnOnce(&mut Rules) -> T) {
         change(&mut self.switch.lock().rules);
     }
@@ -177,8 +171,7 @@ impl Drop for Network {
     }
 }
 
-/// Returns the commands of ip(8) that give a node's interface `eth0` these addresses. The link
-/// number beside each address is not used.
+/// Returns the commands of ip(8) that give a node's interface `eth0` these addresses.
 fn assignments(addresses: &[(usize, IpAddr)], ipv4_prefix: u8) -> String {
     let commands = addresses.iter().map(|(_, address)| match address {
         _ if address.is_loopback() => String::new(),
@@ -225,7 +218,6 @@ fn ip(namespaces: &Namespaces, script: &str) -> io::Result<()> {
 }
 
 /// Passes the frames of all nodes to the switch, until the other end of `changed` is shut down.
-/// This is the body of the network's thread.
 fn forward(switch: &Mutex<Switch>, mut changed: UnixStream) {
     let mut frame = vec![0; MAX_FRAME];
     loop {

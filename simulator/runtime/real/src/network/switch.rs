@@ -27,16 +27,15 @@ const ETHERNET_START: usize = 10;
 /// header.
 pub(super) const HEADERS: usize = ETHERNET_START + 14;
 
-/// The EtherType, in network byte order, that marks a frame's payload as an IPv4 packet.
+/// EtherTypes are in network byte order.
 const IPV4: [u8; 2] = [0x08, 0x00];
 const ARP: [u8; 2] = [0x08, 0x06];
 const IPV6: [u8; 2] = [0x86, 0xdd];
 
-/// The node id that stands for the machine of corosync-qnetd, the server of the quorum devices.
+/// The node id that stands for the machine of corosync-qnetd.
 pub(crate) const SERVER: NodeId = NodeId::QDEVICE;
 
-/// The failures that a scenario has injected into the network between real nodes: partitions, cuts,
-/// links that are down, and packet loss. By default all packets arrive.
+/// The faults of the network. By default all packets arrive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rules {
     /// The groups into which the network is partitioned. The nodes that are in no group form one
@@ -67,14 +66,11 @@ impl Rules {
     }
 }
 
-/// The Ethernet (MAC) address of an interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct HardwareAddress([u8; 6]);
 
 impl HardwareAddress {
-    /// The dummy MAC address to which nodes send all packets for the IP addresses of corosync.conf,
-    /// so that they need no ARP. The switch replaces it with the MAC address of the node that has
-    /// the packet's destination IP address.
+    /// The placeholder to which nodes send all packets for the IP addresses of corosync.conf.
     pub(super) const CONFIGURED: Self = Self([2, 1, 0, 0, 0, 0]);
 
     /// Returns the locally administered address of a node's `eth0`, which contains the node id.
@@ -90,16 +86,14 @@ impl fmt::Display for HardwareAddress {
     }
 }
 
-/// The connection of one node to the switch, with the node's IP configuration.
 #[derive(Clone, Debug)]
 pub(super) struct Port {
-    /// The packet socket through which the switch reads and writes the node's frames.
     pub(super) socket: Arc<OwnedFd>,
     /// The node's addresses in corosync.conf, each with the number of its link.
     pub(super) addresses: Vec<(usize, IpAddr)>,
     /// The prefix length of the node's IPv4 networks.
     pub(super) prefix: u8,
-    /// The IP addresses for which the node has permanent neighbour entries, and so needs no ARP.
+    /// The IP addresses for which the node has permanent neighbour entries.
     pub(super) peers: Vec<IpAddr>,
 }
 
@@ -115,10 +109,8 @@ impl Port {
     fn link_with_network_of(&self, wanted: IpAddr) -> Option<usize> {
         let found = self.addresses.iter().find(|(_, own)| match (own, wanted) {
             (IpAddr::V4(own), IpAddr::V4(wanted)) => {
-                // Two addresses are in the same network if their first `prefix` bits are equal.
                 (own.to_bits() ^ wanted.to_bits()).leading_zeros() >= self.prefix.into()
             }
-            // IPv6 networks always have a prefix of 64 bits, which is four segments.
             (IpAddr::V6(own), IpAddr::V6(wanted)) => own.segments()[..4] == wanted.segments()[..4],
             _ => false,
         });
@@ -139,19 +131,14 @@ impl Port {
     }
 }
 
-/// The software Ethernet switch between real nodes. It has a port for each connected node, and the
-/// rules that decide which frames pass between the ports.
 #[derive(Debug)]
 pub(super) struct Switch {
     pub(super) ports: BTreeMap<NodeId, Port>,
     pub(super) rules: Rules,
-    /// The random generator that selects the packets which a packet loss drops.
     pub(super) rng: Rng,
 }
 
 impl Switch {
-    /// Sends a frame of the node `from` to each node that it is addressed to, unless the rules
-    /// block it or it is lost at random.
     pub(super) fn deliver(&mut self, from: NodeId, frame: &mut [u8]) {
         let (Some(target), Some(sender)) = (bytes_at(frame, ETHERNET_START), self.ports.get(&from))
         else {
@@ -207,8 +194,7 @@ struct Endpoints {
 }
 
 impl Endpoints {
-    /// Reads the IP addresses from a frame. Returns `None` for other protocols and for truncated
-    /// frames.
+    /// Returns `None` for other protocols and for truncated frames.
     fn of(frame: &[u8]) -> Option<Self> {
         let v4 = |offset| bytes_at::<4>(frame, HEADERS + offset).map(IpAddr::from);
         let v6 = |offset| bytes_at::<16>(frame, HEADERS + offset).map(IpAddr::from);

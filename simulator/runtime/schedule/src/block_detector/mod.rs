@@ -17,10 +17,8 @@
 //! can wake most such threads, so they are examined only if their process is [dirty](DirtySet),
 //! which means that it may have run.
 //!
-//! A *seeded* run is one whose threads run one at a time, in an order that a seed decides. To
-//! *announce* a wait is to report it to the simulation through the preload library. A thread
-//! *spins* if it retries, without a pause, a call that corosync refuses until time has passed. Such
-//! a thread counts as blocked, or time would never pass.
+//! A thread *spins* if it retries, without a pause, a call that corosync refuses until time has
+//! passed. Such a thread counts as blocked, or time would never pass.
 
 mod cpu_usage;
 mod deadlines;
@@ -44,26 +42,22 @@ use cpu_usage::CpuUsage;
 /// The CPU time after which virtual time stops waiting for a running thread to block.
 const COMPUTING_LIMIT: Duration = Duration::from_secs(1);
 
-/// The CPU time after which a thread whose calls corosync refuses is assumed to be retrying in a
-/// busy loop.
+/// The CPU time after which a thread whose calls corosync refuses is assumed to spin.
 const SPINNING_LIMIT: Duration = Duration::from_millis(100);
-/// The CPU time after which a thread that was caught in a busy retry loop before is assumed to be
-/// in one again.
+/// The CPU time after which a thread that has spun before is assumed to spin again.
 const SPINNING_AGAIN: Duration = Duration::from_millis(5);
 
 /// How long after an examination of all threads it is enough to poll the one thread that was found
 /// running, in real time. That is much cheaper than examining all threads again.
 const QUICK_POLL_PERIOD: Duration = Duration::from_millis(8);
 
-/// A thread's CPU time and the real time, both taken when the thread was first found running. They
-/// are the baseline for measuring how long it has run without blocking.
+/// A thread's CPU time and the real time when the thread was first found running.
 #[derive(Clone, Copy, Debug)]
 struct RunningSince {
     cpu_time: Duration,
     real: Instant,
 }
 
-/// Detects from `/proc` whether all threads in a set of process trees are blocked.
 #[derive(Debug)]
 pub(crate) struct BlockDetector {
     /// The processes found by the last scan of `/proc`, by pid.
@@ -73,11 +67,10 @@ pub(crate) struct BlockDetector {
     /// The text of `ns_last_pid` when the list of processes was last known to be complete. While
     /// the file has this text, no thread or process has been created, and no new scan is needed.
     complete_at: Option<String>,
-    /// The pids from which the last scan of `/proc` started. These processes and all their
-    /// descendants must be blocked before virtual time advances.
+    /// The pids from which the last scan started.
     roots: Vec<u32>,
-    /// The pids of wrapper processes, such as `quorate launch`, that do nothing but wait for their
-    /// descendants. They are examined only when some process has begun or ended.
+    /// The pids of the `quorate launch` processes, which do nothing but wait for their descendants.
+    /// They are examined only when some process has begun or ended.
     pub(crate) supervisors: BTreeSet<u32>,
     pub(crate) dirty: DirtySet,
     /// The blocked threads whose system calls must be inspected before virtual time skips, because
@@ -91,16 +84,14 @@ pub(crate) struct BlockDetector {
     running: Option<ThreadId>,
     /// The real time at which the last examination of the threads began.
     examined_at: Instant,
-    /// The threads found running since all threads were last blocked, each with its CPU time and
-    /// the real time when it was first found running.
+    /// The threads found running since all threads were last blocked.
     computing: BTreeMap<ThreadId, RunningSince>,
     cpu_usage: CpuUsage,
-    /// Whether the last check of all threads has found one that retries a refused corosync call in
-    /// a busy loop. Such a thread counts as blocked, so that virtual time can pass.
+    /// Whether the last examination of all threads has found a spinning thread.
     has_spinning: bool,
     /// The real time at which a blocked thread was first seen with a timeout that it has not
-    /// reported to the simulation; `None` if no report is awaited. After a grace period, that
-    /// timeout is taken to run in real time.
+    /// announced, or `None` if no announcement is awaited. After a grace period, that timeout is
+    /// taken to run in real time.
     unknown_since: Option<Instant>,
     /// Whether any watched process is the daemon of a FUSE file system.
     has_fuse: bool,
@@ -113,17 +104,13 @@ pub(crate) struct BlockDetector {
     pub(crate) shortage: Option<Shortage>,
 }
 
-/// Knowledge beyond `/proc` that helps to decide whether a thread is blocked: which processes may
-/// be retrying calls that corosync refuses, and which threads have told the simulation that they
-/// wait.
+/// Knowledge beyond `/proc` that helps to decide whether a thread is blocked.
 #[derive(Clone, Copy)]
 struct Hints<'a> {
-    /// The processes whose calls corosync refuses until time has passed. Such a process counts as
-    /// blocked if it retries in a busy loop.
+    /// The processes whose calls corosync refuses until time has passed, and whose threads may
+    /// spin.
     refused: &'a [u32],
-    /// The waits that threads have reported through the preload library. Present only if threads
-    /// run one at a time, in an order that a seed decides; then such a thread does not continue by
-    /// itself.
+    /// The announced waits. They are present only in a seeded run.
     turns: Option<&'a Waits>,
 }
 
@@ -152,10 +139,7 @@ impl BlockDetector {
     }
 
     /// Determines whether all threads of `processes` (sorted by pid) and their descendants are
-    /// blocked. Corosync refuses the calls of the `refused` processes until time passes, so their
-    /// threads count as blocked if they only retry in a busy loop. If threads run one at a time,
-    /// `turns` has the waits that they have reported to the simulation, which saves reading `/proc`
-    /// for most threads.
+    /// blocked. `refused` and `turns` are the fields of `Hints`.
     pub(crate) fn examine_all(
         &mut self,
         processes: &[u32],
@@ -238,10 +222,9 @@ impl BlockDetector {
                 .is_some_and(|(_, it)| it.present_state() == Some('R'))
     }
 
-    /// Determines cheaply whether all threads are blocked, in a run whose threads run one at a
-    /// time, after the running thread has told the simulation that it blocks. Reads `/proc` only
-    /// for the few threads that the kernel may have woken. Returns `None` if only
-    /// [`Self::examine_all`] can tell.
+    /// Determines cheaply whether all threads of a seeded run are blocked, after the running thread
+    /// has announced a wait. Reads `/proc` only for the few threads that the kernel may have woken.
+    /// Returns `None` if only [`Self::examine_all`] can tell.
     pub(crate) fn is_still_blocked(&mut self, waits: &Waits) -> Option<bool> {
         if self.dirty.includes_all || self.dirty.threads_changed {
             return None;
@@ -291,7 +274,6 @@ impl BlockDetector {
         Some((self.running?, self.thread(self.running?)?))
     }
 
-    /// Records that a thread has just been woken, so that it is examined first.
     pub(crate) fn woken(&mut self, thread: ThreadId) {
         self.running = Some(thread);
         self.dirty.processes.insert(thread.process);
@@ -310,8 +292,7 @@ impl BlockDetector {
     }
 
     /// Returns the pid of a debugger that keeps virtual time from advancing, because it has stopped
-    /// the thread that was last found running. Returns `None` if no debugger has stopped that
-    /// thread.
+    /// the thread that was last found running.
     pub(crate) fn tracer(&self) -> Option<u32> {
         let (ThreadId { process, thread }, _) = self
             .running_thread()
@@ -319,31 +300,26 @@ impl BlockDetector {
         process::tracer(process, thread)
     }
 
-    /// Resets the count of the CPU time that each process has used, with its short-lived threads
-    /// and children, because all programs have blocked. That count detects a process that computes
-    /// for so long that virtual time stops waiting for it.
+    /// Records that all programs have blocked, so that the CPU time which they have used so far
+    /// does not count as computing for long.
     pub(crate) fn note_pause(&mut self) {
         self.cpu_usage = CpuUsage::default();
     }
 
-    /// Resets the CPU time counted for all threads. A thread that retries a refused call in a busy
-    /// loop then has to run for a while before it counts as blocked again, and so can notice that
-    /// the cluster has changed.
+    /// Resets the CPU time counted for all threads. A spinning thread then has to run for a while
+    /// before it counts as blocked again, and so can notice that the cluster has changed.
     pub(crate) fn restart_spinning(&mut self) {
         self.cpu_usage = CpuUsage::default();
         self.computing.clear();
     }
 
-    /// Determines whether one thread is blocked. Skips reading `/proc` if the thread has told the
-    /// simulation that it waits, and nothing can have woken it since. If the thread has run, marks
-    /// the processes that it may have woken, so that they are examined again.
+    /// If the thread has run, this also marks the processes that it may have woken as dirty.
     fn examine(&mut self, id: ThreadId, hints: Hints<'_>) -> ThreadState {
         let ThreadId { process, thread } = id;
         if hints.turns.is_some_and(|waits| self.is_waiting(id, waits)) {
             return ThreadState::Blocked;
         }
-        // Otherwise examine the thread in `/proc`. A thread that is no longer watched counts as
-        // blocked.
+        // A thread that is no longer watched counts as blocked.
         let found = self.processes.get_mut(&process);
         let Some(watched) = found.and_then(|process| process.threads.get_mut(&thread)) else {
             return ThreadState::Blocked;
@@ -388,7 +364,7 @@ impl BlockDetector {
         }
     }
 
-    /// Marks a process, its ancestors and its children to be examined again.
+    /// Marks a process, its ancestors and its children as dirty.
     fn mark_family_dirty(&mut self, process: u32) {
         let ancestors = std::iter::successors(Some(process), |id| self.processes.get(id)?.parent);
         // The limit ends the walk even if the cached parents form a cycle.
@@ -399,8 +375,8 @@ impl BlockDetector {
         }
     }
 
-    /// Counts the CPU time of a thread that was found running. Returns `Blocked` if the thread only
-    /// retries refused calls in a busy loop, and otherwise `Running`.
+    /// Counts the CPU time of a thread that was found running. Returns `Blocked` if the thread
+    /// spins, and otherwise `Running`.
     fn examine_running(&mut self, id: ThreadId, hints: Hints<'_>) -> ThreadState {
         let found = self.processes.get_mut(&id.process);
         let Some(watched) = found.and_then(|process| process.threads.get_mut(&id.thread)) else {
@@ -428,9 +404,8 @@ impl BlockDetector {
             .collect()
     }
 
-    /// Returns whether there was a moment at which all threads found by the last scan of `/proc`
-    /// were blocked. Examines them round-robin, at most twice each, until all of them in a row are
-    /// blocked and have not run since their previous examination.
+    /// Returns whether there was a moment at which all threads found by the last scan were blocked.
+    /// Examines each thread at most twice.
     fn known_are_blocked(&mut self, hints: Hints<'_>) -> bool {
         let mut all = self.all_threads();
         all.retain(|id| !self.supervisors.contains(&id.process));
@@ -451,14 +426,13 @@ impl BlockDetector {
         in_a_row == all.len()
     }
 
-    /// Returns whether the last scan of the programs' process trees found this process.
+    /// Returns whether the last scan has found this process.
     pub(crate) fn contains(&self, process: u32) -> bool {
         self.processes.contains_key(&process)
     }
 }
 
-/// A process that must be blocked before virtual time advances, with the threads, parent and
-/// children that the last scan of `/proc` has found.
+/// A process with the threads, parent and children that the last scan has found.
 #[derive(Debug)]
 struct WatchedProcess {
     /// The open directory `/proc/PID/task`, whose link count gives the number of threads.
@@ -468,15 +442,11 @@ struct WatchedProcess {
     children: Vec<u32>,
 }
 
-/// One thread of a program under test, which must be blocked before virtual time advances. Besides
-/// its files in `/proc`, this keeps what is needed to recognize a busy retry loop or a timeout in
-/// real time.
 #[derive(Debug)]
 struct WatchedThread {
     thread: Thread,
-    /// The CPU time for which the thread may run while corosync refuses its process's calls. After
-    /// that, it is assumed to retry in a busy loop and counts as blocked, so that virtual time can
-    /// pass.
+    /// The CPU time after which this thread is assumed to spin, if corosync refuses its process's
+    /// calls.
     spinning_limit: Duration,
     /// Whether the thread was last found blocked with a timeout that the simulation does not know,
     /// and that therefore runs in real time.
