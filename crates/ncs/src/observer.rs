@@ -27,73 +27,60 @@ use crate::types::{Address, nodes_of};
 use crate::v0_1_0::marked_instance;
 use crate::wire::{Message, StateRequest};
 
-/// The name of an extra CPG group in which the processes that read the lock table (observers) count
-/// each other. An observer joins it before libncssdk's own group, and stays in it meanwhile. The
-/// name differs from release 0.1.3's `quorate.ncs.observers`, because that group may be full of
-/// dead processes.
+/// The CPG group in which observers count each other. An observer stays in it during its visit to
+/// the SDK's group. The name differs from release 0.1.3's `quorate.ncs.observers`, because that
+/// group may be full of dead processes.
 const OBSERVERS: &[u8] = b"quorate.observers";
 
-/// The maximum number of processes that may try to read the lock table at the same time. Further
-/// ones wait outside the CPG group [`OBSERVERS`], because too large a group corrupts corosync's
-/// heap.
+/// Further observers wait outside [`OBSERVERS`], so that this group does not overflow either.
 const MAX_OBSERVERS: usize = 32;
 
-/// `quorate status --locks` joins libncssdk's CPG group only while the group has fewer processes
-/// than this. The group's size is limited, and its last place is kept for a program that wants to
-/// register.
+/// An observer joins the SDK's group only while the group has fewer processes than this. The last
+/// place is kept for a program that wants to register.
 const PLACES: usize = MEMBERS_MAX - 1;
 
 /// How long `observe` waits for a working ring. It outlasts a failover with corosync's default
 /// timeouts.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
-/// How long the processes that use libncssdk get to send their lock table, from the observer's
-/// first request to join their group.
+/// How long the members get to send the state, from the observer's first request to join their
+/// group.
 const TIME_TO_ANSWER: Duration = Duration::from_secs(5);
 
-/// How long to wait for corosync to confirm a join of a CPG group. This takes long only if a node
-/// fails at just that moment, so that a new membership must form first.
+/// How long to wait for corosync to confirm a join. This takes long only if a node fails at just
+/// that moment, so that a new ring must form first.
 const TIME_TO_JOIN: Duration = Duration::from_secs(120);
 
-/// How long to wait for one process to send (more of) the lock table, before asking another.
+/// How long to wait for the next fragment of the state, before asking another member.
 const ASK_NEXT_AFTER: Duration = Duration::from_millis(250);
 
-/// The pause between two attempts to read the lock table, which this process spends outside
-/// libncssdk's CPG group.
+/// The pause between two attempts, which the observer spends outside the group.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// The result of asking the processes that use libncssdk for their lock table.
 #[derive(Debug)]
 pub enum Observation {
-    /// No process uses libncssdk, so no lock is held.
+    /// No process uses the SDK, so no lock is held.
     Empty,
-    /// The lock table could not be requested, because libncssdk's CPG group has no room for one
-    /// more process. The value lists the processes in it.
+    /// The group has no room for the observer beside these processes.
     Full(Vec<Address>),
-    /// The listed processes use libncssdk, but none has sent the lock table in time.
+    /// These processes are in the group, but none has sent the state in time.
     Silent(Vec<Address>),
-    /// A process has sent this lock table.
     Table(Table),
 }
 
-/// A copy of libncssdk's cluster-wide state at one moment: its locks, and the processes that use
-/// it.
 #[derive(Debug)]
 pub struct Table {
-    /// The number by which libncssdk counts memberships. It rises when a node joins or leaves.
     pub epoch: u32,
-    /// The id of the node that libncssdk reports to programs as the cluster's master, if there is
-    /// one.
+    /// The master's node id.
     pub master: Option<u32>,
     /// The registered processes.
     pub members: Vec<Address>,
-    /// For the name of each lock that is held: the process that holds it, followed by the waiting
-    /// processes in order.
+    /// For each key that is locked: the holder, followed by the waiting processes in order.
     pub locks: BTreeMap<Vec<u8>, Vec<Address>>,
 }
 
-/// Fetches the cluster-wide lock table from one of the processes that use libncssdk. This process
-/// joins their CPG group for that, and has left it again when the function returns.
+/// Fetches the lock table from a member. This process has left the group again when the function
+/// returns.
 ///
 /// # Errors
 ///
@@ -115,7 +102,6 @@ pub fn observe(options: &Options) -> Result<Observation, Error> {
         }
         match attempt(options, end, &mut answer_by) {
             Ok(Some(state)) => return Ok(Observation::Table(table(state))),
-            // The attempt has failed for a reason that may pass, so pause and try again.
             Ok(None)
             | Err(
                 Error::Ipc(IpcError::FlowControl | IpcError::TimedOut)
@@ -135,9 +121,8 @@ fn processes_without_observers(options: &Options) -> Result<Vec<Address>, Error>
     Ok(processes)
 }
 
-/// Tries once to fetch the lock table: joins libncssdk's CPG group, asks the processes in it, and
-/// leaves. Returns `None` if the group is full or no process has answered. The first attempt that
-/// gets into the group sets `answer_by`.
+/// Returns `None` if the group is full or no process has answered. The first attempt that gets into
+/// the group sets `answer_by`.
 fn attempt(
     options: &Options,
     end: Instant,
@@ -172,29 +157,25 @@ fn table(state: State) -> Table {
     });
     Table {
         epoch: state.epoch,
-        // The mask has at most one bit set.
         master: nodes_of(state.master).next(),
         locks: locks.collect(),
         members: state.members,
     }
 }
 
-/// The progress of one attempt to fetch the lock table, from joining libncssdk's CPG group to
-/// leaving it.
+/// One stay of the observer in the SDK's group.
 struct Visit {
     own: Address,
     request: StateRequest,
     next_request_at: Instant,
     processes: BTreeSet<Address>,
-    /// The processes in the CPG group that are known to lack the lock table themselves, and so
-    /// cannot answer: those that are still joining, and this process.
+    /// The processes that are known to be no members, and so cannot answer: those that are still
+    /// joining, and this process.
     newcomers: BTreeSet<Address>,
     /// The answers that have partly arrived, by their sender and the serial number of the request.
     answers: BTreeMap<(Address, u32), Assembly>,
-    /// The shared state, once an answer is complete.
     state: Option<State>,
-    /// Whether the cluster's membership has changed, according to corosync or to another process's
-    /// message.
+    /// Whether a new ring has formed, according to corosync or to another process's message.
     has_met_new_ring: bool,
 }
 
@@ -216,10 +197,8 @@ impl Visit {
         }
     }
 
-    /// Asks one process after another for the lock table and the rest of the shared state, and
-    /// returns the first complete answer. Returns `None` at the deadline `end`. Also gives up
-    /// early, so as not to hold up the other processes, if the cluster's membership changes, the
-    /// CPG group gets too full, or no process in it has a table.
+    /// Asks one member after another for the state, and returns the first complete answer. Returns
+    /// `None` at `end`, or as soon as the observer is in the way.
     fn run(mut self, cpg: &Cpg, end: Instant) -> Result<Option<State>, Error> {
         let mut buffer = CpgBuffer::new();
         while self.state.is_none() && !self.is_in_the_way() && Instant::now() < end {
@@ -273,18 +252,17 @@ impl Visit {
                 serial,
                 fragment,
             } if target == self.own && instance == self.request.instance => {
-                // Do not ask another process while pieces keep arriving.
+                // Do not ask another process while fragments keep arriving.
                 self.next_request_at = Instant::now() + ASK_NEXT_AFTER;
                 let answer = self.answers.entry((from, serial)).or_default();
                 self.state = answer
                     .add(&fragment)
                     .and_then(|whole| snapshot::decode(&whole).ok());
             }
-            // Only a process that lacks the state sends these two, and `Ready` says that it has got
-            // the state.
+            // Only a newcomer sends these two, and `Ready` makes it a member.
             Message::JoinAnnounce(_) | Message::StateRequest(_) => _ = self.newcomers.insert(from),
             Message::Ready { .. } => _ = self.newcomers.remove(&from),
-            // These are sent when the sides of a partition meet in a new ring.
+            // These are sent when sides meet in a new ring.
             Message::Claim(_) | Message::MemberState { .. } => self.has_met_new_ring = true,
             _ => {}
         }

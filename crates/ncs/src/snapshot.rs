@@ -10,9 +10,8 @@ structs! {
     LockRequest { owner, request }
 }
 
-/// Serializes the lock table and the rest of the shared state for the joining process `receiver`.
-/// Omits the trailing [`CompatState`] unless the receiver is known to understand it (is "marked"),
-/// because an old library may reject the extra bytes.
+/// Omits the trailing [`CompatState`] unless `receiver` is marked, because an old library may
+/// reject the extra bytes.
 pub(crate) fn encode(state: &State, receiver: Address) -> Vec<u8> {
     let mut out = Vec::new();
     (state.incarnation, state.branch).write(&mut out);
@@ -60,13 +59,10 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<State, WireError> {
         from.get()?
     };
     from.finish()?;
-    // There is at most one master, and it is one of the cluster's nodes.
     let is_valid = state.master.count_ones() <= 1 && state.master & !state.nodes == 0;
     is_valid.then_some(state).ok_or(WireError::Invalid)
 }
 
-/// Splits the serialized lock table and shared state into numbered pieces that each fit into one
-/// CPG message.
 pub(crate) fn fragments(bytes: &[u8]) -> impl Iterator<Item = Fragment> + '_ {
     let count = u32::try_from(bytes.len().div_ceil(MAX_FRAGMENT_LEN)).unwrap_or(u32::MAX);
     let chunks = (0..count).zip(bytes.chunks(MAX_FRAGMENT_LEN));
@@ -77,8 +73,7 @@ pub(crate) fn fragments(bytes: &[u8]) -> impl Iterator<Item = Fragment> + '_ {
     })
 }
 
-/// A buffer that puts the serialized shared state together again from the pieces in which one
-/// process sends it.
+/// Puts a snapshot together from the fragments that one process sends.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Assembly {
     bytes: Vec<u8>,
@@ -86,9 +81,8 @@ pub(crate) struct Assembly {
 }
 
 impl Assembly {
-    /// Appends one received piece of the serialized lock table and shared state. Returns all the
-    /// bytes after the last piece, and `None` before. A piece out of sequence is ignored: a
-    /// sender's pieces arrive in order, so it belongs to a reply that cannot be completed.
+    /// Returns the whole snapshot after the last fragment. A fragment out of sequence is ignored: a
+    /// sender's fragments arrive in order, so it belongs to a reply that cannot be completed.
     pub(crate) fn add(&mut self, fragment: &Fragment) -> Option<Vec<u8>> {
         if fragment.index != self.next {
             return None;

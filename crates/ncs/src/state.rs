@@ -61,8 +61,6 @@ pub(crate) fn first_epoch(ring: u64) -> u32 {
 }
 
 impl State {
-    /// The state of a new group.
-    ///
     /// The first view depends on the ring alone, and not on the node where a program starts.
     pub(crate) fn bootstrap(bootstrap: Bootstrap, nodes: u32) -> Self {
         let Bootstrap {
@@ -118,7 +116,6 @@ impl State {
         self.members.contains(&process)
     }
 
-    /// Members and joining processes.
     pub(crate) fn processes(&self) -> impl Iterator<Item = Address> {
         self.members.iter().chain(self.joining.keys()).copied()
     }

@@ -1,9 +1,6 @@
 //! Result codes, nodes, processes, keys and views.
 
-/// The result code of a libncssdk function, such as `NCS_Lock`.
-///
-/// \[DOC\] marks the codes that Novell's guide to the SDK names, \[OURS\] those that Quorate has
-/// added. The C ABI defines the numbers.
+/// The result code of a libncssdk function. The C ABI defines the numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Code {
     /// \[DOC\] `NCS_SUCCESS`.
@@ -12,19 +9,18 @@ pub enum Code {
     /// not answered in time.
     Failure,
     /// \[DOC\] `NCS_BAD_PARAMETER`: the key has a wrong length, or the handle locks a key that it
-    /// already holds, or unlocks a key that it does not hold.
+    /// already holds or awaits, or unlocks a key that it does not hold.
     BadParameter,
     /// \[DOC\] `NCS_NOT_SUPPORTED`, for example a node id above 32.
     NotSupported,
     /// \[DOC\] `NCS_NO_RESOURCES`: there are too many lock requests or registered processes in the
     /// cluster, or this process lacks a resource such as a descriptor.
     NoResources,
-    /// \[DOC\] `NCS_TRYLOCK_HELD`: `NCS_TryLock` has not taken the lock, because it is already
-    /// held.
+    /// \[DOC\] `NCS_TRYLOCK_HELD`: `NCS_TryLock` has found the lock held.
     TryLockHeld,
     /// \[DOC\] `NCS_ALLOC_ERROR`: corosync or the kernel is out of memory.
     AllocError,
-    /// \[DOC\] `NCS_UNKNOWN`: an unknown error. The library never returns it of its own accord.
+    /// \[DOC\] `NCS_UNKNOWN`. The library never returns it of its own accord.
     Unknown,
     /// \[OURS\] `NCS_NOT_MEMBER`: this node is not in the cluster now; register again later.
     NotMember,
@@ -45,8 +41,7 @@ pub const MAX_KEY: usize = 32;
 /// with [`Code::NoResources`](crate::Code).
 pub const MAX_LOCK_REQUESTS: usize = 65_536;
 
-/// \[OURS\] Returns the bit that stands for a corosync node id in the SDK's 32-bit node masks:
-/// `1 << (node - 1)`, or 0 if the id is not between 1 and 32.
+/// \[OURS\] Returns a node's bit in the SDK's node masks, or 0 if its id is not between 1 and 32.
 #[must_use]
 pub fn node_bit(node: u32) -> u32 {
     if (1..=MAX_NODES).contains(&node) {
@@ -61,44 +56,37 @@ pub(crate) fn nodes_of(mask: u32) -> impl Iterator<Item = u32> {
     (1..=MAX_NODES).filter(move |node| mask & node_bit(*node) != 0)
 }
 
-/// \[OURS\] The cluster-wide identity of a process in a CPG group (corosync's multicast groups):
-/// its node and its process number.
+/// \[OURS\] The identity of a process in a CPG group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Address {
-    /// corosync's node id.
     pub node: u32,
     /// The number that the process has given CPG in place of its process id: see
     /// [`process_number`](crate::process_number).
     pub pid: u32,
 }
 
-/// \[OURS\] The reason why a process has joined or left a CPG group (one of corosync's multicast
-/// groups). The variants correspond to corosync's `CPG_REASON_` constants.
+/// \[OURS\] Why a process has joined or left a CPG group, as in corosync's `CPG_REASON_` constants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Reason {
-    /// The process joined the group.
     Join,
-    /// The process left the group.
     Leave,
-    /// The process's node has dropped out of corosync's membership.
+    /// The process's node has left the ring.
     NodeDown,
-    /// The process's node has joined corosync's membership, and the process was already in the
-    /// group on that node, as when a partition heals.
+    /// The process's node has joined the ring, and the process was already in the group on that
+    /// node, as when a partition heals.
     NodeUp,
     /// The process ended, or its connection was closed.
     ProcDown,
 }
 
 impl Reason {
-    /// Returns whether a whole node has joined or left corosync's membership (its ring). The other
-    /// reasons concern one process, and are delivered in order with the group's messages.
+    /// Returns whether a whole node has joined or left. The other reasons concern one process, and
+    /// are delivered in order with the group's messages.
     pub(crate) fn is_of_ring(self) -> bool {
         matches!(self, Self::NodeDown | Self::NodeUp)
     }
 }
 
-/// The error for a number that corosync has given as the reason why a process joined or left a CPG
-/// group, but that is none of the `CPG_REASON_` constants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{0} is not a reason of a CPG configuration change")]
 pub struct UnknownReason(pub u32);
@@ -127,8 +115,7 @@ pub(crate) struct Key {
 }
 
 impl Key {
-    /// Copies a lock's name into a key. Returns `None` if `name` is empty or longer than
-    /// [`MAX_KEY`].
+    /// Returns `None` if `name` is empty or longer than [`MAX_KEY`].
     pub(crate) fn new(name: &[u8]) -> Option<Self> {
         let len = u8::try_from(name.len()).ok()?;
         let mut bytes = [0; MAX_KEY];
@@ -147,37 +134,30 @@ impl std::fmt::Debug for Key {
     }
 }
 
-/// The owner of a lock or request: one handle of one process.
+/// The owner of a lock or request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Owner {
     pub(crate) process: Address,
     pub(crate) handle: u32,
 }
 
-/// An operation on a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LockCall {
-    /// Wait until the lock is free, and take it.
     Lock,
-    /// Take the lock if it is free.
     TryLock,
-    /// Release the lock.
     Unlock,
 }
 
-/// \[DOC\] The cluster's membership as libncssdk reports it to a program's callback: a serial
-/// number (the epoch), and masks of nodes in which bit 0 stands for node 1.
+/// \[DOC\] The cluster as an epoch callback reports it. In the masks, bit 0 stands for node 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct View {
-    /// \[DOC\] The serial number of this membership. It rises by one for each node that joins or
-    /// leaves.
+    /// \[DOC\] The view's serial number, which rises by one for each node that joins or leaves.
     pub epoch: u32,
     /// \[DOC\] The mask of the nodes in the cluster; 0 if this node is leaving the cluster.
     pub members: u32,
     /// \[DOC\] The mask of the nodes that have failed since the last callback.
     pub failed: u32,
-    /// \[DOC\] A mask with only the bit of the master, the one node that all members agree on as
-    /// their leader.
+    /// \[DOC\] A mask with only the bit of the master.
     pub master: u32,
 }
 

@@ -14,22 +14,18 @@ use std::ops::Range;
 use crate::types::{Address, nodes_of};
 use crate::wire::structs;
 
-/// The range from which libncssdk takes the number that it reports to corosync's CPG service in
-/// place of its process id. A number in this range tells other processes that the library is newer
-/// than 0.1.0. That version reports its process id, which is below 2^22, or a substitute from 2^30
-/// on.
+/// A process number in this range tells other processes that the library is newer than 0.1.0. That
+/// version reports its process id, which is below 2^22, or a substitute from 2^30 on.
 const PROCESS_NUMBERS: Range<u32> = 1_000_000_000..1 << 30;
 
-/// \[OURS\] Returns the number that the process `pid` gives CPG in place of its process id. Its
-/// range tells other processes that this library is newer than 0.1.0, and its last digits still
-/// show the process id in corosync-cpgtool.
+/// \[OURS\] Returns the number that the process `pid` gives CPG in place of its process id. The
+/// last digits still show the process id in corosync-cpgtool.
 #[must_use]
 pub const fn process_number(pid: u32) -> u32 {
     PROCESS_NUMBERS.start + pid % (PROCESS_NUMBERS.end - PROCESS_NUMBERS.start)
 }
 
-/// \[OURS\] Recovers the process id from a number that CPG lists for a process, by reversing
-/// [`process_number`]. A number of version 0.1.0 is returned as it is.
+/// \[OURS\] Reverses [`process_number`]. A number of version 0.1.0 is returned as it is.
 #[must_use]
 pub fn process_id(number: u32) -> u32 {
     if PROCESS_NUMBERS.contains(&number) {
@@ -39,31 +35,25 @@ pub fn process_id(number: u32) -> u32 {
     }
 }
 
-/// Whether a process runs version 0.1.0 of this library.
 pub(crate) fn runs_v0_1_0(process: Address) -> bool {
     !PROCESS_NUMBERS.contains(&process.pid)
 }
 
-/// Identifies one side of a network partition that has just healed. Under the rules of libncssdk
-/// 0.1.0, only the processes of one side keep their locks. `ring` is the number of the corosync
-/// membership in which the sides have met again. `head` is this side's process with the lowest node
-/// id and process number.
+/// The processes that have moved together until they merge with others in the ring `ring`. `head`
+/// is the lowest of them. Under the 0.1.0 rules, only one branch keeps its locks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Branch {
     pub(crate) ring: u64,
     pub(crate) head: Address,
 }
 
-/// A magic value by which a process tells the others that it can exchange the nodes' quorum votes,
-/// and runs on corosync 3.1 or later. It forms the upper 32 bits of the otherwise random id (the
-/// instance number) that the process sends when it joins.
+/// The upper 32 bits of a marked instance number.
 const MARK: u64 = u32::from_be_bytes(*b"NCS2") as u64;
 
-/// \[OURS\] Builds the id that a process sends when it joins
-/// ([`Config::instance`](crate::Config::instance)), from `random` and a magic upper half. The magic
-/// value tells the other processes that this one knows the cluster's votes, and which nodes join
-/// and leave. So use it only if the state machine is given
-/// [`Input::NodeList`](crate::Input::NodeList) and [`Input::Votes`](crate::Input::Votes).
+/// \[OURS\] Builds a marked [`Config::instance`](crate::Config::instance). The mark promises that
+/// this process knows the cluster's votes, and which nodes join and leave. So use it only if the
+/// machine is given [`Input::NodeList`](crate::Input::NodeList) and
+/// [`Input::Votes`](crate::Input::Votes).
 #[must_use]
 pub fn marked_instance(random: u32) -> u64 {
     MARK << 32 | u64::from(random)
@@ -76,14 +66,14 @@ pub(crate) fn is_marked(instance: u64) -> bool {
 /// \[OURS\] The quorum votes that corosync.conf gives each node and the whole cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Votes {
-    /// The votes of each configured node.
+    /// The votes of each configured node, by its id.
     pub nodes: BTreeMap<u32, u32>,
     /// The votes of the complete cluster, including a quorum device; 0 if unknown.
     pub expected: u32,
 }
 
 impl Votes {
-    /// Returns whether the nodes in the bit mask `part` have more than half of the cluster's votes.
+    /// Returns whether the nodes in the mask `part` have more than half of the cluster's votes.
     /// `seen` is the mask of the nodes that are known to exist. If one of them was added to the
     /// cluster after these votes were read, it counts as one more vote.
     fn is_majority(&self, part: u32, seen: u32) -> bool {
@@ -95,14 +85,11 @@ impl Votes {
     }
 }
 
-/// The part of the processes' shared state that is needed only to work with libncssdk 0.1.0. It has
-/// the cluster's quorum votes, and lists the processes that may be too old to use them. Those
-/// processes are sent the shared state without this part.
+/// The part of the shared state that only the 0.1.0 rules need. Unmarked processes are sent the
+/// state without this part.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct CompatState {
-    /// The processes whose libncssdk or corosync may be too old to use `votes`. A newer process
-    /// puts a magic value (the mark) into the id that it sends when it joins, and these have not
-    /// been seen to do so. The set includes processes that are still joining.
+    /// The members and joining processes that are not known to be marked.
     pub(crate) unmarked: BTreeSet<Address>,
     pub(crate) votes: Votes,
 }
@@ -114,9 +101,8 @@ structs! {
 }
 
 impl CompatState {
-    /// Returns a value in which the cluster's votes are unknown, and all `processes` count as too
-    /// old to use votes. This is the safe assumption when a joining process gets the lock table
-    /// from an old libncssdk, which sends neither piece of information.
+    /// Returns a value without votes, in which all `processes` are unmarked. This is the safe
+    /// assumption when the state comes from an unmarked process.
     pub(crate) fn unknown(processes: impl Iterator<Item = Address>) -> Self {
         Self {
             unmarked: processes.collect(),
@@ -124,12 +110,8 @@ impl CompatState {
         }
     }
 
-    /// Records whether the joining process `from` is new enough to use the cluster's votes. A magic
-    /// value in its id `instance` shows that it is. This is called when `from` asks the process
-    /// `sender` for the lock table.
-    ///
-    /// An old `sender` cannot pass this data on to a new `from`. In that case the votes are
-    /// forgotten, and all `processes` (admitted and joining) count as old.
+    /// Records whether the joining process `from` is marked, when it asks the member `sender` for
+    /// the state. `processes` are all members and joining processes.
     pub(crate) fn record_request(
         &mut self,
         from: Address,
@@ -148,10 +130,9 @@ impl CompatState {
         }
     }
 
-    /// Returns true if the cluster cannot have continued with quorum elsewhere between two corosync
-    /// memberships (rings) that this node has seen. False means that it may have. The arguments are
-    /// bit masks of nodes: `before` is the first ring, `now` is the second, and `stayed` has the
-    /// nodes that went directly from one to the other.
+    /// Returns true if the cluster cannot have continued with quorum elsewhere between two rings
+    /// that this node has seen. The arguments are node masks: `before` is the first ring, `now` is
+    /// the second, and `stayed` has the nodes that went directly from one to the other.
     pub(crate) fn is_continuous(&self, before: u32, stayed: u32, now: u32) -> bool {
         // If no node seems to have changed, corosync abandoned the skipped ring before reporting
         // which nodes had merged in that ring.

@@ -1,5 +1,4 @@
-//! The messages of corosync's cfg service, which `corosync-cfgtool` uses. The service reports the
-//! addresses and network links of nodes, shuts corosync down, and reloads its configuration.
+//! The messages of corosync's cfg service, which `corosync-cfgtool` uses.
 
 use crate::reply::{Decoder, Encoder};
 use crate::wire::{self, Fault, Field, Octet, Word, requests};
@@ -7,20 +6,18 @@ use crate::{CsError, ReplyError};
 use quorate_ipc::header::ResponseHeader;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
-// Each row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout };`. It defines
-// a constant in `request_id`, the struct that a client sends, and a variant of `Request`. A layout
-// is the field's form in the message: `Word` and `Octet` are padded to eight bytes. See `wire.rs`.
+// A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
+// };`. See `wire.rs`.
 requests! {
-    /// A request to the cfg service, as a daemon decodes it.
     pub enum Request<'a> {
-        /// Asks for the name and the status text of each network link of the local node.
+        /// Asks for the name and the status text of each link of the local node.
         RING_STATUS_GET = 0: RingStatusGet[16];
         /// An obsolete request, which corosync always answers with `CS_ERR_NOT_SUPPORTED`.
         RING_REENABLE = 1: RingReenable[16];
         /// Kills corosync on another node.
         KILL_NODE = 2: KillNode[288] {
             nodeid: u32 as Word,
-            /// The explanation why the node is killed, a text of at most 255 bytes.
+            /// A text of at most 255 bytes.
             reason: &'a [u8] as Reason,
         };
         /// Asks corosync on the local node to shut down.
@@ -34,15 +31,13 @@ requests! {
             /// 1 agrees to the shutdown, and 0 vetoes it.
             response: u32 as Word,
         };
-        /// Asks for the IP addresses of a node. Node id 0 means the local node.
+        /// Node id 0 means the local node.
         GET_NODE_ADDRS = 5: GetNodeAddrs[24] { nodeid: u32 as Word };
-        /// Asks for the id of the local node.
         LOCAL_GET = 6: LocalGet[16];
         /// Makes corosync on all nodes read corosync.conf again.
         RELOAD_CONFIG = 7: ReloadConfig[16];
-        /// Makes corosync on the local node reopen its log files.
         REOPEN_LOG_FILES = 8: ReopenLogFiles[16];
-        /// Asks whether a node is reachable, and for the state of each network link to that node.
+        /// Asks whether a node is reachable, and for the state of each link to that node.
         NODE_STATUS_GET = 9: NodeStatusGet[32] {
             nodeid: u32 as Word,
             /// The version of [`NodeStatus`] that the client expects. Only version 1 exists.
@@ -50,16 +45,14 @@ requests! {
         };
         /// Subscribes to the events that announce a shutdown of the local corosync.
         TRACK_START = 10: TrackStart[24] {
-            /// A combination of the `CS_TRACK_*` flags, which corosync ignores in this request.
+            /// Corosync ignores these `CS_TRACK_*` flags.
             flags: u8 as Octet,
         };
-        /// Ends the subscription to the events that announce a shutdown.
         TRACK_STOP = 11: TrackStop[16];
     }
 }
 
-/// The layout of the explanatory text in a [`KillNode`] request. `length` counts the text's
-/// terminating NUL.
+/// `length` counts the text's terminating NUL.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(C)]
 struct Reason {
@@ -88,42 +81,33 @@ impl Field for Reason {
     }
 }
 
-/// The values of `header.id` that identify the cfg service's replies.
+/// The values of `header.id` in replies. A reply is a bare header unless a type is named here.
 pub mod reply_id {
     /// The id of a [`super::RingStatusReply`].
     pub const RING_STATUS_GET: i32 = 0;
-    /// The id of the reply to [`super::RingReenable`], a header with `CS_ERR_NOT_SUPPORTED`.
     pub const RING_REENABLE: i32 = 1;
-    /// The id of the reply to [`super::TrackStart`], which is only a header.
     pub const TRACK_START: i32 = 2;
-    /// The id of the reply to [`super::TrackStop`], which is only a header.
     pub const TRACK_STOP: i32 = 3;
-    /// The id of the reply to [`super::KillNode`], which is only a header.
     pub const KILL_NODE: i32 = 8;
-    /// The id of the reply to [`super::TryShutdown`], which is only a header. The reply may take
-    /// seconds, because other clients vote first.
+    /// This reply may take seconds, because other clients vote first.
     pub const TRY_SHUTDOWN: i32 = 9;
     /// The id of a [`super::NodeAddrsReply`].
     pub const GET_NODE_ADDRS: i32 = 11;
     /// The id of the [`WordReply`](crate::WordReply) that contains the local node's id.
     pub const LOCAL_GET: i32 = 12;
-    /// The id of the reply to [`super::ReplyToShutdown`], which is only a header.
     pub const REPLY_TO_SHUTDOWN: i32 = 13;
-    /// The id of the reply to [`super::ReloadConfig`], which is only a header.
     pub const RELOAD_CONFIG: i32 = 14;
     /// The id with which corosync 2 replies to [`super::ReloadConfig`], in place of
     /// [`RELOAD_CONFIG`].
     pub const RELOAD_CONFIG_OF_2: i32 = 15;
-    /// The id of the reply to [`super::ReopenLogFiles`], which is only a header.
     pub const REOPEN_LOG_FILES: i32 = 15;
     /// The id of a [`super::NodeStatusReply`].
     pub const NODE_STATUS_GET: i32 = 16;
 }
 
-/// The number of network links for which a [`RingStatusReply`] has room.
+/// The number of links for which a [`RingStatusReply`] has room.
 pub const INTERFACES_MAX: usize = 16;
 
-/// The texts that describe one network link of the local node in a [`RingStatusReply`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkStatus<'a> {
     /// The link's number and its address, separated by a space.
@@ -132,24 +116,21 @@ pub struct LinkStatus<'a> {
     pub status: &'a [u8],
 }
 
-/// Encodes and decodes the reply to [`RingStatusGet`], which describes the local node's network
-/// links. The reply contains the number of links, an array of their names, and an array of their
-/// status texts. Both arrays have a fixed size.
+/// The reply to [`RingStatusGet`] contains the number of links, an array of their names, and an
+/// array of their status texts. Both arrays have a fixed size.
 #[derive(Clone, Copy, Debug)]
 pub struct RingStatusReply;
 
 impl RingStatusReply {
     const NAME_LEN: usize = 128;
     const STATUS_LEN: usize = 512;
-    /// The byte offset of the array of names, which follows the header and the number of links.
+    /// The names follow the header and the number of links.
     const NAMES_AT: usize = 32;
-    /// The byte offset of the array of status texts.
     const STATUSES_AT: usize = Self::NAMES_AT + INTERFACES_MAX * Self::NAME_LEN;
-    /// The length of the reply in bytes, whatever the number of links.
+    /// The reply always has this length, even if it reports an error.
     pub const LEN: usize = Self::STATUSES_AT + INTERFACES_MAX * Self::STATUS_LEN;
 
-    /// Encodes a successful reply. Links after the first [`INTERFACES_MAX`] are left out; corosync
-    /// itself has at most eight.
+    /// Links after the first [`INTERFACES_MAX`] are left out; corosync itself has at most eight.
     pub fn message(links: &[LinkStatus<'_>]) -> Vec<u8> {
         let links = &links[..links.len().min(INTERFACES_MAX)];
         let mut reply = Encoder::reply(reply_id::RING_STATUS_GET, CsError::CS_OK)
@@ -164,18 +145,12 @@ impl RingStatusReply {
         reply.pad_to(Self::LEN).finish()
     }
 
-    /// Encodes a reply that reports an error. It is as long as a successful reply.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::RING_STATUS_GET, error);
         reply.pad_to(Self::LEN).finish()
     }
 
-    /// Decodes a reply into the array `links`, and returns the part of the array that was filled.
-    ///
-    /// # Errors
-    ///
-    /// [`ReplyError::Rejected`] if the reply reports an error, and [`ReplyError::Malformed`] if it
-    /// cannot be decoded.
+    /// Returns the part of `links` that was filled.
     pub fn decode<'a, 'b>(
         bytes: &'b [u8],
         links: &'a mut [LinkStatus<'b>; INTERFACES_MAX],
@@ -193,17 +168,15 @@ impl RingStatusReply {
     }
 }
 
-/// An IP address in binary form. An IPv6 address fills the array, and an IPv4 address occupies the
-/// first four bytes.
+/// An IPv6 address fills the array, and an IPv4 address occupies the first four bytes.
 pub type Address = [u8; 16];
 
-/// Encodes and decodes the reply to [`GetNodeAddrs`]. The reply contains the address family
-/// (`AF_INET` or `AF_INET6`), the number of addresses, and the node's addresses.
+/// The reply to [`GetNodeAddrs`] contains the address family (`AF_INET` or `AF_INET6`), the number
+/// of addresses, and the node's addresses.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeAddrsReply;
 
 impl NodeAddrsReply {
-    /// Encodes a reply from an address family and a node's addresses, or from an error code.
     pub fn message(addresses: Result<(u32, &[Address]), CsError>) -> Vec<u8> {
         let error = addresses.err().unwrap_or(CsError::CS_OK);
         let (family, list) = addresses.unwrap_or_default();
@@ -214,12 +187,6 @@ impl NodeAddrsReply {
             .finish()
     }
 
-    /// Decodes a reply into the address family and the node's addresses.
-    ///
-    /// # Errors
-    ///
-    /// [`ReplyError::Rejected`] if the reply reports an error, and [`ReplyError::Malformed`] if it
-    /// cannot be decoded.
     pub fn decode(bytes: &[u8]) -> Result<(u32, &[Address]), ReplyError> {
         // The header, the family and the count take 32 bytes.
         let mut reply = Decoder::reply(bytes, reply_id::GET_NODE_ADDRS, 32)?;
@@ -227,13 +194,12 @@ impl NodeAddrsReply {
     }
 }
 
-/// The maximum number of network links between two nodes.
 pub const LINKS_MAX: usize = 8;
 
 /// The size of a field that holds an IP address as text, with its terminating NUL.
 const ADDRESS_LEN: usize = 256;
 
-/// The state of one network link from the local node to another node, as part of a [`NodeStatus`].
+/// The state of one link from the local node to another node.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct Link {
@@ -244,15 +210,13 @@ pub struct Link {
     /// 1 if the other node's address on this link is dynamic (may change), otherwise 0.
     pub dynamic: u8,
     pad: u8,
-    /// The link's maximum transmission unit, in bytes.
     pub mtu: u32,
     source: [u8; ADDRESS_LEN],
     destination: [u8; ADDRESS_LEN],
 }
 
 impl Link {
-    /// Describes a configured link from the local address `source` to the remote address
-    /// `destination`. Each address is a text of at most 255 bytes.
+    /// Describes a configured link. Each address is a text of at most 255 bytes.
     pub fn new(connected: bool, mtu: u32, source: &[u8], destination: &[u8]) -> Self {
         Self {
             enabled: 1,
@@ -276,20 +240,18 @@ impl Link {
     }
 }
 
-/// Whether the local node can reach another node, and by which network links. The layout is that of
-/// `struct corosync_cfg_node_status_v1` in C.
+/// The layout is that of `struct corosync_cfg_node_status_v1` in C.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct NodeStatus {
     /// The version of this structure's layout, which is 1.
     pub version: u32,
-    /// The id of the node that this status describes.
     pub nodeid: u32,
     /// 1 if at least one link to the node is connected, otherwise 0.
     pub reachable: u8,
     /// 1 if the node is reached through another node, otherwise 0.
     pub remote: u8,
-    /// 1 if the node is outside the mesh of knet, corosync's network layer, otherwise 0.
+    /// 1 if the node is outside knet's mesh, otherwise 0.
     pub external: u8,
     /// The lowest version of knet's packet format that both nodes support.
     pub onwire_min: u8,
@@ -298,7 +260,7 @@ pub struct NodeStatus {
     /// The version of knet's packet format that the two nodes use.
     pub onwire_version: u8,
     pad: [u8; 2],
-    /// The state of each possible link to the node. A link that is not configured is all zeros.
+    /// A link that is not configured is all zeros.
     pub links: [Link; LINKS_MAX],
 }
 
@@ -317,20 +279,16 @@ impl NodeStatus {
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct NodeStatusReply {
-    /// The reply's header, whose id is [`reply_id::NODE_STATUS_GET`].
     pub header: ResponseHeader,
-    /// The status of the node that the request has named.
     pub status: NodeStatus,
 }
 
 impl NodeStatusReply {
-    /// Encodes a successful reply with a node's status.
     pub fn message(status: &NodeStatus) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::NODE_STATUS_GET, CsError::CS_OK);
         reply.bytes(status).finish()
     }
 
-    /// Encodes a reply that reports an error, and contains no status.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::NODE_STATUS_GET, error);
         reply.pad_to(32).finish()
@@ -339,7 +297,6 @@ impl NodeStatusReply {
 
 const _: () = assert!(size_of::<Link>() == 520 && size_of::<NodeStatusReply>() == 4200);
 
-/// The value of `header.id` that identifies an [`Event`].
 const TEST_SHUTDOWN: i32 = 10;
 
 /// The only event of the cfg service. It announces a shutdown of the local corosync, and asks the
@@ -353,19 +310,13 @@ pub struct Event {
 }
 
 impl Event {
-    /// Encodes the event as the daemon sends it.
     pub fn encode(&self) -> Vec<u8> {
         let event = Encoder::reply(TEST_SHUTDOWN, self.error);
         event.field::<Word>(self.flags).finish()
     }
 
-    /// Decodes an event. Returns `None` for an unknown event, which a newer daemon may send.
-    ///
-    /// # Errors
-    ///
-    /// [`ReplyError::Malformed`] if the message is too short.
+    /// Returns `None` for an unknown event, which a newer daemon may send.
     pub fn decode(bytes: &[u8]) -> Result<Option<Self>, ReplyError> {
-        // `TEST_SHUTDOWN` is a constant, so the pattern matches only an event with that id.
         let (TEST_SHUTDOWN, mut event) = Decoder::event(bytes)? else {
             return Ok(None);
         };

@@ -1,8 +1,4 @@
 //! The messages of corosync's cmap service, the configuration map.
-//!
-//! The map holds a node's configuration and runtime state as typed values under keys such as
-//! `totem.token`. A client can read and write keys, iterate over them, and add a *tracker*: a
-//! subscription to the changes of one key, or of all keys with a prefix.
 
 use crate::reply::{Decoder, Encoder};
 use crate::wire::{self, Data64, Fault, Field, Octet, SignedWord, Word, requests};
@@ -10,7 +6,7 @@ use crate::{CsError, ReplyError};
 use quorate_ipc::header::ResponseHeader;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The numbers that identify the type of a key's value, as in `cmap_value_types_t` in C.
+/// The types of values, as in `cmap_value_types_t` in C.
 pub mod value_type {
     pub const I8: u8 = 1;
     pub const U8: u8 = 2;
@@ -26,7 +22,7 @@ pub mod value_type {
     pub const BINARY: u8 = 12;
 }
 
-/// The flags that select which changes of keys a client is notified of, as `CMAP_TRACK_*` in C.
+/// The flags of a tracker, as `CMAP_TRACK_*` in C.
 pub mod track {
     pub const DELETE: u32 = 1;
     pub const MODIFY: u32 = 2;
@@ -45,7 +41,6 @@ pub const VALUE_MAX: usize = 16 * 1024;
 /// because corosync appends a NUL when it stores a string.
 pub const STORED_MAX: usize = VALUE_MAX + 1;
 
-/// The length of an encoded [`GetReply`] without the value, in bytes.
 const GET_REPLY_LEN: usize = 40;
 
 /// The largest buffer size that a [`Get`] request may state. The reply is padded to that size, and
@@ -56,49 +51,40 @@ pub const GET_MAX: u64 = (1 << 20) - GET_REPLY_LEN as u64;
 /// value.
 pub const EVENT_MAX: usize = 336 + 2 * STORED_MAX;
 
-// Each row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout };`. It defines
-// a constant in `request_id`, the struct that a client sends, and a variant of `Request`. A layout
-// is the field's form in the message: `Word` and `Octet` are padded to eight bytes, and `Data64` is
-// the length of data that follows the struct. See `wire.rs`.
+// A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
+// };`. See `wire.rs`.
 requests! {
-    /// A request to the cmap service, as a daemon decodes it. Decoding does not check that key
-    /// names and value types are valid: the daemon's map does that.
+    /// Decoding does not check that key names and value types are valid: the daemon's map does
+    /// that.
     pub enum Request<'a> {
-        /// Stores a value under a key, and creates the key if it does not exist.
+        /// Creates the key if it does not exist.
         SET = 0: Set[296] {
             name: &'a [u8] as KeyName,
             value: &'a [u8] as Data64,
             value_type: u8 as Octet,
         };
-        /// Removes a key and its value from the map.
         DELETE = 1: Delete[280] { name: &'a [u8] as KeyName };
-        /// Asks for the value of a key. The reply is padded to the buffer size that the request
-        /// states.
+        /// The value in the reply is padded to `room` bytes.
         GET = 2: Get[288] {
             name: &'a [u8] as KeyName,
             /// The size of the client's buffer for the value, at most [`GET_MAX`]. With 0, the
             /// reply contains only the value's length and type.
             room: u64 as Capacity,
         };
-        /// Adds `step`, which may be negative, to the integer value of a key.
+        /// Adds `step` to the integer value of a key.
         ADJUST_INT = 3: AdjustInt[288] { name: &'a [u8] as KeyName, step: i32 as SignedWord };
-        /// Starts an iteration over the keys that begin with `prefix`.
         ITER_INIT = 4: IterInit[280] { prefix: &'a [u8] as OptionalKeyName };
-        /// Asks for the next key of the iteration with this handle.
         ITER_NEXT = 5: IterNext[24] { handle: u64 as u64 };
-        /// Ends the iteration with this handle.
         ITER_FINALIZE = 6: IterFinalize[24] { handle: u64 as u64 };
-        /// Adds a tracker, which subscribes to the changes of one key or of all keys with a prefix.
         TRACK_ADD = 7: TrackAdd[296] {
             /// The key or prefix to track. An empty prefix matches all keys.
             name: &'a [u8] as OptionalKeyName,
-            /// The kinds of changes to report, as a combination of the flags in [`track`].
+            /// A combination of the flags in [`track`].
             track_type: u32 as Word,
             /// A number of the client's choice, which the daemon repeats in every event of this
             /// tracker.
             cookie: u64 as u64,
         };
-        /// Deletes a tracker, which ends the subscription that [`TrackAdd`] has started.
         TRACK_DELETE = 8: TrackDelete[24] {
             /// The tracker's handle, from the reply to [`TrackAdd`].
             handle: u64 as u64,
@@ -112,19 +98,18 @@ requests! {
 }
 
 impl Set {
-    /// Encodes the complete request that stores `value` under the key `name`.
     pub fn message(name: &[u8], value_type: u8, value: &[u8]) -> Vec<u8> {
         wire::with_data(Self::new(name, value, value_type), value)
     }
 
-    /// The length of a [`Set`] request without the value, in bytes.
+    /// The length without the value.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
     /// The length of the longest [`Set`] request that corosync accepts, in bytes.
     pub const MAX_LEN: usize = Self::FIXED_LEN + VALUE_MAX;
 
-    /// Encodes the request that stores `value` under the key `name` into `buffer`, without
-    /// allocating. Returns the used part of the buffer, or `None` if the request does not fit.
+    /// Encodes the request without allocating. Returns the used part of `buffer`, or `None` if the
+    /// request does not fit.
     pub fn encode<'a>(
         name: &[u8],
         value_type: u8,
@@ -138,8 +123,8 @@ impl Set {
     }
 }
 
-/// The layout of a key's name in a message. The daemon reads the name up to its terminating NUL,
-/// and uses `length` only to tell whether an optional name is absent.
+/// The daemon reads a key's name up to its terminating NUL, and uses `length` only to tell whether
+/// an optional name is absent.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct KeyName {
@@ -173,8 +158,8 @@ impl Field for KeyName {
     }
 }
 
-/// The layout of a key name or prefix that a request may omit. A length of 0 means that the name is
-/// absent, and the field is then read as an empty name.
+/// A key name or prefix that a request may omit. A length of 0 means that the name is absent, and
+/// the field is then read as an empty name.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
 struct OptionalKeyName(KeyName);
@@ -194,7 +179,7 @@ impl Field for OptionalKeyName {
     }
 }
 
-/// The layout of the buffer size in a [`Get`] request. Decoding rejects a size above [`GET_MAX`].
+/// The buffer size in a [`Get`] request. Decoding rejects a size above [`GET_MAX`].
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
 struct Capacity(u64);
@@ -214,53 +199,41 @@ impl Field for Capacity {
     }
 }
 
-/// The values of `header.id` that identify the cmap service's replies.
+/// The values of `header.id` in replies. A reply is a bare header unless a type is named here.
 pub mod reply_id {
-    /// The id of the reply to [`super::Set`], which is only a header.
     pub const SET: i32 = 0;
-    /// The id of the reply to [`super::Delete`], which is only a header.
     pub const DELETE: i32 = 1;
     /// The id of a [`super::GetReply`].
     pub const GET: i32 = 2;
-    /// The id of the reply to [`super::AdjustInt`], which is only a header.
     pub const ADJUST_INT: i32 = 3;
     /// The id of the [`HandleReply`](crate::HandleReply) that contains a new iteration's handle.
     pub const ITER_INIT: i32 = 4;
     /// The id of a [`super::NextReply`].
     pub const ITER_NEXT: i32 = 5;
-    /// The id of the reply to [`super::IterFinalize`], which is only a header.
     pub const ITER_FINALIZE: i32 = 6;
-    /// The id of the [`HandleReply`](crate::HandleReply) that contains the handle of a new tracker,
-    /// which is a subscription to changes of keys.
+    /// The id of the [`HandleReply`](crate::HandleReply) that contains a new tracker's handle.
     pub const TRACK_ADD: i32 = 7;
     /// The id of the [`HandleReply`](crate::HandleReply) that confirms a tracker's deletion. In
     /// place of a handle, it contains the cookie that the client passed to [`super::TrackAdd`].
     pub const TRACK_DELETE: i32 = 8;
-    /// The id of the reply to [`super::SetCurrentMap`], which is only a header.
     pub const SET_CURRENT_MAP: i32 = 10;
 }
 
-/// The reply to [`Get`], which contains a key's value. In the encoded reply, the value is padded to
-/// the buffer size that the request has stated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GetReply<'a> {
-    /// The value's type, one of the numbers in [`value_type`].
+    /// One of the numbers in [`value_type`].
     pub value_type: u8,
-    /// The length of the stored value in bytes, even if the request has stated a smaller buffer
-    /// size.
+    /// The length of the stored value, even if the request has stated a buffer size of 0.
     pub value_len: u64,
-    /// The value's bytes. The slice is empty if the request has asked only for the length and the
-    /// type.
+    /// This is empty if the request has stated a buffer size of 0.
     pub value: &'a [u8],
 }
 
 impl<'a> GetReply<'a> {
-    /// The length of the encoded reply without the value, in bytes.
     pub const FIXED_LEN: usize = GET_REPLY_LEN;
 
-    /// Encodes the reply to a client whose buffer has `room` bytes. If `room` is 0, the reply has
-    /// only the value's length and type. If the value is longer than a buffer of any other size,
-    /// the reply reports `CS_ERR_INVALID_PARAM`.
+    /// Encodes the reply to a client whose buffer has `room` bytes. Unless `room` is 0, a value
+    /// that does not fit gives `CS_ERR_INVALID_PARAM`.
     pub fn message(value_type: u8, value: &[u8], room: u64) -> Vec<u8> {
         if room != 0 && value.len() as u64 > room {
             return Self::refusal(CsError::CS_ERR_INVALID_PARAM);
@@ -273,19 +246,12 @@ impl<'a> GetReply<'a> {
             .finish()
     }
 
-    /// Encodes a reply that reports an error, and contains no value.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::GET, error);
         reply.pad_to(Self::FIXED_LEN).finish()
     }
 
-    /// Decodes the daemon's reply with a key's value. `room` is the buffer size that the [`Get`]
-    /// request has stated. If it is 0, the result has only the value's length and type.
-    ///
-    /// # Errors
-    ///
-    /// [`ReplyError::Rejected`] if the reply reports an error, and [`ReplyError::Malformed`] if it
-    /// cannot be decoded.
+    /// `room` is the buffer size that the [`Get`] request has stated.
     pub fn decode(bytes: &'a [u8], room: u64) -> Result<Self, ReplyError> {
         let mut reply = Decoder::reply(bytes, reply_id::GET, Self::FIXED_LEN)?;
         let value_len = reply.field::<u64>()?;
@@ -297,34 +263,25 @@ impl<'a> GetReply<'a> {
     }
 }
 
-/// The reply to [`IterNext`], which describes the next key of an iteration.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct NextReply {
-    /// The reply's header, whose id is [`reply_id::ITER_NEXT`]. After the last key, its error code
-    /// is `CS_ERR_NO_SECTIONS`.
+    /// After the last key, the error code is `CS_ERR_NO_SECTIONS`.
     pub header: ResponseHeader,
     pub name: KeyName,
-    /// The length of the key's value, in bytes.
     pub value_len: u64,
-    /// The type of the key's value, one of the numbers in [`value_type`].
     pub value_type: Octet,
 }
 
-/// The description of a key that an iteration yields, from which [`NextReply::new`] builds a reply.
+/// The description of a key, from which [`NextReply::new`] builds a reply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Entry<'a> {
-    /// The key's name, without a terminating NUL.
     pub name: &'a [u8],
-    /// The length of the key's value, in bytes.
     pub value_len: u64,
-    /// The type of the key's value, one of the numbers in [`value_type`].
     pub value_type: u8,
 }
 
 impl NextReply {
-    /// Builds the reply that describes an iteration's next key, or that reports an error such as
-    /// the end of the iteration.
     pub fn new(entry: Result<Entry<'_>, CsError>) -> Self {
         let error = entry.err().unwrap_or(CsError::CS_OK);
         let entry = entry.unwrap_or_default();
@@ -339,16 +296,14 @@ impl NextReply {
 
 const _: () = assert!(size_of::<NextReply>() == 304);
 
-/// The value of `header.id` that identifies an [`Event`].
 const CHANGE: i32 = 9;
 
 /// The old or new value of a key in an [`Event`]. If the key did not exist before the change, or
 /// does not exist after it, that value has type 0 and no bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Value<'a> {
-    /// The value's type, one of the numbers in [`value_type`], or 0 if there is no value.
     pub value_type: u8,
-    /// The value as corosync stores it. A string includes its terminating NUL.
+    /// A string includes its terminating NUL.
     pub bytes: &'a [u8],
 }
 
@@ -356,21 +311,16 @@ pub struct Value<'a> {
 /// deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Event<'a> {
-    /// The number that the client has passed in [`TrackAdd`], by which it recognizes the
-    /// subscription.
+    /// The number that the client has passed in [`TrackAdd`].
     pub cookie: u64,
-    /// The name of the key that has changed.
     pub name: &'a [u8],
     /// What has happened to the key: [`track::DELETE`], [`track::MODIFY`] or [`track::ADD`].
     pub change: u32,
-    /// The key's value after the change.
     pub new: Value<'a>,
-    /// The key's value before the change.
     pub old: Value<'a>,
 }
 
 impl<'a> Event<'a> {
-    /// Encodes the event as the daemon sends it.
     pub fn encode(&self) -> Vec<u8> {
         Encoder::event(CHANGE)
             .field::<u64>(self.cookie)
@@ -385,13 +335,8 @@ impl<'a> Event<'a> {
             .finish()
     }
 
-    /// Decodes an event. Returns `None` for an unknown event, which a newer daemon may send.
-    ///
-    /// # Errors
-    ///
-    /// [`ReplyError::Malformed`] if the message is truncated or the key's name is not terminated.
+    /// Returns `None` for an unknown event, which a newer daemon may send.
     pub fn decode(bytes: &'a [u8]) -> Result<Option<Self>, ReplyError> {
-        // `CHANGE` is a constant, so the pattern matches only an event with that id.
         let (CHANGE, mut event) = Decoder::event(bytes)? else {
             return Ok(None);
         };

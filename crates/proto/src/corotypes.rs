@@ -99,7 +99,7 @@ macro_rules! names {
     };
 }
 
-/// Converts a text that ends with its only NUL to a C string.
+/// `text` must end with its only NUL.
 const fn c_string(text: &str) -> &CStr {
     match CStr::from_bytes_with_nul(text.as_bytes()) {
         Ok(string) => string,

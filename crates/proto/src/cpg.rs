@@ -1,8 +1,7 @@
-//! The messages of corosync's cpg service, which provides closed process groups.
+//! The messages of corosync's cpg service.
 //!
-//! Processes on any nodes join a group by its name, and multicast messages to it. All members
-//! receive the messages and the changes of the group's membership in the same order. A message that
-//! is too long for one request travels in *fragments*, which the receivers reassemble.
+//! A message that is too long for one request travels in *fragments*, which the receivers
+//! reassemble.
 
 pub use crate::votequorum::RingId;
 
@@ -13,8 +12,7 @@ use crate::{CsError, ReplyError};
 use quorate_ipc::header::ResponseHeader;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The maximum length of a group's name in bytes. A name may contain any bytes, and has no
-/// terminating NUL.
+/// A group's name may contain any bytes, and has no terminating NUL.
 pub const GROUP_NAME_MAX: usize = 128;
 
 /// The most members that a group can safely have. Corosync admits more, but overflows its heap when
@@ -27,28 +25,20 @@ pub mod iter_kind {
     pub const NAMES: u32 = 1;
     /// Lists the members of the group that the request names.
     pub const ONE_GROUP: u32 = 2;
-    /// Lists the members of all groups.
     pub const ALL: u32 = 3;
 }
 
-// Each row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout };`. It defines
-// a constant in `request_id`, the struct that a client sends, and a variant of `Request`. A layout
-// is the field's form in the message: `Word` is padded to eight bytes, and `Data` is the length of
-// data that follows the struct. The two lines after the table name the ids whose fields are not
-// decoded, and the request that gets no reply. See `wire.rs`.
+// A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
+// };`. See `wire.rs`.
 requests! {
-    /// A request to the cpg service, as a daemon decodes it. A field `pid` is the process id that
-    /// the client states for itself.
+    /// A field `pid` is the process id that the client states for itself.
     pub enum Request<'a> {
-        /// Makes the client a member of a process group.
         JOIN = 0: Join[168] {
             group: &'a [u8] as GroupName,
             pid: u32 as Word,
-            /// The options of the join. With 1, the daemon also sends an [`Event::TotemConfchg`]
-            /// that lists the cluster's current member nodes.
+            /// With 1, the daemon also sends an [`Event::TotemConfchg`] for the current ring.
             flags: u32 as Word,
         };
-        /// Ends the client's membership of a process group.
         LEAVE = 1: Leave[160] { group: &'a [u8] as GroupName, pid: u32 as Word };
         /// Sends a message to the group that the client has joined. The daemon does not reply.
         /// Unlike most requests, this one begins with the longer header of a reply.
@@ -58,34 +48,26 @@ requests! {
             guarantee: u32 as Guarantee,
             data: &'a [u8] as Data,
         };
-        /// Asks for the present members of a group.
         MEMBERSHIP = 3: Membership[152] { group: &'a [u8] as GroupName };
-        /// Asks for the id of the local node.
         LOCAL_GET = 4: LocalGet[16];
-        /// Starts an iteration over the names of groups, or over their members.
         ITER_INIT = 5: IterInit[160] {
             /// The group whose members are listed. It is empty unless `kind` is
             /// [`iter_kind::ONE_GROUP`].
             group: &'a [u8] as IterGroup,
-            /// What the iteration lists: one of the values in [`iter_kind`].
+            /// One of the values in [`iter_kind`].
             kind: u32 as Word,
         };
-        /// Asks for the next group or member of the iteration with this handle.
         ITER_NEXT = 6: IterNext[24] { handle: u64 as u64 };
-        /// Ends the iteration with this handle.
         ITER_FINALIZE = 7: IterFinalize[24] { handle: u64 as u64 };
         /// Tells the daemon that the client is about to disconnect.
         FINALIZE = 8: Finalize[16];
-        /// Sends one fragment of a message that is too long for an [`Mcast`]. Unlike most requests,
-        /// this one begins with the longer header of a reply.
+        /// Sends one fragment. Like an [`Mcast`], this request begins with the header of a reply.
         PARTIAL_MCAST = 12: PartialMcast[56] {
-            /// The requested delivery order, from 0 (unordered) to 3 (safe). Corosync ignores the
-            /// value.
             guarantee: u32 as Guarantee,
-            /// The length of the whole message in bytes, over all its fragments.
+            /// The length of the whole message, over all its fragments.
             total: u32 as Word,
             data: &'a [u8] as Data,
-            /// The fragment's position in its message: one of the values in [`fragment_kind`].
+            /// One of the values in [`fragment_kind`].
             kind: u32 as Word,
         };
     }
@@ -96,11 +78,11 @@ requests! {
 }
 
 impl Mcast {
-    /// The length of an [`Mcast`] request without the payload, in bytes.
+    /// The length without the payload.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
-    /// Encodes the part of a multicast request that precedes a payload of `len` bytes, for a caller
-    /// that sends the payload from its own buffers. `guarantee` is the requested delivery order.
+    /// Encodes the part of the request that precedes a payload of `len` bytes, for a caller that
+    /// sends the payload from its own buffers.
     pub fn header(guarantee: u32, len: usize) -> [u8; Self::FIXED_LEN] {
         let mut header = [0; Self::FIXED_LEN];
         // The payload is not at hand, so build an empty request and then correct its length.
@@ -110,42 +92,34 @@ impl Mcast {
         header
     }
 
-    /// Encodes the complete request that multicasts `data` to the client's group.
     pub fn message(guarantee: u32, data: &[u8]) -> Vec<u8> {
         wire::with_data(Self::new(guarantee, data), data)
     }
 }
 
 impl PartialMcast {
-    /// The length of a [`PartialMcast`] request without the fragment's data, in bytes.
+    /// The length without the fragment's data.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
     /// Turns a buffer that contains a fragment into a request, by filling in its first
-    /// [`Self::FIXED_LEN`] bytes. The rest of `request` must be the fragment's data. `total` is the
-    /// length of the whole message, and `kind` is one of the values in `fragment_kind`.
+    /// [`Self::FIXED_LEN`] bytes. The rest of `request` must be the fragment's data.
     pub fn complete(request: &mut [u8], guarantee: u32, total: u32, kind: u32) {
         let fixed = Self::new(guarantee, total, &request[Self::FIXED_LEN..], kind);
         wire::write_fixed(request, 0, fixed);
     }
 
-    /// Encodes the complete request that sends `data` as one fragment of a message of `total`
-    /// bytes.
     pub fn message(guarantee: u32, total: u32, kind: u32, data: &[u8]) -> Vec<u8> {
         wire::with_data(Self::new(guarantee, total, data, kind), data)
     }
 }
 
-/// The values that mark a fragment's position in a long message.
+/// The values that mark a fragment's position in its message.
 pub mod fragment_kind {
-    /// Marks the first fragment of a message.
     pub const FIRST: u32 = 1;
-    /// Marks a fragment that is neither the first nor the last of its message.
     pub const CONTINUED: u32 = 2;
-    /// Marks the last fragment of a message.
     pub const LAST: u32 = 3;
 }
 
-/// The layout of a group's name in a message: a length, and a buffer of fixed size.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct GroupName {
@@ -154,8 +128,8 @@ pub struct GroupName {
 }
 
 impl GroupName {
-    /// Copies a name into the layout. A name of more than [`GROUP_NAME_MAX`] bytes panics in a
-    /// debug build, and is truncated otherwise.
+    /// A name of more than [`GROUP_NAME_MAX`] bytes panics in a debug build, and is truncated
+    /// otherwise.
     pub fn new(name: &[u8]) -> Self {
         debug_assert!(name.len() <= GROUP_NAME_MAX);
         let name = &name[..name.len().min(GROUP_NAME_MAX)];
@@ -167,7 +141,7 @@ impl GroupName {
         }
     }
 
-    /// Returns the name, or `None` if the stated length exceeds [`GROUP_NAME_MAX`].
+    /// Returns `None` if the stated length exceeds [`GROUP_NAME_MAX`].
     pub fn get(&self) -> Option<&[u8]> {
         self.value.get(..self.length.get() as usize)
     }
@@ -177,7 +151,6 @@ impl Field for GroupName {
     type Value<'a> = &'a [u8];
 
     fn new(name: &[u8]) -> Self {
-        // This calls the inherent `GroupName::new` above.
         Self::new(name)
     }
 
@@ -190,10 +163,8 @@ impl Field for GroupName {
     }
 }
 
-/// The layout of the group's name in an [`IterInit`] request, which starts a listing of groups or
-/// members. The name is valid only if the request's next field, `kind`, is
-/// [`iter_kind::ONE_GROUP`]. Otherwise corosync's C library leaves it uninitialized, so decoding
-/// checks `kind` first.
+/// The group's name in an [`IterInit`] request is valid only if `kind` is [`iter_kind::ONE_GROUP`].
+/// Otherwise corosync's C library leaves it uninitialized, so decoding checks `kind` first.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
 struct IterGroup(GroupName);
@@ -214,9 +185,8 @@ impl Field for IterGroup {
     }
 }
 
-/// The layout of the requested delivery order in a multicast request, with an unused error code
-/// before it. The error code is there because a multicast begins with the header of a reply, which
-/// is a request's header plus that code.
+/// The unused error code is there because a multicast begins with the header of a reply, which is a
+/// request's header plus that code.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
 struct Guarantee {
@@ -243,9 +213,7 @@ impl Field for Guarantee {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct Address {
-    /// The id of the node on which the process runs.
     pub nodeid: Word,
-    /// The id of the process on its node.
     pub pid: Word,
     /// Why the process has joined or left the group: 1 it called join, 2 it called leave, 3 its
     /// node went down, 4 its node came up, 5 it ended.
@@ -262,11 +230,9 @@ impl Address {
     }
 }
 
-/// The values of `header.id` that identify the cpg service's replies.
+/// The values of `header.id` in replies. A reply is a bare header unless a type is named here.
 pub mod reply_id {
-    /// The id of the reply to [`super::Join`], which is only a header.
     pub const JOIN: i32 = 0;
-    /// The id of the reply to [`super::Leave`], which is only a header.
     pub const LEAVE: i32 = 1;
     /// The id of a [`super::MembershipReply`].
     pub const MEMBERSHIP: i32 = 3;
@@ -276,28 +242,22 @@ pub mod reply_id {
     pub const ITER_INIT: i32 = 9;
     /// The id of a [`super::NextReply`].
     pub const ITER_NEXT: i32 = 10;
-    /// The id of the reply to [`super::IterFinalize`], which is only a header.
     pub const ITER_FINALIZE: i32 = 11;
-    /// The id of the reply to [`super::Finalize`], which is only a header. The client disconnects
-    /// after this reply.
+    /// The client disconnects after this reply.
     pub const FINALIZE: i32 = 12;
-    /// The id of the reply to the obsolete zero-copy requests, a header with
-    /// `CS_ERR_NOT_SUPPORTED`.
     pub const ZERO_COPY: i32 = 14;
-    /// The id of the reply to [`super::PartialMcast`], which is only a header.
     pub const PARTIAL_MCAST: i32 = 18;
 }
 
-/// Encodes and decodes the reply to [`Membership`], which lists a group's members. The members'
-/// `reason` has no meaning here. The reply always has room for 384 members.
+/// The reply to [`Membership`] always has room for 384 members. The members' `reason` has no
+/// meaning here.
 #[derive(Clone, Copy, Debug)]
 pub struct MembershipReply;
 
 impl MembershipReply {
-    /// The length of the reply in bytes, whatever the number of members.
     pub const LEN: usize = 32 + NODES_MAX * size_of::<Address>();
 
-    /// Encodes a successful reply. Members after the first 384 are left out.
+    /// Members after the first 384 are left out.
     pub fn message(members: &[Address]) -> Vec<u8> {
         let members = &members[..members.len().min(NODES_MAX)];
         Encoder::reply(reply_id::MEMBERSHIP, CsError::CS_OK)
@@ -307,12 +267,7 @@ impl MembershipReply {
             .finish()
     }
 
-    /// Returns the members that a reply lists. `bytes` must be aligned to four bytes.
-    ///
-    /// # Errors
-    ///
-    /// [`ReplyError::Rejected`] if the reply reports an error, and [`ReplyError::Malformed`] if it
-    /// cannot be decoded.
+    /// `bytes` must be aligned to four bytes.
     pub fn decode(bytes: &[u8]) -> Result<&[Address], ReplyError> {
         let mut reply = Decoder::reply(bytes, reply_id::MEMBERSHIP, Self::LEN)?;
         let count = reply.field::<Word>()?;
@@ -320,23 +275,19 @@ impl MembershipReply {
     }
 }
 
-/// The reply to [`IterNext`], which names the next group or group member of an iteration.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct NextReply {
-    /// The reply's header, whose id is [`reply_id::ITER_NEXT`]. After the last entry, its error
-    /// code is `CS_ERR_NO_SECTIONS`.
+    /// After the last entry, the error code is `CS_ERR_NO_SECTIONS`.
     pub header: ResponseHeader,
     pub group: GroupName,
-    /// The id of the member's node, or 0 if the iteration lists only the names of groups.
+    /// This and `pid` are 0 if the iteration lists only the names of groups.
     pub nodeid: u32,
-    /// The member's process id, or 0 if the iteration lists only the names of groups.
     pub pid: u32,
 }
 
 impl NextReply {
-    /// Builds the reply from an iteration's next group name, node id and process id, or from an
-    /// error such as the end of the iteration.
+    /// `entry` has the group's name, the node id and the process id.
     pub fn new(entry: Result<(&[u8], u32, u32), CsError>) -> Self {
         let error = entry.err().unwrap_or(CsError::CS_OK);
         let (group, nodeid, pid) = entry.unwrap_or_default();
@@ -351,7 +302,6 @@ impl NextReply {
 
 const _: () = assert!(size_of::<NextReply>() == 168 && size_of::<Address>() == 24);
 
-/// The values of `header.id` that identify the cpg service's events.
 mod event_id {
     pub(super) const CONFCHG: i32 = 4;
     pub(super) const DELIVER: i32 = 5;
@@ -359,7 +309,6 @@ mod event_id {
     pub(super) const PARTIAL_DELIVER: i32 = 17;
 }
 
-/// An event that the cpg service sends to the members of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event<'a> {
     /// Processes have joined or left the group. `members` lists the members after the change.
@@ -369,15 +318,15 @@ pub enum Event<'a> {
         left: &'a [Address],
         joined: &'a [Address],
     },
-    /// Delivers a message that the process `pid` on the node `nodeid` has multicast to the group.
+    /// The process `pid` on the node `nodeid` has multicast a message.
     Deliver {
         group: &'a [u8],
         nodeid: u32,
         pid: u32,
         data: &'a [u8],
     },
-    /// Delivers one fragment of a message of `total` bytes, which the process `pid` on the node
-    /// `nodeid` has multicast. `kind` is one of the values in [`fragment_kind`].
+    /// One fragment of a message of `total` bytes. `kind` is one of the values in
+    /// [`fragment_kind`].
     PartialDeliver {
         group: &'a [u8],
         total: u32,
@@ -386,7 +335,7 @@ pub enum Event<'a> {
         kind: u32,
         data: &'a [u8],
     },
-    /// The cluster's membership has changed, and `nodes` have formed a new ring.
+    /// `nodes` have formed a new ring.
     TotemConfchg { ring: RingId, nodes: &'a [u32] },
 }
 
@@ -394,25 +343,18 @@ pub enum Event<'a> {
 /// payload is mutable, because C programs may change it in place.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Message<'a> {
-    /// The name of the group to which the message was sent.
     pub group: &'a [u8],
-    /// The id of the sender's node.
     pub nodeid: u32,
-    /// The sender's process id.
     pub pid: u32,
     /// The payload that the sender has multicast.
     pub data: &'a mut [u8],
 }
 
 impl<'a> Message<'a> {
-    /// The length of an encoded [`Event::Deliver`] without the payload, in bytes.
+    /// The length of an encoded [`Event::Deliver`] without the payload.
     const FIXED_LEN: usize = 184;
 
     /// Decodes the bytes of an [`Event::Deliver`]. The caller must have checked the event's id.
-    ///
-    /// # Errors
-    ///
-    /// [`ReplyError::Malformed`] if the event is shorter than its fields say.
     pub fn decode(event: &'a mut [u8]) -> Result<Self, ReplyError> {
         let split = event.split_at_mut_checked(Self::FIXED_LEN);
         let (fixed, data) = split.ok_or(MALFORMED)?;
@@ -429,7 +371,6 @@ impl<'a> Message<'a> {
 }
 
 impl<'a> Event<'a> {
-    /// Encodes the event as the daemon sends it.
     pub fn encode(&self) -> Vec<u8> {
         match *self {
             Self::Confchg {
@@ -482,12 +423,8 @@ impl<'a> Event<'a> {
         .finish()
     }
 
-    /// Decodes an event. `bytes` must be aligned to four bytes. Returns `None` for an unknown
-    /// event, which a newer daemon may send.
-    ///
-    /// # Errors
-    ///
-    /// [`ReplyError::Malformed`] if the message is shorter than its fields say.
+    /// `bytes` must be aligned to four bytes. Returns `None` for an unknown event, which a newer
+    /// daemon may send.
     pub fn decode(bytes: &'a [u8]) -> Result<Option<Self>, ReplyError> {
         let (id, mut event) = Decoder::event(bytes)?;
         Ok(Some(match id {

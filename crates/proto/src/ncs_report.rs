@@ -1,8 +1,7 @@
 //! The reports by which libncssdk tells a simulated cluster about a program's calls and callbacks.
 //!
-//! libncssdk implements Novell's Cluster Services SDK on corosync. The SDK's locks and epochs (its
-//! numbered memberships) exist only inside the library, so a simulated daemon cannot see them in
-//! the library's requests. On a simulated node the library therefore writes one line for each
+//! The SDK's locks and epochs exist only inside the library, so a simulated daemon cannot see them
+//! in the library's requests. On a simulated node the library therefore writes one line for each
 //! [`Report`] into a FIFO of the cluster. Unlike a connection, the FIFO also works while the node's
 //! corosync is down. On a real corosync the library reports nothing.
 //!
@@ -24,16 +23,15 @@ use std::fmt;
 
 pub use quorate_ipc::side_channels::{MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE};
 
-/// The file name of the FIFO to which libncssdk writes its reports. The FIFO is in the simulated
-/// cluster's directory, beside the directories of the nodes.
+/// The name of the FIFO. It is in the simulated cluster's directory, beside the directories of the
+/// nodes.
 pub const FIFO: &str = "ncssdk-reports";
 
 /// The prefix of the names of libncssdk's own threads, by which the simulator tells them from the
 /// program's threads.
 pub const THREAD_PREFIX: &str = "ncs-";
 
-/// The names of the libncssdk functions that a test scenario can make fail, or react to with
-/// `on_call`.
+/// The functions that a scenario can make fail, or react to with `on_call`.
 pub const FUNCTIONS: [&str; 9] = [
     "NCS_Register",
     "NCS_Deregister",
@@ -46,7 +44,7 @@ pub const FUNCTIONS: [&str; 9] = [
     "ncs_timed_lock",
 ];
 
-/// The names of libncssdk's error codes, which a scenario's fault can make a call return.
+/// The error codes that a scenario's fault can make a call return.
 pub const ERRORS: [&str; 10] = [
     "NCS_FAILURE",
     "NCS_BAD_PARAMETER",
@@ -60,41 +58,31 @@ pub const ERRORS: [&str; 10] = [
     "NCS_TIMED_OUT",
 ];
 
-/// A notice from libncssdk to the simulator about what a thread is doing. Each report is one line
-/// of tab-separated fields in the cluster's FIFO.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// The id of the simulated node on which the program runs.
     pub node: u32,
-    /// The program's process id, in the program's own PID namespace.
+    /// This id and `thread` are those of the program's own PID namespace.
     pub process: u32,
-    /// The id of the reporting thread, in the program's own PID namespace.
     pub thread: u32,
     pub kind: ReportKind,
 }
 
-/// The activity of a thread that libncssdk reports to the simulator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReportKind {
-    /// The thread begins a call of one of libncssdk's functions.
     Call {
-        /// The function's name in C, such as `NCS_Lock`.
         function: String,
-        /// The key of the lock that the call concerns, escaped to printable ASCII. It is empty if
-        /// the call concerns no lock.
+        /// The lock's key, escaped to printable ASCII. It is empty if the call concerns no lock.
         key: String,
     },
-    /// The reporting thread returns from a libncssdk function. The string is the name of the
-    /// result, such as `NCS_SUCCESS`.
+    /// The name of the result, such as `NCS_SUCCESS`.
     Return(String),
-    /// The reporting thread runs the program's callback for a change of the membership, which
-    /// libncssdk calls a new epoch. The numbers are the callback's arguments `GroupEpoch`,
+    /// The thread runs an epoch callback. The numbers are the callback's arguments `GroupEpoch`,
     /// `Members`, `FailedMask` and `MasterMask`.
     Epoch([u32; 4]),
-    /// One of libncssdk's own threads has begun work: it runs a callback, or must repeat a request.
-    /// The work counts as unfinished until the thread reports `Idle`, even while the thread sleeps.
+    /// One of libncssdk's own threads has begun work: it runs a callback, must repeat a request, or
+    /// waits for the claims of other sides. The work counts as unfinished until the thread reports
+    /// `Idle`, even while the thread sleeps.
     Busy,
-    /// A thread of the library has finished the work that it reported with [`Self::Busy`].
     Idle,
 }
 
@@ -105,7 +93,6 @@ impl Report {
     pub fn parse(line: &str) -> Option<Self> {
         let fields = Vec::from_iter(line.split('\t'));
         let number = |index: usize| fields.get(index)?.parse().ok();
-        // The node, the process and the thread come first. The fourth field names the kind.
         let kind = match *fields.get(3..)? {
             ["call", function, key] => ReportKind::Call {
                 function: function.to_owned(),

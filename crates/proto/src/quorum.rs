@@ -1,5 +1,4 @@
-//! The messages of corosync's quorum service, which tells a client whether its partition is quorate
-//! and which nodes are members.
+//! The messages of corosync's quorum service.
 //!
 //! A client chooses a *model*, which is a version of the callback interface. With model 0 it gets
 //! one kind of event for all changes. With model 1 it gets separate events for quorum and for
@@ -12,107 +11,82 @@ use crate::reply::{Decoder, Encoder, list_mut};
 use crate::votequorum::WireRingId;
 use crate::wire::{Word, requests};
 
-// Each row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout };`. It defines
-// a constant in `request_id`, the struct that a client sends, and a variant of `Request`. A layout
-// is the field's form in the message: `Word` is 32 bits padded to eight bytes. See `wire.rs`.
+// A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
+// };`. See `wire.rs`.
 requests! {
-    /// A request to the quorum service, as a daemon decodes it.
     pub enum Request {
-        /// Asks whether the local node's partition is quorate.
         GET_QUORATE = 0: GetQuorate[16];
-        /// Subscribes to the events about quorum and membership.
         TRACK_START = 1: TrackStart[24] {
-            /// A combination of the `CS_TRACK_*` flags, which select the current state, later
-            /// changes, or both.
+            /// A combination of the `CS_TRACK_*` flags.
             flags: u32 as Word,
         };
-        /// Ends the subscription to the events about quorum and membership.
         TRACK_STOP = 2: TrackStop[16];
         /// Asks whether a quorum provider, such as votequorum, is configured. This is the first
-        /// request of a client that uses model 0 of the callback interface.
+        /// request of a client that uses model 0.
         GET_TYPE = 3: GetType[16];
-        /// Asks whether a quorum provider is configured, and selects the model (the version of the
-        /// callback interface) for the client's events.
+        /// Asks whether a quorum provider is configured, and selects the model for the client's
+        /// events.
         MODEL_GET_TYPE = 4: ModelGetType[24] {
-            /// The version of the callback interface, 0 or 1. The daemon rejects other values.
+            /// The daemon rejects values other than 0 and 1.
             model: u32 as Word,
         };
     }
 }
 
-/// The values of `header.id` that identify the quorum service's replies.
+/// The values of `header.id` in replies. A reply is a bare header unless a type is named here.
 pub mod reply_id {
     /// The id of the [`WordReply`](crate::WordReply) whose value is 1 if the partition is quorate.
     pub const GET_QUORATE: i32 = 0;
-    /// The id of the reply to [`super::TrackStart`], which is only a header.
     pub const TRACK_START: i32 = 1;
-    /// The id of the reply to [`super::TrackStop`], which is only a header.
     pub const TRACK_STOP: i32 = 2;
     /// The id of the [`WordReply`](crate::WordReply) to [`super::GetType`]. Its value is
     /// `QUORUM_SET` (1) if a quorum provider is configured, or `QUORUM_FREE` (0) if the cluster is
     /// always quorate.
     pub const GET_TYPE: i32 = 4;
-    /// The id of the [`WordReply`](crate::WordReply) to [`super::ModelGetType`]. Its value is 1 if
-    /// a quorum provider is configured, and otherwise 0.
+    /// The id of the [`WordReply`](crate::WordReply) to [`super::ModelGetType`], with the same
+    /// values.
     pub const MODEL_GET_TYPE: i32 = 5;
 }
 
-/// The values of `header.id` that identify the quorum service's events.
 mod event_id {
     pub(super) const NOTIFICATION: i32 = 3;
     pub(super) const QUORUM: i32 = 6;
     pub(super) const NODE_LIST: i32 = 7;
 }
 
-/// An event of the quorum service. Which variants a client receives depends on the model (the
-/// version of the callback interface) that it has selected.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Event<'a> {
-    /// Tells a client of model 0, the older callback interface, that quorum or the membership has
-    /// changed.
+    /// Tells a client of model 0 that quorum or the membership has changed.
     Notification {
         /// Whether the local node's partition is quorate.
         quorate: bool,
-        /// The sequence number of the current ring, which grows with every membership change.
         ring_seq: u64,
-        /// The ids of the member nodes. The list is mutable, because the C callback takes a pointer
-        /// that is not `const`.
+        /// The list is mutable, because the C callback takes a pointer that is not `const`.
         members: &'a mut [u32],
     },
-    /// Tells a client of model 1, the newer callback interface, that quorum or the membership has
-    /// changed.
+    /// Tells a client of model 1 that quorum or the membership has changed.
     Quorum {
         /// Whether the local node's partition is quorate.
         quorate: bool,
-        /// The id of the current ring, which identifies this membership.
         ring: RingId,
-        /// The ids of the member nodes.
         members: &'a [u32],
     },
-    /// Tells a client of model 1, the newer callback interface, which nodes have joined or left in
-    /// a membership change.
+    /// Tells a client of model 1 which nodes have joined or left. `members` are those of the new
+    /// ring.
     NodeList {
-        /// The id of the new ring, which identifies this membership.
         ring: RingId,
-        /// The ids of the member nodes after the change.
         members: &'a [u32],
-        /// The ids of the nodes that have become members in this change.
         joined: &'a [u32],
-        /// The ids of the nodes that have ceased to be members in this change.
         left: &'a [u32],
     },
 }
 
 impl<'a> Event<'a> {
-    /// Encodes the event as the daemon sends it.
-    ///
     /// An event's fixed part ends with the length of a list of nodes. Corosync counts eight bytes
     /// for that field, but starts the node ids after four of them. So that length is unpadded here,
     /// and every event ends with four unused bytes.
     pub fn encode(&self) -> Vec<u8> {
         let len = |list: &[u32]| list.len() as u32;
-        // Write the fixed fields, which end with the lengths of the lists, and then the node ids.
-        // The last length is a plain `u32`, and its four bytes of padding follow the lists.
         match *self {
             Self::Notification {
                 quorate,
@@ -150,12 +124,8 @@ impl<'a> Event<'a> {
         .finish()
     }
 
-    /// Decodes an event. `bytes` must be aligned to four bytes. Returns `None` for an unknown
-    /// event, which a newer daemon may send.
-    ///
-    /// # Errors
-    ///
-    /// [`ReplyError::Malformed`] if the message is shorter than its fields say.
+    /// `bytes` must be aligned to four bytes. Returns `None` for an unknown event, which a newer
+    /// daemon may send.
     pub fn decode(bytes: &'a mut [u8]) -> Result<Option<Self>, ReplyError> {
         let (id, mut event) = Decoder::event(bytes)?;
         if id == event_id::NOTIFICATION {

@@ -15,12 +15,10 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 #[repr(C)]
 pub struct WordReply {
     header: ResponseHeader,
-    /// The result. Its meaning depends on the request.
     pub value: Word,
 }
 
 impl WordReply {
-    /// Builds a reply whose header has this reply id and error code.
     pub fn new(id: i32, error: CsError, value: u32) -> Self {
         Self {
             header: ResponseHeader::new(id, size_of::<Self>(), error as i32),
@@ -34,12 +32,10 @@ impl WordReply {
 #[repr(C)]
 pub struct HandleReply {
     header: ResponseHeader,
-    /// The number by which the client refers to the iteration or tracker.
     pub handle: u64,
 }
 
 impl HandleReply {
-    /// Builds a reply whose header has this reply id and error code.
     pub fn new(id: i32, error: CsError, handle: u64) -> Self {
         Self {
             header: ResponseHeader::new(id, size_of::<Self>(), error as i32),
@@ -48,8 +44,7 @@ impl HandleReply {
     }
 }
 
-/// The `header.id` of a reply that carries only an error code. Corosync can reject any request with
-/// such a reply, whichever id the client expects.
+/// The id of the bare header with which corosync can reject any request.
 const STATUS: i32 = 0;
 
 /// The reason why a message from the daemon yields no result.
@@ -64,17 +59,11 @@ pub enum ReplyError {
     Malformed(&'static str),
 }
 
-/// The error for a reply or event that ends before all its fields have been read.
 pub(crate) const MALFORMED: ReplyError =
     ReplyError::Malformed("a message is shorter than its fields");
 
 /// Checks that a received reply of `len` bytes reports success, has the expected `id`, and has at
-/// least `size` bytes. The error code is checked first, because a daemon can reject any request
-/// with a header and no further fields.
-///
-/// # Errors
-///
-/// [`ReplyError::Rejected`] with the daemon's error, or [`ReplyError::Malformed`].
+/// least `size` bytes.
 pub fn check(header: &ResponseHeader, len: usize, id: i32, size: usize) -> Result<(), ReplyError> {
     if len < size_of::<ResponseHeader>() {
         return Err(ReplyError::Malformed("a reply is shorter than its header"));
@@ -100,7 +89,6 @@ pub fn check(header: &ResponseHeader, len: usize, id: i32, size: usize) -> Resul
 pub(crate) struct Encoder(Vec<u8>);
 
 impl Encoder {
-    /// Begins an event with this id. Its header reports `CS_OK`.
     pub(crate) fn event(id: i32) -> Self {
         Self::reply(id, CsError::CS_OK)
     }
@@ -109,8 +97,7 @@ impl Encoder {
         Self(status(id, error).to_vec())
     }
 
-    /// Appends a value to the message in the layout `F`. For example, `field::<Word>(7)` appends a
-    /// 32-bit 7 and four bytes of padding.
+    /// For example, `field::<Word>(7)` appends a 32-bit 7 and four bytes of padding.
     pub(crate) fn field<F: Field>(self, value: F::Value<'_>) -> Self {
         self.bytes(F::new(value).as_bytes())
     }
@@ -160,8 +147,7 @@ impl<'a> Decoder<'a> {
         Ok(Self { message, at })
     }
 
-    /// Reads the message's next field, which has the layout `F`. For example, `field::<Word>()`
-    /// returns a `u32` and skips its padding.
+    /// For example, `field::<Word>()` returns a `u32` and skips its padding.
     pub(crate) fn field<F: Field>(&mut self) -> Result<F::Value<'a>, ReplyError> {
         let value = F::read(self.message, self.at).map_err(|_| MALFORMED)?;
         self.at += size_of::<F>();
@@ -200,15 +186,13 @@ impl<'a> Decoder<'a> {
         Ok((count as usize, self.at))
     }
 
-    /// Returns the error code in the message's header.
     pub(crate) fn error(&self) -> CsError {
         // The error code is the header's third eight-byte slot.
         read(self.message, 16).map_or(CsError::CS_ERR_LIBRARY, CsError::from_reply)
     }
 }
 
-/// Mutably borrows a list of `count` elements at byte offset `at` of a message.
-/// [`Decoder::list_position`] supplies the two numbers.
+/// [`Decoder::list_position`] supplies `count` and the byte offset `at`.
 pub(crate) fn list_mut<T: FromBytes + IntoBytes + Immutable + KnownLayout>(
     bytes: &mut [u8],
     (count, at): (usize, usize),

@@ -1,9 +1,7 @@
-//! The messages of corosync's votequorum service, which counts the votes of nodes to decide quorum.
+//! The messages of corosync's votequorum service.
 //!
-//! A client can read and change votes, and subscribe to events. It can also act as the node's
-//! *quorum device*: an arbiter that adds votes, as corosync-qdevice does. Since libvotequorum
-//! 8.1.0, a device can attach *extra information*, which is opaque bytes that the clients on all
-//! nodes can read.
+//! Since libvotequorum 8.1.0, a quorum device can publish *extra information*, which is opaque
+//! bytes that the clients on all nodes can read.
 
 mod info_flags;
 
@@ -30,31 +28,24 @@ pub const NODES_MAX: usize = 384;
 /// information.
 pub const EVENT_MAX: usize = 48 + EXTRA_INFO_MAX;
 
-// Each row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout };`. It defines
-// a constant in `request_id`, the struct that a client sends, and a variant of `Request`. A layout
-// is the field's form in the message: `Word` is padded to eight bytes, a plain `u32` is not, and
-// `DeviceName<N>` is a name with N bytes of padding. See `wire.rs`.
+// A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
+// };`. See `wire.rs`.
 requests! {
-    /// A request to the votequorum service, as a daemon decodes it. A field `name` is the quorum
-    /// device's name, which has at most 254 bytes.
+    /// A field `name` is the quorum device's name, which has at most 254 bytes.
     pub enum Request<'a> {
-        /// Asks for a node's votes and the state of quorum, as in `struct votequorum_info`. Node id
-        /// 0 means the local node.
+        /// Node id 0 means the local node.
         GET_INFO = 0: GetInfo[24] { nodeid: u32 as Word };
         /// Changes the cluster's expected votes, from which the votes required for quorum are
         /// calculated.
         SET_EXPECTED = 1: SetExpected[24] { expected_votes: u32 as Word };
-        /// Changes the number of votes that a node has. Node id 0 means the quorum device.
+        /// Node id 0 means the quorum device.
         SET_VOTES = 2: SetVotes[24] { votes: u32 as u32, nodeid: u32 as u32 };
-        /// Subscribes to votequorum's events.
         TRACK_START = 3: TrackStart[32] {
             /// A number of the client's choice, which the daemon repeats in every event.
             context: u64 as u64,
-            /// A combination of the `CS_TRACK_*` flags, which select the current state, later
-            /// changes, or both.
+            /// A combination of the `CS_TRACK_*` flags.
             flags: u32 as Word,
         };
-        /// Ends the subscription to votequorum's events.
         TRACK_STOP = 4: TrackStop[16];
         /// Registers a quorum device with this name on the local node.
         REGISTER = 5: Register[272] { name: &'a [u8] as DeviceName<1> };
@@ -71,35 +62,29 @@ requests! {
             name: &'a [u8] as DeviceName<1>,
             /// Non-zero if the quorum device casts its votes for the local node.
             cast_vote: u32 as Word,
-            /// The id of the ring (the membership) for which the quorum device has decided its
-            /// vote.
+            /// The ring for which the quorum device has decided its vote.
             ring: RingId as WireRingId,
         };
         /// Sets the quorum device's mode `master_wins`, in which the device's vote can make a
         /// minority partition quorate.
         MASTER_WINS = 9: MasterWins[280] {
             name: &'a [u8] as DeviceName<1>,
-            /// Non-zero lets the quorum device's vote make a partition quorate that has too few
-            /// votes otherwise (the mode `master_wins`). 0 turns that mode off.
+            /// Non-zero turns the mode on.
             allow: u32 as Word,
         };
-        /// Publishes the extra information of the local quorum device (since libvotequorum 8.1.0).
+        /// Publishes the extra information of the local quorum device.
         SET_EXTRA_INFO = 10: SetExtraInfo[24] {
-            /// The bytes to publish, at most [`EXTRA_INFO_MAX`] of them.
+            /// At most [`EXTRA_INFO_MAX`] bytes.
             info: &'a [u8] as ExtraInfoField,
         };
-        /// Asks for the extra information that a node's quorum device has published (since
-        /// libvotequorum 8.1.0).
         GET_EXTRA_INFO = 11: GetExtraInfo[24] { nodeid: u32 as Word };
     }
 }
 
 impl SetExtraInfo {
-    /// The length of the longest [`SetExtraInfo`] request, in bytes.
     pub const MAX_LEN: usize = size_of::<Self>() + EXTRA_INFO_MAX;
 
-    /// Encodes the request that publishes `info` into `buffer`, and returns the used part of the
-    /// buffer. Returns `None` if `info` is longer than [`EXTRA_INFO_MAX`].
+    /// Returns the used part of `buffer`, or `None` if `info` is longer than [`EXTRA_INFO_MAX`].
     pub fn encode<'a>(info: &[u8], buffer: &'a mut [u8; Self::MAX_LEN]) -> Option<&'a [u8]> {
         let message = buffer.get_mut(..size_of::<Self>() + info.len())?;
         wire::write_fixed(message, 0, Self::new(info));
@@ -109,9 +94,9 @@ impl SetExtraInfo {
     }
 }
 
-/// The layout of the length field in a [`SetExtraInfo`] request, by which a quorum device publishes
-/// opaque bytes. The request's size counts eight bytes for this field, but the published bytes
-/// start after four of them. So the request ends with four unused bytes.
+/// The length field in a [`SetExtraInfo`] request. The request's size counts eight bytes for this
+/// field, but the information starts after four of them. So the request ends with four unused
+/// bytes.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
 struct ExtraInfoField(Word);
@@ -136,8 +121,8 @@ impl Field for ExtraInfoField {
     }
 }
 
-/// The layout of a quorum device's name in a request: a NUL-terminated text, followed by `PAD`
-/// bytes that align the next field or the end of the request.
+/// A quorum device's NUL-terminated name, followed by `PAD` bytes that align the next field or the
+/// end of the request.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(C)]
 struct DeviceName<const PAD: usize> {
@@ -160,8 +145,8 @@ impl<const PAD: usize> Field for DeviceName<PAD> {
     }
 }
 
-/// The id of a ring, which is one membership of the cluster, with the plain integers that messages
-/// and the C API use. It converts to [`crate::RingId`], whose node is a `NodeId`.
+/// A ring's id with the plain integers that messages and the C API use. It converts to
+/// [`crate::RingId`], whose node is a `NodeId`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RingId {
     /// The id of the node that represents the ring, normally the lowest id among the members.
@@ -177,7 +162,6 @@ impl From<RingId> for crate::RingId {
     }
 }
 
-/// The layout of a [`RingId`] in a message, where the node id is padded to eight bytes.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
 pub(crate) struct WireRingId {
@@ -204,25 +188,19 @@ impl Field for WireRingId {
     }
 }
 
-/// The values of `header.id` that identify the votequorum service's replies.
+/// The values of `header.id` in replies.
 pub mod reply_id {
-    /// The id of the reply to every request that returns only an error code. The reply is only a
-    /// header.
+    /// The id of the bare header that answers every request that returns only an error code.
     pub const STATUS: i32 = 0;
-    /// The id of an [`super::InfoReply`].
     pub const GET_INFO: i32 = 1;
-    /// The id of an [`super::ExtraInfoReply`].
     pub const GET_EXTRA_INFO: i32 = 6;
 }
 
-/// The reply to [`GetInfo`], with a node's votes and the state of quorum. The C API returns these
-/// fields as `struct votequorum_info`.
+/// The C API returns these fields as `struct votequorum_info`.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct InfoReply {
-    /// The reply's header, whose id is [`reply_id::GET_INFO`].
     pub header: ResponseHeader,
-    /// The id of the node that the reply describes.
     pub nodeid: u32,
     /// The node's [state](crate::NodeState) as a number: 1 member, 2 dead or 3 leaving.
     pub state: u32,
@@ -239,22 +217,21 @@ pub struct InfoReply {
     pub quorum: u32,
     /// A combination of the `VOTEQUORUM_INFO_*` flags, such as [`VOTEQUORUM_INFO_QUORATE`].
     pub flags: u32,
-    /// The number of votes that the quorum device has.
     pub qdevice_votes: u32,
-    /// The name of the quorum device, terminated by a NUL.
+    /// The name is terminated by a NUL.
     pub qdevice_name: [u8; NAME_LEN],
     pad: [u8; 5],
 }
 
 impl InfoReply {
-    /// Builds a reply with this error code, in which all fields after the header are zero.
+    /// All fields after the header are zero.
     pub fn new(error: CsError) -> Self {
         let mut reply = Self::new_zeroed();
         reply.header = ResponseHeader::new(reply_id::GET_INFO, size_of::<Self>(), error as i32);
         reply
     }
 
-    /// Stores the name of the quorum device, which must have at most 254 bytes.
+    /// `name` must have at most 254 bytes.
     pub fn set_qdevice_name(&mut self, name: &[u8]) {
         self.qdevice_name = wire::c_field(name);
     }
@@ -262,15 +239,11 @@ impl InfoReply {
 
 const _: () = assert!(size_of::<InfoReply>() == 320);
 
-/// The reply to [`GetExtraInfo`], with the bytes that a node's quorum device has published (since
-/// libvotequorum 8.1.0). This struct has room for the longest reply, and serves as a receive
-/// buffer.
+/// This struct has room for the longest reply, and serves as a receive buffer.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct ExtraInfoReply {
-    /// The reply's header, whose id is [`reply_id::GET_EXTRA_INFO`].
     pub header: ResponseHeader,
-    /// The number of bytes of extra information at the start of `data`.
     pub len: u32,
     /// The extra information in the first `len` bytes. The daemon sends four unused bytes after it.
     pub data: [u8; EXTRA_INFO_MAX + 4],
@@ -280,7 +253,6 @@ impl ExtraInfoReply {
     /// The length of a reply that contains no extra information, in bytes.
     pub const EMPTY_LEN: usize = 32;
 
-    /// Encodes a successful reply with a node's extra information.
     pub fn message(info: &[u8]) -> Vec<u8> {
         Encoder::reply(reply_id::GET_EXTRA_INFO, CsError::CS_OK)
             .field::<u32>(info.len() as u32)
@@ -289,15 +261,13 @@ impl ExtraInfoReply {
             .finish()
     }
 
-    /// Encodes a reply that reports an error, and contains no information.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::GET_EXTRA_INFO, error);
         reply.pad_to(Self::EMPTY_LEN).finish()
     }
 
-    /// Returns the bytes that the quorum device has published. `len` is the number of bytes of this
-    /// reply that were received. Returns `None` if the reply's length field claims more data than
-    /// that.
+    /// `len` is the number of bytes of this reply that were received. Returns `None` if the reply's
+    /// length field claims more data than that.
     pub fn info(&self, len: usize) -> Option<&[u8]> {
         let start = std::mem::offset_of!(Self, data);
         let end = start.checked_add(self.len as usize)?;
@@ -305,7 +275,6 @@ impl ExtraInfoReply {
     }
 }
 
-/// The values of `header.id` that identify the votequorum service's events.
 mod event_id {
     pub(super) const QUORUM: i32 = 3;
     pub(super) const EXPECTED_VOTES: i32 = 4;
@@ -313,63 +282,50 @@ mod event_id {
     pub(super) const EXTRA_INFO: i32 = 7;
 }
 
-/// An element of the node list in an [`Event::Quorum`]: a node's id and state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct Node {
-    /// The node's id. The id 0 stands for the local quorum device.
+    /// The id 0 stands for the local quorum device.
     pub nodeid: u32,
     /// The node's [state](crate::NodeState) as a number: 1 member, 2 dead or 3 leaving. The quorum
     /// device has state 0.
     pub state: u32,
 }
 
-/// An event of the votequorum service. The lists borrow the received message mutably, because the C
-/// callbacks take pointers that are not `const`.
+/// `context` is the number that the client has passed in its [`TrackStart`] request. The lists
+/// borrow the received message mutably, because the C callbacks take pointers that are not `const`.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Event<'a> {
     /// The local partition has gained or lost quorum, or its quorum was confirmed after a
     /// membership change.
     Quorum {
-        /// The number that the client has passed in its [`TrackStart`] request.
         context: u64,
         /// 1 if the local node's partition is quorate, otherwise 0.
         quorate: u32,
         /// All nodes that votequorum knows, dead nodes included.
         nodes: &'a mut [Node],
     },
-    /// The cluster's expected votes have changed.
     ExpectedVotes {
-        /// The number that the client has passed in its [`TrackStart`] request.
         context: u64,
-        /// The new total of votes that the whole cluster is expected to have.
         expected_votes: u32,
     },
-    /// The cluster's membership has changed, and the members have formed a new ring.
+    /// The members have formed a new ring.
     NodeList {
-        /// The number that the client has passed in its [`TrackStart`] request.
         context: u64,
-        /// The id of the new ring, which identifies this membership.
         ring: RingId,
-        /// The ids of the nodes in the new ring.
         members: &'a mut [u32],
     },
     /// A node's quorum device has published or cleared its extra information.
     ExtraInfo {
-        /// The number that the client has passed in its [`TrackStart`] request.
         context: u64,
-        /// The id of the node whose quorum device the information belongs to.
         nodeid: u32,
-        /// The bytes that the quorum device has published. The slice is empty if they were cleared.
+        /// This is empty if the information was cleared.
         info: &'a mut [u8],
     },
 }
 
 impl<'a> Event<'a> {
-    /// Encodes the event as the daemon sends it.
     pub fn encode(&self) -> Vec<u8> {
-        // Write the fields in the order of corosync's C struct, and then the list, if any. Only
-        // `Quorum` has a field before `context`. `finish` stores the total size in the header.
         match self {
             Self::Quorum {
                 context,
@@ -408,12 +364,8 @@ impl<'a> Event<'a> {
         .finish()
     }
 
-    /// Decodes an event. `bytes` must be aligned to eight bytes. Returns `None` for an unknown
-    /// event, which a newer daemon may send.
-    ///
-    /// # Errors
-    ///
-    /// [`ReplyError::Malformed`] if the message is shorter than its fields say.
+    /// `bytes` must be aligned to eight bytes. Returns `None` for an unknown event, which a newer
+    /// daemon may send.
     pub fn decode(bytes: &'a mut [u8]) -> Result<Option<Self>, ReplyError> {
         // The decoder reads the fields in the order in which they are written below, which is their
         // order in the message. A list comes last. The decoder only locates it, so that it can then

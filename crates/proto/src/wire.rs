@@ -20,18 +20,16 @@ use quorate_ipc::header::{RequestHeader, ResponseHeader};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The layout of one field of a message, with the conversions between that layout and a Rust value.
+/// `at` is always the field's byte offset in the message.
 pub(crate) trait Field: IntoBytes + Immutable {
     /// The Rust value that the field represents. A name is a slice without its terminating NUL.
     type Value<'a>;
 
     fn new(value: Self::Value<'_>) -> Self;
 
-    /// Reads the field that begins at byte offset `at` of a message.
     fn read(message: &[u8], at: usize) -> Result<Self::Value<'_>, Fault>;
 
-    /// Returns the length in bytes of the variable data that belongs to the field at offset `at`,
-    /// such as a multicast's payload. That data follows the message's fixed part (its C struct).
-    /// Returns 0 for a field without such data.
+    /// Returns the length of the tail if this field states that length, and otherwise 0.
     fn tail(_message: &[u8], _at: usize) -> u64 {
         0
     }
@@ -55,7 +53,6 @@ macro_rules! integers {
             }
 
             fn read(message: &[u8], at: usize) -> Result<Self, Fault> {
-                // This calls the module's function `read`.
                 read(message, at)
             }
         }
@@ -64,7 +61,8 @@ macro_rules! integers {
 
 integers!(u32 u64);
 
-/// Defines integer types that are padded to eight bytes: `Name(integer, bytes of padding)`.
+/// Defines integer types that are padded to a slot: `Name(integer, bytes of padding)`. The padding
+/// is sent as zeros.
 macro_rules! slots {
     ($($(#[$doc:meta])* $Slot:ident($value:ty, $pad:literal);)*) => {$(
         $(#[$doc])*
@@ -76,12 +74,10 @@ macro_rules! slots {
         }
 
         impl $Slot {
-            /// Pads the integer with zeros to eight bytes.
             pub const fn new(value: $value) -> Self {
                 Self { value, pad: [0; $pad] }
             }
 
-            /// Returns the integer without its padding.
             pub const fn get(self) -> $value {
                 self.value
             }
@@ -100,7 +96,6 @@ macro_rules! slots {
             type Value<'a> = $value;
 
             fn new(value: $value) -> Self {
-                // This calls the inherent `new` above.
                 Self::new(value)
             }
 
@@ -112,17 +107,14 @@ macro_rules! slots {
 }
 
 slots! {
-    /// A 32-bit integer, padded to the eight bytes that it occupies in corosync's messages. The
-    /// padding is sent as zeros, and ignored on receipt.
+    /// A 32-bit integer in its slot.
     Word(u32, 4);
-    /// A signed 32-bit integer, padded to the eight bytes that it occupies in corosync's messages.
     SignedWord(i32, 4);
-    /// A byte, padded to the eight bytes that it occupies in corosync's messages.
     Octet(u8, 7);
 }
 
-/// Defines field types for data of variable length. The field itself holds only the length, and the
-/// data is at the end of the message.
+/// Defines field types that hold the length of the message's tail. Reading such a field yields the
+/// tail.
 macro_rules! data {
     ($($(#[$doc:meta])* $Data:ident($Length:ty);)*) => {$(
         $(#[$doc])*
@@ -138,7 +130,6 @@ macro_rules! data {
             }
 
             fn read(message: &[u8], at: usize) -> Result<&[u8], Fault> {
-                // The data consists of the message's last `tail` bytes.
                 let start = message.len().checked_sub(Self::tail(message, at) as usize);
                 Ok(&message[start.ok_or(Fault::Short)?..])
             }
@@ -152,66 +143,44 @@ macro_rules! data {
 }
 
 data! {
-    /// A field that holds the 32-bit length of the data that follows the message's C struct, such
-    /// as a multicast's payload. Reading the field yields that data.
     Data(Word);
-    /// A field that holds the 64-bit length of the data that follows the message's C struct, such
-    /// as a cmap key's value. Reading the field yields that data.
     Data64(u64);
 }
 
 /// The reason why a simulated daemon cannot decode a client's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// The request is shorter than its header.
     #[error("a request is shorter than its header")]
     Short,
-    /// The size that the request's header states differs from the number of bytes received.
     #[error("a request of {actual} bytes claims to have {claimed}")]
-    Size {
-        /// The size that the header states, in bytes.
-        claimed: i32,
-        /// The number of bytes received.
-        actual: usize,
-    },
-    /// The service has no request with the id that the header contains.
+    Size { claimed: i32, actual: usize },
     #[error("no request has the number {0}")]
     UnknownId(i32),
     /// The request is longer or shorter than its id and its length fields require.
     #[error("a request of kind {id} can't have {actual} bytes")]
-    Length {
-        /// The id in the request's header.
-        id: i32,
-        /// The number of bytes received.
-        actual: usize,
-    },
-    /// A name fills its whole field, and so lacks the terminating NUL.
+    Length { id: i32, actual: usize },
     #[error("a name is not terminated")]
     Unterminated,
     /// The length that the request states for a name exceeds the size of the name's field.
     #[error("a name is longer than its field")]
     NameTooLong,
-    /// A field's value is out of range. The string describes the problem.
     #[error("{0}")]
     Value(&'static str),
 }
 
-/// The error of decoding a malformed request. [`Self::reply`] returns the daemon's answer to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{fault}")]
 pub struct BadRequest {
-    /// What is wrong with the request.
     pub fault: Fault,
-    /// True if the malformed request is of a kind that never gets a reply, such as cpg's multicast.
-    /// The daemon must then not send an error reply either.
+    /// True if the request is of a kind that never gets a reply, such as cpg's multicast.
     pub(crate) silent: bool,
 }
 
 impl BadRequest {
-    /// Returns the reply to the malformed request: a header with id 0 and an error code.
+    /// Returns the bare header that answers the malformed request.
     ///
-    /// Returns `None` for a request that never gets a reply, such as cpg's multicast. The client
-    /// would mistake a reply for the answer to its next request.
+    /// Returns `None` for a request that never gets a reply. The client would mistake a reply for
+    /// the answer to its next request.
     pub fn reply(&self) -> Option<[u8; 24]> {
         let error = match self.fault {
             Fault::NameTooLong => CsError::CS_ERR_NAME_TOO_LONG,
@@ -221,8 +190,8 @@ impl BadRequest {
     }
 }
 
-/// Encodes a reply that consists only of a header. With id 0 and an error code other than `CS_OK`,
-/// it is a valid reply to every request.
+/// Encodes a bare header. With id 0 and an error code other than `CS_OK`, it is a valid reply to
+/// every request.
 pub fn status(id: i32, error: CsError) -> [u8; 24] {
     zerocopy::transmute!(ResponseHeader::new(id, 24, error as i32))
 }
@@ -253,7 +222,6 @@ macro_rules! requests {
         $($(#[$other_doc:meta])* $other_ids:pat => $Other:ident;)?
         $(without reply: $SILENT:ident;)?
     ) => {
-        /// The values of `header.id` that identify this service's requests.
         pub mod request_id {
             $(pub const $ID: i32 = $id;)*
         }
@@ -268,8 +236,8 @@ macro_rules! requests {
             }
 
             impl $Name {
-                /// Builds the fixed part of the request. If the request carries data of variable
-                /// length, the caller must append the data and correct the size in the header.
+                /// Builds the fixed part of the request. If the request has a tail, the caller must
+                /// append it and correct the size in the header.
                 #[allow(clippy::new_without_default, reason = "some requests have no fields")]
                 #[allow(clippy::extra_unused_lifetimes, reason = "some have only integers")]
                 pub fn new<'a>($($($field: $value),*)?) -> Self {
@@ -291,15 +259,9 @@ macro_rules! requests {
         }
 
         impl $(<$lt>)? Request $(<$lt>)? {
-            /// Decodes the bytes that a daemon has received from a client.
-            ///
-            /// # Errors
-            ///
-            /// Fails if the request's id is unknown, or its length or a field is invalid.
             pub fn decode(bytes: &$($lt)? [u8]) -> Result<Self, $crate::BadRequest> {
                 Self::parse(bytes).map_err(|fault| $crate::BadRequest {
                     fault,
-                    // With `without reply`, compare the id at offset 0 with that request's id.
                     silent: false $(|| $crate::wire::read(bytes, 0) == Ok(request_id::$SILENT))?,
                 })
             }
@@ -308,10 +270,8 @@ macro_rules! requests {
                 use $crate::wire::{Field, check_length};
                 Ok(match $crate::wire::request_id(bytes)? {
                     $(request_id::$ID => {
-                        // Check the total length first: variable data is located from the end of
-                        // the message.
-                        // The array has each field's variable length. Its leading 0 serves a
-                        // request without fields.
+                        // Check the total length first, because the tail is located from the end of
+                        // the message. The array's leading 0 serves a request without fields.
                         let tail = [0 $($(, <$layout>::tail(bytes, std::mem::offset_of!($Name, $field)))*)?];
                         check_length(bytes, $size, tail.iter().sum())?;
                         Self::$Name $({
@@ -339,8 +299,6 @@ pub(crate) fn request_id(bytes: &[u8]) -> Result<i32, Fault> {
     Ok(header.id)
 }
 
-/// Checks that a request is exactly as long as its fixed part of `fixed` bytes, plus `tail` bytes
-/// of variable data.
 pub(crate) fn check_length(bytes: &[u8], fixed: u64, tail: u64) -> Result<(), Fault> {
     if fixed.checked_add(tail) != Some(bytes.len() as u64) {
         return Err(Fault::Length {
@@ -351,16 +309,15 @@ pub(crate) fn check_length(bytes: &[u8], fixed: u64, tail: u64) -> Result<(), Fa
     Ok(())
 }
 
-/// Joins the fixed part of a request (its C struct) and its variable data, and stores the total
-/// size in the header.
+/// Joins the fixed part of a request and its tail, and stores the total size in the header.
 pub(crate) fn with_data(fixed: impl IntoBytes + Immutable, data: &[u8]) -> Vec<u8> {
     let mut request = [fixed.as_bytes(), data].concat();
     set_size(&mut request, 0);
     request
 }
 
-/// Writes the fixed part of a request (its C struct) to the start of the buffer `request`. The size
-/// in the header counts the whole buffer, plus `more` bytes that the caller will send after it.
+/// Writes the fixed part of a request to the start of the buffer `request`. The size in the header
+/// counts the whole buffer, plus `more` bytes that the caller will send after it.
 pub(crate) fn write_fixed(request: &mut [u8], more: usize, fixed: impl IntoBytes + Immutable) {
     request[..size_of_val(&fixed)].copy_from_slice(fixed.as_bytes());
     set_size(request, more);

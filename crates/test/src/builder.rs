@@ -26,12 +26,10 @@ use crate::timeline::Timeline;
 #[must_use]
 pub struct Builder {
     source: Source,
-    /// The seed of the simulation's random decisions, if the test has set one in place of the
-    /// scenario's own.
+    /// `None` keeps the scenario's own seed.
     seed: Option<u64>,
 }
 
-/// Where the nodes and settings of a cluster come from.
 #[derive(Clone, Debug)]
 enum Source {
     Nodes(u32),
@@ -75,7 +73,7 @@ impl Builder {
         self
     }
 
-    /// Starts the described cluster in a new thread, and records its events in `timeline`.
+    /// Starts the cluster in a new thread.
     pub(crate) fn serve(&self, timeline: Timeline) -> Result<TestCluster> {
         static NUMBER: AtomicU32 = AtomicU32::new(0);
         let mut scenario = self.to_scenario()?;
@@ -106,7 +104,6 @@ impl Builder {
         Ok(server)
     }
 
-    /// Loads the scenario file, or generates a scenario for a number of nodes or a corosync.conf.
     fn to_scenario(&self) -> Result<Scenario> {
         let parse = |text: &str, read: &dyn Fn(&str) -> Result<Vec<u8>, String>| {
             let allow = Allowed::served_without_scenario();

@@ -12,8 +12,7 @@ use crate::error::{Error, Result};
 use crate::node::Node;
 use crate::timeline::Timeline;
 
-/// The real time, in milliseconds, that programs get to connect or to become idle before a wait
-/// fails.
+/// The real time that programs get to connect or to become idle before a wait fails.
 const REAL_TIMEOUT_MS: u64 = 60_000;
 
 /// The virtual time that [`Cluster::wait_until`] lets pass between two evaluations of its

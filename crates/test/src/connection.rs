@@ -12,9 +12,6 @@ use quorate_control::{Client, Reply, Request, Status, TestCluster};
 use crate::error::{Error, Result};
 use crate::spawned::Spawned;
 
-/// A test's access to its running simulated cluster. It owns the cluster's thread, a client of the
-/// control socket, and the list of the programs that the test has started. The test's `Cluster`,
-/// `Node` and `Program` values all share it.
 #[derive(Debug)]
 pub(crate) struct Connection {
     client: Mutex<Client>,
@@ -22,7 +19,9 @@ pub(crate) struct Connection {
     /// virtual time also advances with real time.
     follower: Mutex<Option<Client>>,
     spawned: Mutex<Vec<Spawned>>,
-    /// The ids of the dead programs that the test has tried to end, and has then waited for.
+    /// The process ids of the programs that were already dead when the test tried to end them, and
+    /// that it has then waited for. The test has not expected their deaths, so the cluster must
+    /// judge them.
     pub(crate) unseen: Mutex<Vec<u32>>,
     server: TestCluster,
 }
@@ -38,21 +37,19 @@ impl Connection {
         })
     }
 
-    /// Sends a request to the cluster, and blocks until the reply arrives.
     pub(crate) fn ask(&self, request: &Request) -> Result<Reply> {
         Ok(lock(&self.client).ask(request)?)
     }
 
-    /// Sends the cluster a request that advances virtual time, and returns whether the request has
-    /// reached its goal. For `Step`, true means that there was a scheduled event to run. For
-    /// `AdvanceUntil`, it means that the awaited process has exited.
+    /// Returns whether a request that advances virtual time has reached its goal. For `Step`, true
+    /// means that there was a scheduled event to run. For `AdvanceUntil`, it means that the awaited
+    /// process has exited.
     pub(crate) fn ask_happened(&self, request: &Request) -> Result<bool> {
         let reply = self.ask(request)?;
         Ok(matches!(reply, Reply::Done { happened: true, .. }))
     }
 
-    /// Advances virtual time by `time`. If `exit` is the id of a program's process, stops as soon
-    /// as that process exits, and then returns true.
+    /// Returns true if the process `exit` has exited, which ends the advance early.
     pub(crate) fn advance(&self, time: Duration, exit: Option<u32>) -> Result<bool> {
         let us = time.as_micros().try_into().unwrap_or(u64::MAX);
         self.ask_happened(&Request::AdvanceUntil { us, exit })
@@ -62,14 +59,11 @@ impl Connection {
         Ok(lock(&self.client).status(0)?)
     }
 
-    /// Returns the directory with a node's sockets. Fails if the cluster has no such node.
     pub(crate) fn run_dir(&self, node: u32) -> Result<PathBuf> {
         let run_dir = lock(&self.client).run_dir(node);
         run_dir.ok_or(Error::UnknownNode(node))
     }
 
-    /// Locks the list of the programs that the test has started, and whose exit status it has not
-    /// yet collected.
     pub(crate) fn spawned(&self) -> MutexGuard<'_, Vec<Spawned>> {
         lock(&self.spawned)
     }
@@ -90,9 +84,8 @@ impl Connection {
         failures
     }
 
-    /// Makes the cluster's virtual time advance with real time from now on, in addition to the
-    /// test's explicit advances. A test that blocks in a call to a node could otherwise wait for
-    /// ever.
+    /// Makes virtual time advance with real time from now on, in addition to the test's explicit
+    /// advances. A test that blocks in a call to a node could otherwise wait for ever.
     pub(crate) fn follow_real_time(&self) -> Result {
         let mut follower = lock(&self.follower);
         if follower.is_none() {

@@ -10,8 +10,7 @@ use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 use crate::connection::{Connection, lock};
 use crate::error::Result;
 
-/// How much virtual time [`Program::wait`] asks the cluster to advance at once. It repeats the
-/// request until the program exits.
+/// How much virtual time [`Program::wait`] asks the cluster to advance at once.
 const TIME_PER_REQUEST: Duration = Duration::from_secs(10);
 
 /// A program that runs on a simulated node, like a [`Child`]. Virtual time passes while you wait
@@ -29,7 +28,7 @@ pub struct Program<'a> {
     connection: &'a Connection,
     child: Child,
     /// Whether the program was dead when the test first tried to end it, so that the test has not
-    /// expected its death.
+    /// expected its death. `None` until the test sends SIGTERM or SIGKILL.
     was_ended_too_late: Option<bool>,
     /// The pipe to the program's standard input, if the command has requested one.
     pub stdin: Option<ChildStdin>,
@@ -66,7 +65,7 @@ impl<'a> Program<'a> {
 
     /// Sends a signal to the program. Does nothing if the program has exited.
     pub fn signal(&mut self, signal: Signal) -> Result {
-        // Ask before the signal, which may kill the program at once.
+        // Test for death before the signal, which may kill the program at once.
         let process = Pid::from_child(&self.child);
         let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
         let is_dead = matches!(waitid(WaitId::Pid(process), peek), Ok(Some(_)));

@@ -20,14 +20,13 @@ use crate::state::State;
 use crate::types::{Address, View, node_bit};
 use crate::wire::{Message, Verdict};
 
-/// The exchange of claims and verdicts that selects the side that continues in the current ring.
+/// This member's part in the exchange of claims and verdicts in the current ring.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Arbitration {
     stage: Stage,
     claims: BTreeMap<Address, Claim>,
 }
 
-/// This member's progress in an arbitration.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 enum Stage {
     #[default]
@@ -42,7 +41,6 @@ enum Stage {
     Closed,
 }
 
-/// A member's next action in an arbitration.
 enum Action {
     SendClaim(Claim),
     Continue(Verdict),
@@ -50,7 +48,9 @@ enum Action {
 }
 
 impl Machine {
-    /// The ring for which the machine needs an [`Input::Survey`](super::Input::Survey).
+    /// Returns the current ring if it has quorum and the machine still lacks its survey. The caller
+    /// must then read the votes and join counts from corosync, and feed them as
+    /// [`Input::Survey`](super::Input::Survey).
     #[must_use]
     pub fn due_survey(&self) -> Option<u64> {
         let ring = self.view_change.known_ring()?;
@@ -123,7 +123,6 @@ impl Machine {
         self.decide(Decision::Verdict(from, verdict));
     }
 
-    /// Sends a claim, sends a verdict or leaves the group, if any of these actions is due.
     pub(super) fn arbitrate(&mut self, out: &mut Vec<Effect>) {
         match self.next_action() {
             None => {}

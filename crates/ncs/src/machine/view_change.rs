@@ -11,14 +11,12 @@ use crate::types::{Address, node_bit};
 use crate::v0_1_0::{Branch, is_marked, runs_v0_1_0};
 use crate::wire::{Incarnation, JoinAnnounce};
 
-/// What a process says of itself after a view change: that it is joining, or that it is a member.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Announcement {
     Joining(JoinAnnounce),
     Member { epoch: u32, head: Address },
 }
 
-/// The outcome once every process has announced itself.
 #[derive(Debug)]
 pub(crate) enum Outcome {
     /// There is no member: the processes bootstrap a new group.
@@ -88,8 +86,7 @@ impl ViewChange {
         self.announced.remove(&from);
     }
 
-    /// Records an announcement in the ring `ring`. Returns the outcome once every process has
-    /// announced itself.
+    /// Returns the outcome once every process has announced itself in the ring `ring`.
     pub(crate) fn announced(
         &mut self,
         from: Address,
@@ -168,7 +165,6 @@ mod tests {
         view_change
     }
 
-    /// A joining process of node `node` announces itself.
     fn join(view_change: &mut ViewChange, node: u32, ring: u64, instance: u64) -> Option<Outcome> {
         let addresses = vec![(9, [10, 0, 0, instance as u8].into())];
         let announcement = JoinAnnounce {

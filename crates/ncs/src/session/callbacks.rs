@@ -1,13 +1,10 @@
 //! Selects the next epoch callback, and the thread that runs it.
 //!
-//! An *epoch callback* is a call of the function that the program has passed to `NCS_Register`. It
-//! reports a *view*: the cluster's nodes and master, and the *epoch*, which counts membership
-//! changes. A *handle* identifies one such registration. A callback is *due* from when it is queued
-//! until a thread takes it.
+//! A callback is *due* from when it is queued until a thread takes it.
 //!
-//! By default the library's *callback thread* runs the callbacks, one at a time. A program can
-//! *dispatch* them instead: it polls a descriptor, and calls `ncs_dispatch` in a thread of its own.
-//! Either way, one handle's callbacks are taken in the order in which they were queued.
+//! By default the callback thread runs the callbacks. A program can *dispatch* them instead: it
+//! polls a descriptor, and calls `ncs_dispatch` in a thread of its own. Either way, one handle's
+//! callbacks are taken in the order in which they were queued.
 //!
 //! This module only hands callbacks out. Its caller runs them without the library's mutex, so that
 //! a callback may call the library.
@@ -21,34 +18,27 @@ use quorate_proto::ncs_report::ReportKind;
 use std::os::fd::{AsFd, AsRawFd, RawFd};
 use std::sync::Arc;
 
-/// Which thread calls the function that a program has registered for membership changes.
+/// Which thread runs a handle's callbacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dispatch {
-    /// A thread of libncssdk calls the program's callback function when nodes join or leave. This
-    /// is the default.
+    /// The callback thread runs them. This is the default.
     Library,
-    /// The program runs its callback function itself, in whichever thread calls `ncs_dispatch`.
+    /// Any thread of the program that calls `ncs_dispatch` runs them.
     Program,
 }
 
-/// A function that the program has registered for membership changes, and the arguments with which
-/// the receiver of this value must now call it.
+/// A callback that the receiver of this value must now run.
 #[derive(Clone, Copy, Debug)]
 pub struct Callback<C> {
-    /// The handle of the registration that this callback is for, as `NCS_Register` has returned it
-    /// to the program.
     pub handle: u32,
-    /// The cluster membership to report: the nodes, the master, and the epoch that numbers it.
     pub view: View,
-    /// The function that the program has passed to `NCS_Register`.
     pub function: C,
 }
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// Stops the library's thread from calling a handle's callback function, so that the program
-    /// can do that in its own event loop, with [`Self::next_callback`]. Handle 0 stands for all
-    /// handles that are registered later. Returns a descriptor that is readable while a callback is
-    /// queued for the program.
+    /// Lets the program dispatch a handle's callbacks, with [`Self::next_callback`]. Handle 0
+    /// stands for all handles that are registered later. Returns a descriptor that is readable
+    /// while a callback is due for the program.
     ///
     /// # Errors
     ///
@@ -71,14 +61,14 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             None => core.default_dispatch = Dispatch::Program,
         }
         core.update_ready_fd();
-        // Wait for a callback that the library's thread has begun, or the program could run the
-        // handle's next one at the same time.
+        // Wait for a callback that the callback thread has begun, or the program could run the
+        // handle's next callback at the same time.
         Ok(self.after_callback(&core, handle, fd))
     }
 
-    /// Removes the oldest queued membership notification for `handle`, or for any handle if that is
-    /// 0, and returns it with the program's function that must be called. `dispatch` says whether
-    /// the library's thread or the program asks. Returns [`Step::Wait`] while there is none.
+    /// Takes the oldest due callback of `handle`, or of any handle if that is 0. `dispatch` says
+    /// whether the callback thread or the program asks. Returns [`Step::Wait`] while no callback is
+    /// due.
     ///
     /// # Errors
     ///
@@ -91,8 +81,6 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         dispatch: Dispatch,
     ) -> Result<Step<Callback<C>, Wait>, Code> {
         let mut core = self.lock_core();
-        // The program may ask only for callbacks that it has taken over. The library's thread is
-        // told to exit once no handle is left; a deregistration may be waiting for that.
         if dispatch == Dispatch::Program {
             let is_dispatched = match handle {
                 0 => core.ready_fd.is_some(),
@@ -120,8 +108,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             return Ok(Step::Wait(wait(&self.changed)));
         };
         core.update_ready_fd();
-        // Record the running callback, for which a deregistration must wait. A simulated cluster
-        // also learns that the library's thread is at work.
+        // A deregistration must wait for the running callback.
         if dispatch == Dispatch::Library {
             core.running = Some((process::this_thread(), next.handle));
             core.reporter.send(|| ReportKind::Busy);
@@ -137,15 +124,14 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }))
     }
 
-    /// Wakes all threads that wait for a callback to be queued, so that they call
-    /// [`Self::next_callback`] again.
+    /// Makes all threads that wait for a callback call [`Self::next_callback`] again.
     pub fn wake_waiters(&self) {
         self.changed.notify();
     }
 
-    /// Replaces the library's callback thread by the thread that `restart` starts, if the program
-    /// has ended it, for example by `pthread_exit` in a callback. The exiting thread calls this
-    /// method. Nothing happens if it exits because no handle is left.
+    /// Replaces the callback thread by the thread that `restart` starts, if the program has ended
+    /// it, for example by `pthread_exit` in a callback. The exiting thread calls this method.
+    /// Nothing happens if it exits because no handle is left.
     pub fn callback_thread_ended(&self, restart: impl FnOnce() -> Option<Thread>) {
         let mut core = self.lock_core();
         // After a regular exit, `next_callback` has already removed this thread from `threads`.
@@ -163,8 +149,6 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// Records that the program's callback function has returned to the library's thread, and wakes
-    /// the calls, such as `NCS_Deregister`, that wait for this.
     pub fn callback_ended(&self) {
         let mut core = self.lock_core();
         core.running = None;
@@ -173,10 +157,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// Holds back the `result` of a call, such as `NCS_Deregister`, until the callback function of
-    /// `handle` has returned. Returns a `Wait` while the library's thread runs that function, and
-    /// otherwise `result`. A call from within that function gets `result` at once, because it would
-    /// wait for itself.
+    /// Holds back the `result` of a call while the callback thread runs a callback of `handle`. A
+    /// call from within that callback gets `result` at once, because it would wait for itself.
     pub(super) fn after_callback<T>(
         &'static self,
         core: &Core<C>,

@@ -1,15 +1,11 @@
-//! The calls that a program makes with a *handle*, the number that `NCS_Register` has returned:
-//! locking, unlocking, queries and deregistration.
+//! The calls that a program makes with a handle: locking, unlocking, queries and deregistration.
 //!
-//! A lock call multicasts a *request* to the *group*, which consists of all processes that use
-//! libncssdk. corosync delivers requests to all of them in one order, so each process's *machine*
-//! (the protocol's state machine) decides alike who holds a lock. A request for a held lock is
-//! *queued* behind the holder.
+//! A lock call multicasts a *request* to the group. corosync delivers requests to all processes in
+//! one order, so each process's machine decides alike who holds a lock. A request for a held lock
+//! is *queued* behind the holder.
 //!
-//! No lock call blocks in here. It runs in *steps*: each step returns the result, or a `Wait` that
-//! the caller performs before the next step. A thread may never return from that wait, for example
-//! because it is cancelled. Its call is then *abandoned*, and must be *withdrawn*, or the handle
-//! would get a lock that the program does not know of and never releases.
+//! An abandoned call must be *withdrawn*, or the handle would get a lock that the program does not
+//! know of and never releases.
 
 use super::core::{Call, CallingThread, Core};
 use super::threads::{self, WAIT_FOR_THREADS};
@@ -24,24 +20,20 @@ use std::time::{Duration, Instant};
 /// caller's timeout is shorter. Without it, a timeout of 0 could not even take a free lock.
 const TIME_TO_ANSWER: Duration = Duration::from_millis(100);
 
-/// How far a call of `NCS_Deregister` has got. [`Sdk::deregister`] returns whenever it has to wait,
-/// and its caller passes this value in again so that it continues at the same place.
+/// How far a call of `NCS_Deregister` has got. The caller passes the same value to each step of
+/// [`Sdk::deregister`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deregistration {
-    /// The deregistration has not begun, so the handle is still registered.
     New,
-    /// The handle has been removed. If the library's thread is still running the handle's callback
-    /// function, `NCS_Deregister` waits for that function to return.
+    /// The handle has been removed, but one of its callbacks may still be running.
     AwaitsCallback,
-    /// `NCS_Deregister` waits for the library's own threads to exit, as they do once no handle is
-    /// left. The value is the deadline of this wait.
+    /// The call waits until this deadline for the library's threads to exit, as they do once no
+    /// handle is left.
     AwaitsThreads(Option<Instant>),
 }
 
-/// Why a lock or unlock call failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Refused {
-    /// The error code that the C function returns.
     pub code: Code,
     /// With [`Code::TryLockHeld`], a node mask with only the bit of the node that holds the lock.
     /// Otherwise 0.
@@ -69,8 +61,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         progress: &mut Deregistration,
     ) -> Result<Step<(), Wait>, Code> {
         let mut core = self.lock_core();
-        // Only the first step removes the handle. The counter makes the library's threads stay
-        // joinable when they exit, instead of detaching themselves.
+        // The counter makes the library's threads stay joinable when they exit, instead of
+        // detaching themselves.
         if *progress == Deregistration::New {
             core.registered(handle)?;
             // A simulated cluster may inject an error, which leaves the handle registered.
@@ -102,8 +94,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Deletes a registration and its queued callbacks, and tells the other processes to release
-    /// its locks and drop its waiting lock requests.
+    /// Deletes a handle and its due callbacks, and tells the group to release its locks and drop
+    /// its waiting requests.
     pub(super) fn remove(&self, core: &mut Core<C>, handle: u32) {
         let membership = core.handles.remove(&handle).and_then(|it| it.membership);
         core.due.retain(|due| due.handle != handle);
@@ -114,7 +106,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             self.feed(core, Input::Deregister { handle });
         }
         if let Some(membership) = &core.membership {
-            // Wake the reader, which leaves the group if this was the last handle.
+            // The reader leaves the group if this was the last handle.
             membership.connections.wakeup.wake();
         }
         self.changed.notify();
@@ -131,8 +123,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         checked.err().unwrap_or(Code::NotSupported)
     }
 
-    /// Returns a node mask with only the bit of the local node, on which the handle was registered.
-    /// This also works after that node has left the cluster.
+    /// Returns the bit of the node on which the handle was registered, even after that node has
+    /// left the cluster.
     ///
     /// # Errors
     ///
@@ -141,9 +133,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         Ok(node_bit(self.lock_core().registered(handle)?.node))
     }
 
-    /// Implements `NCS_Query_Epoch`: returns the cluster's present nodes, its master, and the
-    /// epoch, which counts membership changes. The program's callback may not have been told of
-    /// them yet.
+    /// Implements `NCS_Query_Epoch`. The program's callback may not have been told of this view
+    /// yet.
     ///
     /// # Errors
     ///
@@ -152,7 +143,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         let mut core = self.lock_core();
         if core.reporter.is_simulated() {
             // The program may be polling, so let the simulator charge virtual time for the call.
-            // The reader thread needs the mutex while that time passes.
+            // The reader needs the mutex while that time passes.
             drop(core);
             Hint::SdkQuery.give();
             core = self.lock_core();
@@ -161,10 +152,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         core.membership_of(handle)?.machine.view(handle)
     }
 
-    /// Takes or releases the cluster-wide lock named `key`, without blocking: while the result is
-    /// outstanding, returns a `Wait`, after which the caller calls this method again. Pass `None`
-    /// as `request` the first time, and keep the updated value for the later times. `limit` is the
-    /// timeout of `ncs_timed_lock`.
+    /// Runs one step of a lock or unlock call. Pass `None` as `request` in the first step, and keep
+    /// the updated value for the later steps. `limit` is the timeout of `ncs_timed_lock`.
     ///
     /// # Errors
     ///
@@ -196,10 +185,6 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         result
     }
 
-    /// Does as much of a lock or unlock call as is possible without blocking. If `request` is
-    /// `None`, first sends the request and stores its number there. Returns the call's result, or a
-    /// `Wait` after which the caller must call again. Cancels the request when its deadline has
-    /// passed.
     fn call_step(
         &'static self,
         core: &mut Core<C>,
@@ -214,7 +199,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             None => *request.insert(self.start(core, call, handle, key, limit)?),
         };
         // The call is gone if it was taken for abandoned: by a later call of this thread, as from a
-        // signal handler, or by the reader thread.
+        // signal handler, or by the reader.
         let Some(pending) = core.calls.get(&request) else {
             return Err(Code::Failure.into());
         };
@@ -236,8 +221,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Records a new lock or unlock call on the lock `name`, multicasts its request, and returns
-    /// the request's number.
+    /// Records a new call, multicasts its request, and returns the request's number.
     fn start(
         &self,
         core: &mut Core<C>,
@@ -246,8 +230,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         name: &[u8],
         limit: Option<Duration>,
     ) -> Result<u64, Refused> {
-        // Report the call to a simulated cluster, whose scenario may make it fail. An injected
-        // `NCS_TRYLOCK_HELD` must name a holder, as a real one does.
+        // A scenario may make the call fail. An injected `NCS_TRYLOCK_HELD` must name a holder, as
+        // a real one does.
         let function = match call {
             LockCall::Lock if limit.is_some() => "ncs_timed_lock",
             LockCall::Lock => "NCS_Lock",
@@ -261,7 +245,6 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             }
             other => other?,
         }
-        // Validate the handle, and then the key.
         let deadline = after(core.membership_of(handle)?.connections.limit);
         let key = Key::new(name).ok_or(Code::BadParameter)?;
         // A thread waits in one call at a time, so it has abandoned any earlier call of its own.
@@ -302,9 +285,6 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         Ok(request)
     }
 
-    /// Cancels each pending lock or unlock call that `is_abandoned` selects, and releases any lock
-    /// that it has won. This cleans up after threads that have left a call by `longjmp`,
-    /// cancellation or exit.
     pub(super) fn withdraw_if(&self, core: &mut Core<C>, is_abandoned: impl Fn(&Call) -> bool) {
         let left = core.calls.iter().filter(|(_, call)| is_abandoned(call));
         for request in left.map(|(request, _)| *request).collect::<Vec<_>>() {
@@ -312,9 +292,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Cancels the lock or unlock call with the number `request`, because it has timed out or its
-    /// thread has abandoned it. If the call has won its lock, releases that lock. An unlock still
-    /// takes effect.
+    /// Cancels a call that has timed out or is abandoned. If the call has won its lock, releases
+    /// that lock. An unlock still takes effect.
     fn withdraw(&self, core: &mut Core<C>, request: u64) {
         let Some(call) = core.calls.remove(&request) else {
             return;
@@ -339,8 +318,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
 }
 
 impl Call {
-    /// Returns when this pending lock or unlock call times out, and the error code that it then
-    /// returns. The time is `None` if the call may wait for ever.
+    /// Returns when the call times out (`None` for never), and the code that it then returns.
     fn timeout(&self) -> (Option<Instant>, Code) {
         // The program's own timeout covers the whole call. Without one, only the delivery of the
         // request has a deadline, because a holder may keep its lock for as long as it likes.
@@ -353,14 +331,13 @@ impl Call {
     }
 }
 
-/// Invents the holder of a lock when a test scenario makes a call fail with `NCS_TRYLOCK_HELD`.
-/// Returns the bit of the lowest other node in the cluster, or of this node if it is alone.
+/// Invents the holder for an injected `NCS_TRYLOCK_HELD`. Returns the bit of the lowest other node
+/// in the cluster, or of this node if it is alone.
 fn holder_for_fault<C>(core: &Core<C>, handle: u32) -> Result<u32, Code> {
     let membership = core.membership_of(handle)?;
     let own = node_bit(membership.node);
     Ok(match membership.machine.view(handle)?.members & !own {
         0 => own,
-        // Keep only the lowest bit that is set.
         others => 1 << others.trailing_zeros(),
     })
 }

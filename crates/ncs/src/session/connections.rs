@@ -1,16 +1,11 @@
-//! Opens and closes the connections to corosync for one *membership*: one stay of this process in
-//! the *group*, the CPG group of all processes that use libncssdk.
+//! Opens and closes the connections to corosync for one membership.
 //!
 //! Four services of corosync are used:
 //!
-//! * cpg delivers the group's messages, its changes, and each new *ring* (corosync's numbered set
-//!   of nodes that reach each other);
-//! * quorum says whether a ring is *quorate*, that is, has enough votes to act;
+//! * cpg delivers the group's messages, its changes, and each new ring;
+//! * quorum says whether a ring is quorate;
 //! * votequorum has the nodes' votes, and announces nodes that shut down cleanly;
 //! * cmap has the configuration and statistics.
-//!
-//! The *reader* thread receives their events, and passes them as *inputs* to the *machine*, the
-//! state machine of the lock protocol.
 
 use super::after;
 use super::configuration::{configured_nodes, expected_votes};
@@ -29,48 +24,39 @@ use quorate_proto::cpg::MEMBERS_MAX;
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
-/// `NODESTATE_LEAVING`, the state that votequorum reports for a node that has announced its clean
-/// shutdown.
+/// Votequorum's `NODESTATE_LEAVING`: the node has announced its clean shutdown.
 const LEAVING: u32 = 3;
 
-/// This process's connections to the services of the local corosync.
 pub(super) struct Connections {
     pub(super) cpg: Cpg,
     pub(super) quorum: Quorum,
     pub(super) votes: VoteQuorum,
     pub(super) cmap: Cmap,
-    /// An eventfd that wakes the library's thread that sleeps in `poll` for corosync's events on
-    /// these connections. Other threads write to it when they have work for that thread.
+    /// Other threads wake the reader with this eventfd when they have work for it.
     pub(super) wakeup: Wakeup,
-    /// Where the connections lead: to the machine's corosync, or to a simulated node.
     pub(super) endpoint: Endpoint,
     /// How long to wait for a reply of corosync, or for the delivery of a lock request. `None`
     /// means for ever.
     pub(super) limit: Option<Duration>,
 }
 
-/// The facts that this process reads from corosync when it connects, such as the cluster's nodes
-/// and their votes. They are the first input of the lock protocol's state machine.
+/// What this process has read from corosync while connecting. This is the machine's first input.
 pub(super) struct Start {
     pub(super) config: Config,
-    /// The sequence number of corosync's membership (its ring) at the time when this process
-    /// connected. That membership had quorum.
+    /// The sequence number of the ring at that time, which was quorate.
     pub(super) ring: u64,
-    /// The ids of the nodes that were in corosync's membership when this process connected.
     pub(super) nodes: Vec<u32>,
     pub(super) votes: Votes,
 }
 
 impl Connections {
-    /// Connects to corosync's services, and joins the CPG group of all processes that use
-    /// libncssdk. Returns the connections and the cluster's initial state, or the error for
+    /// Connects to corosync's services, and joins the group. Fails with the error for
     /// `NCS_Register`, such as `NotMember` if this node has no quorum.
     pub(super) fn join(options: &Options) -> Result<(Self, Start), Code> {
         let refused = |error: Error| refusal(&error);
         // A forked child must not keep the connections open, or corosync would not notice this
         // process's death, and its locks would stay held.
         process::keep_connections_from_children().map_err(|error| refusal(&error.into()))?;
-        // Subscribe to quorum changes, and refuse to join unless the first report says "quorate".
         let quorum = connect_with_retry(options, Quorum::connect).map_err(refused)?;
         quorum.track(TrackFlags::CHANGES).map_err(refused)?;
         let (ring, quorate, nodes) = current_quorum(&quorum, options.timeout).map_err(refused)?;
@@ -88,9 +74,9 @@ impl Connections {
         // Learn which nodes are shutting down cleanly, so that they are not reported as failed.
         let votes = connect_with_retry(options, VoteQuorum::connect).map_err(refused)?;
         votes.track(TrackFlags::CHANGES).map_err(refused)?;
-        // A random number tells this stay in the group from earlier ones with the same address. A
-        // mark in it tells the other processes that this corosync (3.1 or later) lists the nodes
-        // that join and leave; see `v0_1_0.rs`.
+        // A random number tells this membership from earlier ones with the same address. The mark
+        // requires a corosync (3.1 or later) that lists the nodes that join and leave; see
+        // `v0_1_0.rs`.
         let instance = match quorum.has_node_lists().map_err(refused)? {
             true => marked_instance(u32::from_ne_bytes(process::random())),
             false => u64::from_ne_bytes(process::random()),
@@ -123,8 +109,6 @@ impl Connections {
         Ok((connections, start))
     }
 
-    /// Blocks until corosync has sent an event, another thread has signalled the eventfd `wakeup`,
-    /// or `limit` has passed. Resets the eventfd.
     pub(super) fn wait(&self, limit: Option<Duration>) -> Result<(), Error> {
         // Each connection has one descriptor for events, and one for the daemon's exit.
         let ([a, b], [c, d], [e, f]) = (
@@ -140,8 +124,8 @@ impl Connections {
         Ok(())
     }
 
-    /// Leaves libncssdk's CPG group, and closes all connections to corosync. The other processes
-    /// still receive every message that was sent before.
+    /// Leaves the group, and closes all connections. The other processes still receive every
+    /// message that was sent before.
     pub(super) fn close(&self) {
         // Closing leaves the group as well, but may overtake sent messages.
         if let Err(Error::Ipc(IpcError::Disconnected)) = self.cpg.leave(GROUP) {
@@ -159,9 +143,8 @@ impl Connections {
     }
 }
 
-/// Converts an event of corosync's quorum service to an input for the lock protocol's state
-/// machine. The old and the new version of that service's API (models 0 and 1) report quorum by
-/// different events, which give the same input.
+/// Models 0 and 1 of the quorum service report quorum by different events, which give the same
+/// input.
 pub(super) fn quorum_input(event: QuorumEvent<'_>) -> Input<'_> {
     match event {
         QuorumEvent::Notification {
@@ -192,8 +175,6 @@ pub(super) fn quorum_input(event: QuorumEvent<'_>) -> Input<'_> {
     }
 }
 
-/// Returns the ids of the nodes that, according to an event of votequorum, have announced their
-/// clean shutdown.
 pub(super) fn leaving_nodes(event: Event<'_>) -> Vec<u32> {
     let Event::Quorum { nodes, .. } = event else {
         return Vec::new();
@@ -228,8 +209,8 @@ fn current_quorum(
     }
 }
 
-/// Converts an error in connecting to corosync to the code that `NCS_Register` returns. A corosync
-/// that is not running or not ready gives `NotMember`, which tells the program to try again later.
+/// Returns the code of `NCS_Register` for an error in connecting. A corosync that is not running or
+/// not ready gives `NotMember`, which tells the program to try again later.
 fn refusal(error: &Error) -> Code {
     match error {
         Error::Reply(ReplyError::Rejected(CS_ERR_TRY_AGAIN)) => Code::NotMember,

@@ -1,23 +1,16 @@
 //! Passes inputs to the machine and applies its effects.
 //!
-//! The *machine* is the state machine of the lock protocol, and does no I/O. An *input* is an event
-//! of corosync or a call of the program. The machine answers with *effects*: orders to multicast a
-//! message, queue a callback, complete a waiting call, or end the *membership* (this process's stay
-//! in the CPG group of libncssdk).
-//!
-//! Both the program's threads and the *reader* thread, which receives corosync's events, feed the
-//! machine. They hold the library's mutex meanwhile, so nothing here may block or run the program's
-//! code. Messages therefore go through a queue, the *outbox*, which keeps their order while
-//! corosync has no room for them.
+//! Both the program's threads and the reader feed the machine. They hold the library's mutex
+//! meanwhile, so nothing here may block or run the program's code. Messages therefore go through a
+//! queue, the *outbox*, which keeps their order while corosync has no room for them.
 
 use super::Sdk;
 use super::core::{Core, DueCallback, Membership, Registration};
 use crate::{Code, Effect, Input, View};
 use quorate_client::{Error, IpcError};
 
-/// A cluster membership without members, by which a callback tells the program that its node has
-/// left the cluster. The library reports this value if the connection to corosync ends before the
-/// lock protocol has told the program so, for example after a panic.
+/// The view that tells the program that its node has left the cluster, if the membership ends
+/// before the machine has said so, for example after a panic.
 const NOT_MEMBER_VIEW: View = View {
     epoch: 0,
     members: 0,
@@ -26,9 +19,8 @@ const NOT_MEMBER_VIEW: View = View {
 };
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// Passes an event of corosync or a call of the program to the lock protocol's state machine,
-    /// and carries out the resulting actions in order: queues callbacks, completes waiting calls,
-    /// and sends messages. Does nothing while the process is not in the CPG group.
+    /// Passes an input to the machine, and carries out the effects in order. Does nothing without a
+    /// membership.
     pub(super) fn feed(&self, core: &mut Core<C>, input: Input<'_>) {
         let Some(membership) = &mut core.membership else {
             return;
@@ -43,10 +35,10 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Tells the program that this process has left libncssdk's CPG group, or has failed to join
-    /// it. Pending lock calls fail with `NotMember`. Each registered handle gets a callback with an
-    /// empty list of members, unless it has had one. If `refusal` is set, all waiting
-    /// `NCS_Register` calls fail with that code.
+    /// Tells the program that this process has left the group, or has failed to join it. Pending
+    /// lock calls fail with `NotMember`. Each registered handle gets a callback without members,
+    /// unless it has had one. If `refusal` is set, all waiting `NCS_Register` calls fail with that
+    /// code.
     pub(super) fn end_membership(&self, core: &mut Core<C>, refusal: Option<Code>) {
         let ended = core.membership.take().map(|membership| membership.id);
         for (handle, found) in &mut core.handles {
@@ -59,7 +51,6 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                         found.registration = Registration::Refused(code);
                     }
                 }
-                // Each handle hears of the loss exactly once.
                 Registration::Accepted | Registration::Registered
                     if was_member && !found.has_left_cluster =>
                 {
@@ -70,7 +61,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 _ => {}
             }
         }
-        // A call that has completed keeps its result, even if its thread has yet to fetch it.
+        // A call that has completed keeps its result, even if its thread has yet to collect it.
         for (request, call) in &mut core.calls {
             call.result.get_or_insert((Code::NotMember, 0));
             self.completions(*request).notify();
@@ -79,9 +70,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// Carries out one action that the lock protocol's state machine has asked for, such as
-    /// queueing a callback or completing a lock call. Wakes the threads that wait for that. A
-    /// result for a handle or call that no longer exists is dropped.
+    /// A result for a handle or call that no longer exists is dropped.
     fn apply_effect(&self, core: &mut Core<C>, effect: Effect) {
         let Some(membership) = &mut core.membership else {
             return;
@@ -149,8 +138,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
 }
 
 impl Membership {
-    /// Starts to disconnect from corosync. Discards the unsent messages, and wakes the library's
-    /// thread that reads corosync's events. That thread then leaves the CPG group.
+    /// Discards the unsent messages, and wakes the reader, which then leaves the group.
     fn begin_closing(&mut self) {
         self.is_closing = true;
         self.outbox.clear();
@@ -158,7 +146,7 @@ impl Membership {
     }
 
     /// Multicasts the queued messages in order, until corosync's flow control refuses one. Never
-    /// blocks; the reader thread sends the rest later.
+    /// blocks; the reader sends the rest later.
     pub(super) fn flush(&mut self) {
         while let Some(message) = self.outbox.front() {
             match self.send(message) {
@@ -184,8 +172,8 @@ impl Membership {
         self.is_backlogged = false;
     }
 
-    /// Multicasts a message. Must not block on a stopped daemon's full socket, because the caller
-    /// holds the lock that all threads share.
+    /// This must not block on a stopped daemon's full socket, because the caller holds the
+    /// library's mutex.
     fn send(&self, message: &[u8]) -> Result<(), Error> {
         // If `poll` fails, the socket most likely has room.
         if !self.connections.cpg.has_room().unwrap_or(true) {

@@ -1,13 +1,11 @@
-//! The run-time part of libncssdk in one process: connects the program's calls and a corosync
-//! daemon to a [`Machine`](crate::Machine), the state machine of the lock protocol.
+//! Connects a program's calls and a corosync daemon to a [`Machine`](crate::Machine).
 //!
 //! # Terms
 //!
-//! * The *SDK* is Novell's cluster API, which offers cluster-wide locks and membership callbacks.
 //! * A *handle* stands for one registration by `NCS_Register`, and owns the locks taken with it.
-//! * An *epoch callback* tells the program of a change of the cluster's nodes. The *epoch* is the
-//!   number that counts these changes.
-//! * The *group* is the CPG group (corosync's ordered multicast) of all processes that use the SDK.
+//! * An *epoch callback* is a call of the function that the program has passed to `NCS_Register`.
+//!   It reports a view.
+//! * The *group* is the CPG group of all processes that use the SDK.
 //! * A *membership* is one stay of this process in the group, with its own connections and machine.
 //!
 //! # Threads
@@ -17,8 +15,9 @@
 //! * the *reader* owns the connections to corosync (cpg, quorum, votequorum, cmap) and feeds the
 //!   machine. It starts with a registration and ends when the last handle is deregistered or the
 //!   node has left the cluster. It runs no code of the program.
-//! * the *callback thread* runs the program's epoch callbacks, one at a time and in order. Nothing
-//!   waits for a callback but [`Sdk::deregister`]. The thread ends with the last handle.
+//! * the *callback thread* runs the program's epoch callbacks, one at a time and in order. Only
+//!   [`Sdk::deregister`] and `Sdk::dispatch_by_program` wait for a callback. The thread ends with
+//!   the last handle.
 //!
 //! # Calls are steps
 //!
@@ -28,7 +27,8 @@
 //! last step *collects* the result. A call whose thread never returns is *abandoned*, and is
 //! cleaned up
 //!
-//! * by the thread's next call, because a thread waits in one call at a time;
+//! * by the thread's next call of the same kind (a registration or a lock call), because a thread
+//!   waits in one call at a time;
 //! * by the reader, which releases a lock or handle that has not been collected for ten seconds.
 //!   The reader counts checks instead of time, so that a stopped process loses nothing.
 //!
@@ -60,28 +60,24 @@ use self::core::Core;
 use quorate_client::wait::Notifier;
 use std::time::{Duration, Instant};
 
-/// The process-wide state behind the C functions of libncssdk, a cluster-wide lock service: the
-/// program's registrations, its pending lock calls, and the connections to corosync. `C` is a
-/// pointer to the function that the program wants called when nodes join or leave.
+/// The process-wide state behind the C functions of libncssdk. `C` is a pointer to a program's
+/// callback function.
 pub struct Sdk<C: 'static> {
-    /// The library's mutable state, such as registrations, pending lock calls and queued callbacks.
-    /// The program's threads and the library's own threads share it under this mutex.
     core: Mutex<Core<C>>,
-    /// The futex on which threads wait for a registration's result, for a callback to be queued or
-    /// to return, and for the library's threads to exit.
+    /// Threads wait here for a registration's result, for a callback to be queued or to return, and
+    /// for the library's threads to exit.
     changed: Notifier,
-    /// The futexes on which lock and unlock calls wait for their results. A call uses the entry at
-    /// its request number modulo 64, so that a result wakes few other callers.
+    /// Lock and unlock calls wait here for their results. The calls are spread by their request
+    /// numbers, so that a result wakes few other callers.
     completions: [Notifier; 64],
 }
 
-/// A prepared wait on a futex, with an optional timeout. Methods of `Sdk` return it instead of
-/// blocking. The caller performs the wait without holding a mutex, and calls the method again.
+/// A prepared wait on a futex, which the caller performs between two steps.
 #[derive(Clone, Copy, Debug)]
 pub struct Wait {
     notifier: &'static Notifier,
-    /// The value that the futex `notifier` had when this `Wait` was created. Each signal increments
-    /// the futex, so the wait ends once the value differs, and misses no signal.
+    /// The futex's value when this `Wait` was created. Each signal increments the futex, so the
+    /// wait misses no signal.
     seen: u32,
     limit: Option<Duration>,
 }
@@ -96,7 +92,6 @@ impl Wait {
 }
 
 impl<C> Sdk<C> {
-    /// Creates the library's initial state, with no registration, connection or thread.
     pub const fn new() -> Self {
         Self {
             core: Mutex::new(Core::new()),
@@ -110,9 +105,6 @@ impl<C> Sdk<C> {
         self.core.lock()
     }
 
-    /// Returns the futex that is signalled when the lock or unlock call with the number `request`
-    /// makes progress or completes. The calling thread sleeps on it. Several calls may share a
-    /// futex.
     fn completions(&self, request: u64) -> &Notifier {
         &self.completions[request as usize % self.completions.len()]
     }
@@ -124,14 +116,13 @@ impl<C> Default for Sdk<C> {
     }
 }
 
-/// Returns the instant at which the timeout `limit` expires if it starts now; `None` if there is no
-/// limit or the clock would overflow.
+/// Returns `None` if there is no limit or the clock would overflow.
 fn after(limit: Option<Duration>) -> Option<Instant> {
     limit.and_then(|limit| Instant::now().checked_add(limit))
 }
 
-/// Returns a `Wait` that lasts until the futex `notifier` is next signalled. The caller must hold
-/// the mutex of [`Core`], so that no change is missed between its test of the state and this call.
+/// Returns a `Wait` for the next signal of `notifier`. The caller must hold the mutex of [`Core`],
+/// so that no change is missed between its test of the state and this call.
 fn wait(notifier: &'static Notifier) -> Wait {
     let (seen, limit) = (notifier.count(), None);
     Wait {
@@ -141,8 +132,7 @@ fn wait(notifier: &'static Notifier) -> Wait {
     }
 }
 
-/// Returns a `Wait` that lasts until the futex `notifier` is next signalled, but at most until
-/// `deadline`. Returns `None` if the deadline has passed.
+/// Like `wait`, but the `Wait` ends at `deadline`. Returns `None` if the deadline has passed.
 fn wait_until(notifier: &'static Notifier, deadline: Option<Instant>) -> Option<Wait> {
     let limit = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
     let wait = wait(notifier);

@@ -1,13 +1,9 @@
 //! The thread that reads from the connections to corosync.
 //!
-//! The [`Machine`] contains all rules of the SDK, but has no I/O and no clock. This thread passes it
-//! corosync's events, sends what it has queued, and tells it when one of its waits has lasted too
-//! long. The thread runs while the process has a handle.
+//! The [`Machine`] has no I/O and no clock. This thread passes it corosync's events, sends what it
+//! has queued, and tells it when one of its waits has lasted too long.
 //!
-//! A *membership* here is this process's stay in the SDK's group, from joining until it leaves or
-//! is evicted. Each membership has its own connections and its own machine. After a partition, the
-//! machine may wait to hear from its *peers*, the processes that were on the other side. It may
-//! also ask for a *survey*, which is a set of queries about the votes and members of a new ring.
+//! In a new ring, the machine may wait to hear from its *peers*, the processes of the other sides.
 
 use super::Sdk;
 use super::connections::{Connections, Start, leaving_nodes, quorum_input};
@@ -27,17 +23,15 @@ use std::time::{Duration, Instant};
 /// The time without progress after which the state is requested from another member.
 const RETRY_TRANSFER_AFTER: Duration = Duration::from_secs(1);
 
-/// After a partition has healed, processes on nodes without a majority wait this long for the other
-/// nodes' processes to say whether they had quorum meanwhile. A process that SIGSTOP has frozen
-/// says nothing, and those that wait for it are then evicted.
+/// A side without a majority waits this long for the claims of its peers. A process that SIGSTOP
+/// has frozen sends no claim, and a side that needs the claim for its proof then leaves.
 const WAIT_FOR_PEERS: Duration = Duration::from_secs(1);
 
 /// Interval for repeating messages and surveys that corosync has refused for the moment.
 const RESEND_AFTER: Duration = Duration::from_millis(5);
 
-/// A thread can leave a call by a jump, and then never fetches the lock or handle that it has
-/// asked for. Such a result is released after `MAX_CHECKS` checks at this interval. The limit is
-/// generous, because on a busy host a thread that still waits may need seconds to be scheduled.
+/// An uncollected lock or handle is released after `MAX_CHECKS` checks at this interval. The limit
+/// is generous, because on a busy host a thread that still waits may need seconds to be scheduled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_CHECKS: u32 = 100;
 
@@ -64,13 +58,13 @@ impl Pending {
     }
 }
 
-/// The state of the reader's thread during one membership.
+/// The reader's state during one membership.
 struct Reader<C: 'static> {
     /// Whether the reader has told a simulated cluster that it has work to do after a timeout.
     is_busy: bool,
     sdk: &'static Sdk<C>,
     connections: Arc<Connections>,
-    /// The number by which handles refer to this membership.
+    /// The membership's `id`.
     membership: u64,
     cpg: CpgBuffer,
     quorum: QuorumBuffer,
@@ -79,7 +73,7 @@ struct Reader<C: 'static> {
     /// changed or the transfer was retried.
     transfer_progress: Option<u32>,
     progressed: Instant,
-    /// When the reader last looked for results that no thread has fetched.
+    /// When the reader last looked for results that no thread has collected.
     checked: Instant,
     /// The join counts at which the addresses of the nodes were last read.
     addressed_joins: JoinCounts,
@@ -88,7 +82,7 @@ struct Reader<C: 'static> {
 }
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// The reader's main loop: runs one membership after the other, as long as registrations wait.
+    /// Runs one membership after the other, as long as registrations wait.
     pub(super) fn run_reader(&'static self, mut options: Options) {
         quorate_client::raw::mark_thread_as_ncssdk();
         loop {
@@ -100,7 +94,6 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             core.reporter.send(|| ReportKind::Idle);
             options = core.next_options.take().unwrap_or(options);
             let mut handles = core.handles.values();
-            // The thread ends unless a registration waits for a new membership.
             if !handles.any(|handle| handle.registration == Registration::Requested) {
                 let reader = core.threads.reader.take();
                 core.retire(reader);
@@ -121,8 +114,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         result.map_err(|_| Code::Failure)
     }
 
-    /// Creates the machine, tells it what was learned while joining, and passes it the waiting
-    /// registrations. Returns the number of the new membership.
+    /// Creates the machine, and passes it the waiting registrations. Returns the membership's `id`.
     fn begin_membership(&self, connections: &Arc<Connections>, start: Start) -> u64 {
         let mut core = self.lock_core();
         let id = core.new_membership();
@@ -151,7 +143,6 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         id
     }
 
-    /// Passes an input from corosync to the machine, unless the membership is over.
     fn receive(&self, input: Input<'_>) {
         let mut core = self.lock_core();
         if core.membership.as_ref().is_some_and(|it| !it.is_closing) {
@@ -159,8 +150,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Releases the locks and handles that were granted long ago, and that the threads which asked
-    /// for them have never fetched.
+    /// Releases the locks and handles that were granted long ago, and have never been collected.
     fn expire_results(&self, core: &mut Core<C>) {
         for call in core.calls.values_mut().filter(|it| it.result.is_some()) {
             call.caller.missed_checks += 1;
@@ -233,7 +223,6 @@ impl<C: Copy + Send + 'static> Reader<C> {
         }
     }
 
-    /// Asks corosync about a new ring, and passes the answers to the machine.
     fn take_survey(&mut self, ring: u64) -> Result<(), Error> {
         let cmap = &self.connections.cmap;
         let survey = survey(ring, cmap, &self.connections.votes)?;
@@ -251,7 +240,6 @@ impl<C: Copy + Send + 'static> Reader<C> {
         Ok(())
     }
 
-    /// Reads all events that have arrived.
     fn read(&mut self) -> Result<(), Error> {
         // `|` reads one event of each service in turn, until none has any.
         while self.read_quorum()? | self.read_votes()? | self.read_cpg()? {}
@@ -330,7 +318,6 @@ impl<C: Copy + Send + 'static> Reader<C> {
         let Some(pending) = self.flush_or_close(&mut core) else {
             return ControlFlow::Break(());
         };
-        // Restart or stop the timer when the machine's wait for its peers changes.
         if self.peer_wait.map(|(ring, _)| ring) != pending.peers {
             self.peer_wait = pending.peers.map(|ring| (ring, Instant::now()));
         }
@@ -339,7 +326,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
         let must_resend = pending.has_output || pending.survey.is_some();
         self.report_busy(&mut core, must_resend || pending.peers.is_some());
         let until_retry = RETRY_TRANSFER_AFTER.saturating_sub(self.progressed.elapsed());
-        // Sleep for the shortest timeout that applies, or until the next event if none does.
+        // If no timeout applies, the reader sleeps until the next event.
         let timeouts = [
             must_resend.then_some(RESEND_AFTER),
             (has_results || pending.peers.is_some()).then_some(CHECK_INTERVAL),
@@ -386,7 +373,6 @@ impl<C: Copy + Send + 'static> Reader<C> {
     }
 }
 
-/// Returns whether a lock call or a registration has a result that its thread has not fetched yet.
 fn has_unfetched_results<C>(core: &Core<C>) -> bool {
     use Registration::{Registered, Requested};
     let mut handles = core.handles.values();

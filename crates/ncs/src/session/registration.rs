@@ -1,11 +1,8 @@
-//! Implements `NCS_Register`, by which a program gets a *handle* for its lock calls, and has a
-//! *callback* function called whenever nodes join or leave.
+//! Implements `NCS_Register`.
 //!
-//! A registration needs a *membership*: this process must have been admitted to the CPG *group* of
-//! all processes that use libncssdk. The first registration starts the *reader* thread, which
-//! connects to corosync and joins the group. Later registrations share that membership.
+//! A registration needs a membership. The first registration starts the reader, which connects to
+//! corosync and joins the group. Later registrations share that membership.
 //!
-//! The call runs in *steps*, between which the program's thread waits without the library's mutex.
 //! A registration goes from `Requested` to `Accepted` or `Refused` when the result is known. Only
 //! the registering thread makes it `Registered`, after it has stored the handle for the program. So
 //! no callback reports a handle that the program does not know, and a registration whose thread
@@ -18,17 +15,15 @@ use crate::{Code, Input};
 use quorate_client::process::{self, Signals, Thread};
 use quorate_client::{Options, OptionsError};
 
-/// The stack size, in bytes, of the library's thread that receives corosync's events.
+/// The reader's stack size, in bytes.
 const STACK_SIZE: usize = 2 << 20;
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// Implements `NCS_Register`: joins the cluster's lock service if necessary, and arranges for
-    /// `callback` to be called whenever nodes join or leave. While the result is outstanding,
-    /// returns a `Wait`, after which the caller calls this method again.
+    /// Runs one step of `NCS_Register`.
     ///
-    /// Pass `None` as `handle` the first time, and keep the updated value for the later times.
+    /// Pass `None` as `handle` in the first step, and keep the updated value for the later steps.
     /// `publish` gives the handle to the program, before the handle's first callback.
-    /// `start_callback_thread` is called if the thread that runs callbacks is not running.
+    /// `start_callback_thread` is called if that thread is not running.
     ///
     /// # Errors
     ///
@@ -51,17 +46,13 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             Ok(Step::Done(())) => core.reporter.returned(Code::Success),
             Err(code) => {
                 core.reporter.returned(code);
-                // If this was the only registration, the reader thread may have ended. Join it.
+                // If this was the only registration, the reader may have ended. Join it.
                 threads::clean_up(core);
             }
         }
         result
     }
 
-    /// Does as much of an `NCS_Register` call as is possible without blocking. If `handle` is
-    /// `None`, first creates the registration and stores its handle there. Returns the call's
-    /// result, or a `Wait` after which the caller must call again. A registration that fails is
-    /// removed.
     fn registration_step(
         &'static self,
         core: &mut Core<C>,
@@ -75,10 +66,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             None => *handle.insert(self.request(core, callback)?),
         };
         // The handle is gone if the call was taken for abandoned: by a later registration of this
-        // thread, or by the reader thread.
+        // thread, or by the reader.
         let registered = core.handles.get_mut(&handle).ok_or(Code::Failure)?;
         match registered.registration {
-            // The group has not yet admitted this process. Wait, or give up at the deadline.
             Registration::Requested => {
                 match wait_until(&self.changed, registered.caller.deadline) {
                     Some(wait) => Ok(Step::Wait(wait)),
@@ -112,9 +102,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Starts an `NCS_Register` call: creates a handle for `callback`, asks the cluster to accept
-    /// it, and returns the handle. Uses the existing connections to corosync if possible. Otherwise
-    /// the library's thread that reads corosync's events connects first.
+    /// Creates the handle of a new registration, which shares the present membership if possible.
     fn request(&'static self, core: &mut Core<C>, callback: C) -> Result<u32, Code> {
         let options = Options::from_environment().map_err(|_: OptionsError| Code::BadParameter)?;
         // A thread waits in one call at a time, so it has abandoned any earlier registration that
@@ -155,9 +143,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 },
             },
         );
-        // Without a membership to share, the reader thread takes on the handle when it next joins
-        // the group. Start that thread if necessary, with all signals blocked, so that the
-        // program's handlers never run in it.
+        // Without a membership to share, the reader takes on the handle when it next joins the
+        // group. It starts with all signals blocked, so that the program's handlers never run in
+        // it.
         if shares_membership {
             self.request_membership(core, handle);
         } else if core.threads.reader.is_some() {
@@ -173,9 +161,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         Ok(handle)
     }
 
-    /// Asks the lock protocol's state machine to accept the new registration `handle`. It does so
-    /// once the other processes in libncssdk's CPG group have admitted this process. Also notes in
-    /// the handle which node and which connection to corosync it belongs to.
+    /// Ties a handle to the present membership. The machine accepts the handle once the group has
+    /// admitted this process.
     pub(super) fn request_membership(&self, core: &mut Core<C>, handle: u32) {
         if let (Some(registered), Some(membership)) =
             (core.handles.get_mut(&handle), &core.membership)
@@ -190,8 +177,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Deletes each unfinished registration whose thread, according to `has_left`, will never
-    /// return from `NCS_Register`, for example because it was cancelled or has called `longjmp`.
+    /// Deletes each unfinished registration that its thread has abandoned, according to `has_left`.
     pub(super) fn remove_if(&self, core: &mut Core<C>, has_left: impl Fn(&CallingThread) -> bool) {
         let left = core.handles.iter().filter(|(_, handle)| {
             handle.registration != Registration::Registered && has_left(&handle.caller)

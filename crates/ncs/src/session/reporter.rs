@@ -1,12 +1,8 @@
 //! Tells a simulated cluster about the program's calls and callbacks, and asks it for faults. On a
 //! real corosync, nothing here has an effect.
 //!
-//! Locks and callbacks exist only inside this library, so the simulator cannot see them in the
-//! requests to corosync. A *report* is a line about one of them, written to a FIFO of the cluster.
-//! A *fault* is an error that the test's *scenario* wants a function to return; the library asks
-//! for it on a socket that has the function's name. The socket is in the simulated node's *run
-//! directory*, and the FIFO is beside that directory. [`quorate_proto::ncs_report`] has the
-//! formats.
+//! [`quorate_proto::ncs_report`] explains why these reports are needed, and has the formats of the
+//! FIFO and the sockets.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
@@ -20,16 +16,12 @@ use quorate_proto::ncs_report::{FIFO, Report, ReportKind};
 
 use crate::Code;
 
-/// The channel through which libncssdk tells Quorate's simulator about the program's calls, and
-/// receives errors to inject. It holds the directory of the simulated node. On a real corosync that
-/// is `None`, and the methods do nothing.
+/// The run directory of the simulated node, or `None` on a real corosync.
 pub(super) struct Reporter(Option<PathBuf>);
 
 impl Reporter {
     pub(super) const SILENT: Self = Self(None);
 
-    /// Creates the channel through which libncssdk tells the simulator about the program's calls.
-    /// If `endpoint` is not a simulated node, the channel does nothing.
     pub(super) fn to(endpoint: &Endpoint) -> Self {
         match endpoint {
             Endpoint::RunDir(run_dir) => Self(Some(run_dir.clone())),
@@ -37,15 +29,12 @@ impl Reporter {
         }
     }
 
-    /// Returns whether the program runs on a node of Quorate's simulator, rather than on a real
-    /// corosync.
     pub(super) fn is_simulated(&self) -> bool {
         self.0.is_some()
     }
 
-    /// Tells the simulator that the program has called the C function `function` for the lock
-    /// `key`, which is empty if the call has none. Returns the error that the test scenario injects
-    /// into the call, if any.
+    /// Reports a call of the C function `function`. `key` is empty if the call concerns no lock.
+    /// Returns the error that the scenario injects, if any.
     pub(super) fn called(&self, function: &str, key: &[u8]) -> Result<(), Code> {
         self.send(|| {
             // Programs often pass a string with its terminating NUL.
@@ -58,9 +47,8 @@ impl Reporter {
         self.apply_fault(function)
     }
 
-    /// Asks the simulator whether this call of the C function `function` must fail, and returns the
-    /// error if so. Blocks until the answer arrives, so that the test scenario can also act at this
-    /// moment, for example kill a node.
+    /// Asks the simulator whether this call must fail. Blocks until the answer arrives, so that the
+    /// scenario can also act at this moment, for example kill a node.
     pub(super) fn apply_fault(&self, function: &str) -> Result<(), Code> {
         let Some(run_dir) = &self.0 else {
             return Ok(());
@@ -71,13 +59,11 @@ impl Reporter {
         injected.map_or(Ok(()), |(code, _)| Err(*code))
     }
 
-    /// Tells the simulator that this thread's current call of libncssdk, such as `NCS_Lock`,
-    /// returns `code`. The method `called` has reported the start of that call.
     pub(super) fn returned(&self, code: Code) {
         self.send(|| ReportKind::Return(name_in_c(code).to_owned()));
     }
 
-    /// Writes a report to the simulator. `kind` builds it, and is not called on a real corosync.
+    /// `kind` builds the report, and is not called on a real corosync.
     pub(super) fn send(&self, kind: impl FnOnce() -> ReportKind) {
         if let Some(run_dir) = &self.0 {
             // Ignore errors: the program must keep working if the simulator has ended or is an
@@ -87,9 +73,8 @@ impl Reporter {
     }
 }
 
-/// Tells the simulator about one call or callback of libncssdk, by writing a line to the FIFO
-/// beside the simulated node's directory `run_dir`. Returns `None` if that fails. If the FIFO is
-/// full, the line is lost, so that the program never blocks.
+/// Returns `None` on failure. If the FIFO is full, the report is lost, so that the program never
+/// blocks.
 fn write(run_dir: &Path, kind: ReportKind) -> Option<()> {
     // Extracts the node id from `…/nodeN`, and the thread id from `PID/task/TID`.
     let number_in = |path: &Path| {
@@ -120,10 +105,8 @@ fn write(run_dir: &Path, kind: ReportKind) -> Option<()> {
     fifo.write_all(format!("{report}\n").as_bytes()).ok()
 }
 
-/// Asks the simulator whether this call of the C function `function` must fail. Returns the name of
-/// the error to inject, or an empty string if the call may proceed. The answer comes from a socket
-/// in `run_dir` with the function's name. Fails if there is no such socket, which means that the
-/// test scenario does not intercept the function.
+/// Returns the name of the error to inject, or an empty string if the call may proceed. Fails if
+/// the function has no socket, which means that the scenario does not intercept it.
 fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
     let path = run_dir.join(function);
     // Usually there is no socket, so fail before trying two ways to connect.
@@ -141,7 +124,7 @@ fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
     Ok(answer)
 }
 
-/// Each result code with its name in the C header, by which reports and scenarios refer to it.
+/// Reports and scenarios refer to the codes by these names.
 const NAMES_IN_C: [(Code, &str); 11] = [
     (Code::Success, "NCS_SUCCESS"),
     (Code::Failure, "NCS_FAILURE"),

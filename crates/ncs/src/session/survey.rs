@@ -1,13 +1,12 @@
-//! Asks corosync for the facts from which this process decides whether it may keep its locks after
-//! a membership change.
+//! Asks corosync for the facts from which this process decides whether it may continue in a new
+//! ring.
 //!
-//! A *ring* is corosync's numbered set of nodes that reach each other. In each ring that has
-//! quorum, the lock protocol needs a *survey*: the nodes' votes and *join counts*. A join count
-//! says how often a node has joined the local node's ring. It also counts rings that broke before
-//! corosync reported them, and so reveals a node that has left and returned unnoticed.
+//! In each quorate ring, the machine needs a *survey*: the nodes' votes and *join counts*. A join
+//! count says how often a node has joined the local node's ring. It also counts rings that broke
+//! before corosync reported them, and so reveals a node that has left and returned unnoticed.
 //! `continuity.rs` draws the conclusions.
 //!
-//! The nodes' IP addresses, by which the master node is elected, are read at the same time.
+//! The nodes' IP addresses, by which the master is elected, are read at the same time.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,22 +17,17 @@ use quorate_client::{Cmap, CsError, Error, ReplyError, Value, VoteQuorum};
 use super::configuration::{configured_nodes, get_u32};
 use crate::{Half, JoinCounts, Survey, node_bit};
 
-/// The prefixes, in corosync 3 and corosync 2, of the cmap keys `N.join_count`, which count how
-/// often node N has joined the local node's membership.
+/// The prefixes of the cmap keys `N.join_count` and `N.ip`, in corosync 3 and corosync 2.
 const MEMBER_KEYS: [&str; 2] = ["runtime.members.", "runtime.totem.pg.mrp.srp.members."];
 
 /// The node id with which votequorum is asked about the local node.
 pub(super) const LOCAL_NODE: u32 = 0;
 
-/// Asks corosync for the votes of each node, how often each node has joined, and whether half of
-/// the votes are enough for quorum. After a membership change, the lock protocol needs these to
-/// tell whether other nodes may have had quorum without this one.
-///
-/// `ring`, the sequence number of the present membership, only labels the result. corosync answers
-/// with its latest values, so the caller must check that no newer membership has formed meanwhile.
+/// `ring` only labels the result. corosync answers with its latest values, so the caller must check
+/// that no newer ring has formed meanwhile.
 pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<Survey, Error> {
-    // Give up early if corosync is busy: while the reader thread waits for a reply, it can process
-    // neither the group's decision about which nodes continue nor a loss of quorum.
+    // Give up early if corosync is busy: while the reader waits for a reply, it can process neither
+    // a verdict nor a loss of quorum.
     cmap.check_flow_control()?;
     let joins = join_counts(cmap)?;
     let mut votes = BTreeMap::new();
@@ -65,8 +59,7 @@ pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<
     })
 }
 
-/// Reads from cmap how often each node has joined this node's ring (corosync's membership) since
-/// the local corosync started. Nodes that have never joined are absent.
+/// The counts begin with the start of the local corosync. Nodes that have never joined are absent.
 fn join_counts(cmap: &Cmap) -> Result<JoinCounts, Error> {
     let mut joins = JoinCounts::new();
     for prefix in MEMBER_KEYS {
@@ -82,8 +75,8 @@ fn join_counts(cmap: &Cmap) -> Result<JoinCounts, Error> {
     Ok(joins)
 }
 
-/// Extracts the node id N from a cmap key that consists of `prefix` and `N.join_count`. Returns
-/// `None` for other keys, and for ids outside 1 to 32, which the SDK's node masks cannot hold.
+/// Extracts N from the key `{prefix}N.join_count`. Returns `None` for other keys, and for ids that
+/// the SDK's node masks cannot hold.
 fn counted_node(key: &str, prefix: &str) -> Option<u32> {
     let id = key.strip_prefix(prefix)?.strip_suffix(".join_count")?;
     id.parse().ok().filter(|node| node_bit(*node) != 0)

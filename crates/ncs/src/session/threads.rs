@@ -1,11 +1,9 @@
-//! Joins or detaches the library's two threads when they exit: the *reader*, which receives
-//! corosync's events, and the *callback thread*, which calls the program's callback functions.
+//! Joins or detaches the reader and the callback thread when they exit.
 //!
-//! Both threads end when the last *handle* (a registration by `NCS_Register`) is gone. The call
-//! that has removed the handle joins them, so that a program which exits next is clean under a leak
-//! checker. For this, an exiting thread *retires*: it puts itself on a list of threads to join. A
-//! thread for which no call waits detaches itself, because ThreadSanitizer reports threads that
-//! nobody has joined.
+//! Both threads end when the last handle is gone. The call that has removed the handle joins them,
+//! so that a program which exits next is clean under a leak checker. For this, an exiting thread
+//! *retires*: it puts itself on a list of threads to join. A thread for which no call waits
+//! detaches itself, because ThreadSanitizer reports threads that nobody has joined.
 
 use std::time::Duration;
 
@@ -21,16 +19,13 @@ pub(super) const WAIT_FOR_THREADS: Duration = Duration::from_millis(500);
 
 /// The threads that libncssdk has started, and has neither joined nor detached.
 pub(super) struct Threads {
-    /// The thread that connects to corosync and receives its events, if it is running. There is at
-    /// most one. Before it exits, it connects again for any `NCS_Register` call that still waits.
+    /// There is at most one reader. Before it exits, it connects again for any `NCS_Register` call
+    /// that still waits.
     pub(super) reader: Option<Thread>,
-    /// The thread that calls the program's callback functions, if it is running.
     pub(super) callbacks: Option<Thread>,
-    /// The number of `NCS_Deregister` calls that are in progress. While there is one, an exiting
-    /// thread of the library is kept for `pthread_join` instead of being detached.
+    /// The number of `NCS_Deregister` calls that are in progress.
     pub(super) deregistrations: u32,
-    /// The library's threads that have finished their work. `NCS_Deregister` or a failing
-    /// `NCS_Register` will `pthread_join` them.
+    /// `NCS_Deregister` or a failing `NCS_Register` will join these threads.
     retired: Vec<Thread>,
 }
 
@@ -46,17 +41,15 @@ impl Threads {
 }
 
 impl<C> Core<C> {
-    /// Returns whether a thread of the library is about to exit, so that `NCS_Deregister` should
-    /// wait for it. That is the case if no handle is left and such a thread still runs. The calling
-    /// thread does not count.
+    /// Returns whether a thread of the library, other than the calling thread, is about to exit
+    /// because no handle is left.
     pub(super) fn has_ending_thread(&self) -> bool {
         let mut running = self.threads.reader.iter().chain(&self.threads.callbacks);
         self.handles.is_empty() && running.any(|thread| !thread.is_current())
     }
 
-    /// Decides whether an exiting thread of the library is joined or detached. If an
-    /// `NCS_Deregister` or a failed `NCS_Register` is still in progress, stores the thread for that
-    /// call to `pthread_join`. Otherwise detaches it.
+    /// Keeps an exiting thread for `pthread_join` if an `NCS_Deregister` or a failed `NCS_Register`
+    /// is still in progress.
     pub(super) fn retire(&mut self, thread: Option<Thread>) {
         let has_refusal = self
             .handles
@@ -69,8 +62,8 @@ impl<C> Core<C> {
     }
 }
 
-/// Joins the library's threads that have finished their work, and frees unused memory, so that a
-/// leak checker finds nothing after the last deregistration. Unlocks `core`.
+/// Joins the retired threads and frees unused memory, so that a leak checker finds nothing after
+/// the last deregistration. Unlocks `core`.
 pub(super) fn clean_up<C>(mut core: MutexGuard<'_, Core<C>>) {
     core.free_empty_collections();
     let retired = std::mem::take(&mut core.threads.retired);

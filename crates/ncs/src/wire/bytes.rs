@@ -6,14 +6,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use super::WireError;
 use crate::types::{Address, Key, Owner};
 
-/// A type that can be encoded to and decoded from the little-endian byte format in which
-/// libncssdk's processes exchange messages and their shared state.
 pub(crate) trait Wire: Sized {
     fn write(&self, out: &mut Vec<u8>);
     fn read(from: &mut Reader<'_>) -> Result<Self, WireError>;
 }
 
-/// A cursor over received bytes, which holds the part that has not been decoded yet.
+/// Holds the bytes that have not been decoded yet.
 pub(crate) struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -21,7 +19,6 @@ impl<'a> Reader<'a> {
         Self(bytes)
     }
 
-    /// Decodes the next value.
     pub(crate) fn get<T: Wire>(&mut self) -> Result<T, WireError> {
         T::read(self)
     }
@@ -49,19 +46,17 @@ impl<'a> Reader<'a> {
         self.0.is_empty()
     }
 
-    /// Checks that decoding has consumed the whole input. Fails if any bytes are left over.
     pub(crate) fn finish(self) -> Result<(), WireError> {
         self.is_empty().then_some(()).ok_or(WireError::Invalid)
     }
 }
 
-/// Writes the length of a list. The length always fits into 32 bits, because the lock table, the
-/// group and a message are limited in size.
+/// A list's length always fits into 32 bits, because the lock table, the group and a message are
+/// limited in size.
 fn write_len(len: usize, out: &mut Vec<u8>) {
     u32::try_from(len).unwrap_or(u32::MAX).write(out);
 }
 
-/// Implements `Wire` for each listed integer type.
 macro_rules! integers {
     ($($integer:ty)*) => {$(
         impl Wire for $integer {
@@ -113,7 +108,6 @@ impl Wire for bool {
     }
 }
 
-/// An option is encoded as a `bool`, followed by the value if there is one.
 impl<T: Wire> Wire for Option<T> {
     fn write(&self, out: &mut Vec<u8>) {
         self.is_some().write(out);
@@ -168,7 +162,6 @@ impl<K: Wire + Ord, V: Wire> Wire for BTreeMap<K, V> {
     }
 
     fn read(from: &mut Reader<'_>) -> Result<Self, WireError> {
-        // Each entry is read as a pair of a key and a value.
         (0..from.len()?).map(|_| from.get()).collect()
     }
 }
@@ -198,7 +191,6 @@ impl Wire for Key {
     }
 }
 
-/// An address is encoded as the byte 4 or 6, followed by the octets.
 impl Wire for IpAddr {
     fn write(&self, out: &mut Vec<u8>) {
         match self {

@@ -29,15 +29,13 @@ use crate::v0_1_0::Votes;
 const MAGIC: u32 = u32::from_le_bytes(*b"NCSQ");
 const VERSION: u16 = 1;
 
-/// The maximum number of bytes of the serialized shared state that one message carries to a joining
-/// process. It is far below CPG's limit of 1 MiB, so that other messages are sent in between.
+/// The maximum number of bytes of a snapshot in one message. It is far below CPG's limit of 1 MiB,
+/// so that other messages are sent in between.
 pub(crate) const MAX_FRAGMENT_LEN: usize = 64 * 1024;
 
-/// The maximum number of messages into which the shared state may be split for a joining process.
-/// Even a full lock table needs fewer.
+/// Even a snapshot with a full lock table needs fewer fragments than this.
 pub(crate) const MAX_FRAGMENTS: u32 = 256;
 
-/// The reason why received bytes could not be decoded as a message of libncssdk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum WireError {
     #[error("the message ends too early")]
@@ -48,107 +46,101 @@ pub(crate) enum WireError {
     Unknown,
 }
 
-/// An id that tells one cluster-wide lock table from earlier and later ones. The first processes
-/// that use libncssdk create a table, and it lasts until the last process leaves. The id names the
-/// corosync membership (ring) in which the table was created, and the process that did so.
+/// Tells a group from earlier and later ones, by the ring in which it was bootstrapped and the
+/// lowest of the processes that did so. A group lasts until its last process leaves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Incarnation {
     pub(crate) ring: u64,
     pub(crate) initiator: Address,
-    /// The random number that the process `initiator` chose when it joined the CPG group. It keeps
-    /// two lock tables apart if that process creates both within one corosync membership.
+    /// The initiator's instance, which keeps two groups apart if that process bootstraps both in
+    /// one ring.
     pub(crate) instance: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Message {
-    /// A joining process says that its node has quorum, but that it has no copy of the lock table.
-    /// If all processes in the CPG group say so, they create a new, empty table.
+    /// A process says that its node has quorum, but that it is no member. If all processes say so,
+    /// they bootstrap a new group.
     JoinAnnounce(JoinAnnounce),
-    /// After a network partition has healed, reports the `epoch` (the count of membership changes)
-    /// of the sender's side. The side with the highest epoch keeps its locks. `ring` is the
-    /// corosync membership in which the sides have met, and `head` is the side's lowest process.
-    /// Only the rules of version 0.1.0 use this message.
+    /// A member reports its epoch and the head of its branch, when branches merge in the ring
+    /// `ring`. Only the 0.1.0 rules use this message.
     MemberState {
         ring: u64,
         epoch: u32,
         head: Address,
     },
-    /// A joining process asks for a copy of the shared state, which includes the lock table.
     StateRequest(StateRequest),
-    /// One piece of the serialized lock table and other shared state, for the joining process
-    /// `target` that has asked for it. The copy was made when that process's `StateRequest` with
-    /// the number `serial` was delivered.
+    /// One fragment of the state for the joining process `target`, as of the delivery of its
+    /// `StateRequest` with the number `serial`.
     Snapshot {
         target: Address,
         instance: u64,
         serial: u32,
         fragment: Fragment,
     },
-    /// A joining process says that it has received the shared state. From the delivery of this
-    /// message on, it is a full member and may take locks.
+    /// A joining process has caught up with the state. From the delivery of this message on, it is
+    /// a member.
     Ready {
         instance: u64,
         incarnation: Incarnation,
     },
-    /// Shares a node's IP address, so that all processes elect the same master node, namely the one
-    /// with the highest address.
-    NodeAddress { node: u32, ip: IpAddr },
+    /// Shares a node's IP address, so that all members elect the same master.
+    NodeAddress {
+        node: u32,
+        ip: IpAddr,
+    },
     /// Says that a node has announced its clean shutdown, so that no process reports it as failed
     /// when it is gone.
-    Leaving { node: u32 },
-    /// Asks to take, try or release the lock named `key` for one of the sender's registrations.
+    Leaving {
+        node: u32,
+    },
     Lock {
         op: LockCall,
         handle: u32,
         request: u64,
         key: Key,
     },
-    /// Releases all locks that the sender's registration `handle` holds, and cancels all its
-    /// waiting lock requests.
-    Release { handle: u32 },
-    /// Cancels the sender's earlier request, with the number `request`, for the lock `key`. If the
-    /// lock has been granted meanwhile, it is released.
-    Withdraw { handle: u32, request: u64, key: Key },
-    /// Tells all processes how many quorum votes corosync.conf gives each node. They need these to
-    /// recognize a majority under the rules of libncssdk 0.1.0. The message also shows that its
-    /// sender is new enough to use the votes.
+    /// Releases all locks of the sender's `handle`, and cancels all its waiting requests.
+    Release {
+        handle: u32,
+    },
+    /// Cancels an earlier request of the sender. If the lock has been granted meanwhile, it is
+    /// released.
+    Withdraw {
+        handle: u32,
+        request: u64,
+        key: Key,
+    },
+    /// Shares the configured votes, for the 0.1.0 rules. The message also shows that its sender is
+    /// marked.
     Votes(Votes),
-    /// Reports which nodes have stayed connected to the sender's node through a membership change.
-    /// A process sends it if it cannot show that these nodes are a majority. When partitions merge,
-    /// the processes compare these reports to decide which partition keeps its locks.
+    /// A member that cannot show that its side is a majority tells the other sides how it has come
+    /// into the ring.
     Claim(Claim),
-    /// Tells all processes which nodes keep their locks after a membership change: those that have
-    /// stayed connected to the sender's node. The processes of all other nodes leave. A process
-    /// sends this only if it can prove that the cluster has not continued without these nodes. The
-    /// first such message counts.
+    /// A member has proved that its side may continue. The processes of all other sides leave. The
+    /// first such message in a ring counts.
     Verdict(Verdict),
-    /// Proposes to create a new, empty lock table. A process sends this once every process that it
-    /// sees in the CPG group has said that it has no table. The first proposal that is delivered
-    /// counts.
+    /// Proposes a new group, once every process that the sender lists has announced that it is no
+    /// member. The first proposal that is delivered counts.
     Started(Bootstrap),
 }
 
-/// The message that says which nodes keep their locks after corosync's membership (its ring) has
-/// changed once or several times. It also lists the changes, so that all remaining processes apply
-/// them alike. After a change, the processes apply no other message until this one arrives.
+/// Says which side continues after one or several new rings. It also lists these rings, so that all
+/// remaining members apply them alike.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Verdict {
-    /// The sequence number of the corosync membership in which the sender has decided who keeps
-    /// their locks. If the membership changes again before this message is delivered, it is
-    /// ignored.
+    /// The ring in which the sender has decided. If another ring forms before the verdict is
+    /// delivered, the verdict is ignored.
     pub(crate) ring: u64,
-    /// A bit mask of the nodes that have stayed connected to the sender's node through the
-    /// membership changes. Their processes keep their locks. The processes of all other nodes must
-    /// leave.
+    /// The mask of the nodes that have stayed together with the sender's node, and so continue.
     pub(crate) together: u32,
     pub(crate) steps: Vec<RingStep>,
-    /// For each node, how many times corosync has seen it join during the membership changes that
-    /// this message covers. Receivers add these numbers to their own counts. `None` if the sender
-    /// does not know the counts from before the changes.
+    /// How often each node has joined in the rings that this verdict covers. Receivers add these
+    /// numbers to their own counts. `None` if the sender does not know the counts from before these
+    /// rings.
     pub(crate) joins: Option<JoinCounts>,
-    /// The newly learned IP addresses of nodes that are not in the mask `together`, by node id. An
-    /// example is a node that a reload of corosync.conf has added.
+    /// The newly learned IP addresses of nodes outside `together`, by node id. An example is a node
+    /// that a reload of corosync.conf has added.
     pub(crate) addresses: BTreeMap<u32, IpAddr>,
 }
 
@@ -165,9 +157,8 @@ pub(crate) struct JoinAnnounce {
 pub(crate) struct StateRequest {
     pub(crate) instance: u64,
     pub(crate) serial: u32,
-    /// Selects which process must answer with a copy of the lock table. 0 is the process that has
-    /// been a member longest. Higher numbers select the others in turn, so that a joining process
-    /// can ask again if one is stopped.
+    /// Selects the member that must answer. 0 is the oldest member. Higher numbers select the
+    /// others in turn, so that a joining process can ask again if one is stopped.
     pub(crate) attempt: u32,
 }
 
@@ -178,7 +169,6 @@ pub(crate) struct Fragment {
     pub(crate) bytes: Vec<u8>,
 }
 
-// Each line lists a struct's fields in the order in which they are encoded: see `bytes.rs`.
 structs! {
     Incarnation { ring, initiator, instance }
     JoinAnnounce { instance, ring, addresses }
@@ -192,8 +182,7 @@ structs! {
     Bootstrap { incarnation, members, unmarked, addresses }
 }
 
-/// Generates the encoder and decoder from a table of each message's kind number and its fields in
-/// wire order.
+/// Generates the encoder and decoder from the table below.
 macro_rules! messages {
     ($(
         $kind:literal: $Name:ident
@@ -228,8 +217,8 @@ macro_rules! messages {
     };
 }
 
-// A row reads `kind number: variant and its fields`. A field after a semicolon is not encoded,
-// because the kind number implies its value.
+// A row reads `kind number: variant and its fields`, with the fields in wire order. A field after a
+// semicolon is not encoded, because the kind number implies its value.
 messages! {
     1: JoinAnnounce(announce),
     2: MemberState { ring, epoch, head },
@@ -252,14 +241,12 @@ messages! {
 impl Message {
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
         let mut from = Reader::new(bytes);
-        // The header consists of the magic number, the version and the kind.
         let (protocol, kind): ((u32, u16), u16) = from.get()?;
         if protocol != (MAGIC, VERSION) {
             return Err(WireError::Unknown);
         }
         let message = Self::read_fields(kind, &mut from)?;
         from.finish()?;
-        // Reject values that are well encoded, but exceed the limits on nodes or fragments.
         let is_valid = match &message {
             Self::JoinAnnounce(announce) => announce.addresses.len() <= MAX_NODES as usize,
             Self::Votes(votes) => votes.nodes.len() <= MAX_NODES as usize,

@@ -7,8 +7,7 @@ use quorate_scenario::{DaemonState, Operation, ProgramAction, Situation};
 use crate::cluster::{Cluster, OperationError};
 
 impl Cluster {
-    /// Returns a snapshot from which a caller can tell which operations of a scenario are possible
-    /// now: the states of the nodes, the configuration, and the injected faults.
+    /// Returns a snapshot from which a caller can tell which operations are possible now.
     #[must_use]
     pub fn situation(&self) -> Situation {
         // A node that is stopping is about to be down, so no operation may rely on it.
@@ -23,8 +22,8 @@ impl Cluster {
         }
     }
 
-    /// Runs an operation of a scenario. Returns votequorum's answer if the operation is a request
-    /// to votequorum, and otherwise `CS_OK`.
+    /// Returns votequorum's answer if the operation is a request to votequorum, and otherwise
+    /// `CS_OK`.
     ///
     /// # Errors
     ///
@@ -61,7 +60,6 @@ impl Cluster {
             Operation::Heal => self.heal(),
             Operation::LinkDown(link) => self.change_link(*link, false)?,
             Operation::LinkUp(link) => self.change_link(*link, true)?,
-            // These two are requests to votequorum, so they return its answer.
             Operation::SetVotes(set) => return self.set_votes(set.sender(), set.node, set.votes),
             Operation::SetExpected(set) => return self.set_expected(set.node, set.votes),
             Operation::Qdevice(device) => self.device(device.node, device.action)?,
@@ -76,7 +74,6 @@ impl Cluster {
                 }
             }
             Operation::SetKey(key) => {
-                // The scenario has the value as text, which is converted to the key's cmap type.
                 let (node, key, value) = key
                     .typed()
                     .map_err(|error| OperationError::Invalid(error.to_string()))?;
@@ -105,8 +102,7 @@ impl Cluster {
         Ok(CsError::CS_OK)
     }
 
-    /// Fails unless all nodes of an operation are in a state that permits it. Checking them first
-    /// keeps an operation on several nodes from being half done.
+    /// Fails unless all nodes of an operation are in a state that permits it.
     fn permits(&self, operation: &Operation) -> Result<(), OperationError> {
         let transition = operation.transition();
         for node in transition.nodes {
@@ -124,7 +120,6 @@ impl Cluster {
     }
 }
 
-/// Returns the error for an operation whose corosync.conf has not been loaded from `file`.
 fn unread(file: &str) -> OperationError {
     OperationError::Invalid(format!("{file} has not been read"))
 }

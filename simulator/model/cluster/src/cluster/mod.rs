@@ -44,18 +44,15 @@ use crate::services::{ConfigFile, Corosync, Exit, Services};
 use clients::Pending;
 use invariants::Invariants;
 
-/// A simulated corosync cluster in virtual time: its network, its rings, and votequorum, cpg and
-/// the quorum device on each node. The caller applies operations such as `kill` or `partition`, and
-/// then advances time. See the [crate's documentation](crate) for an example.
+/// See the [crate's documentation](crate) for an example.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     seed: u64,
     events: EventQueue,
     network: Network,
     membership: Membership,
-    /// The rings that a real cluster has formed and that this cluster still has to repeat, after a
-    /// call of `replay_rings`. Once this is `Some`, the simulation forms no rings of its own
-    /// accord.
+    /// The rings of a real cluster that remain to be replayed. Once this is `Some`, the simulation
+    /// forms no rings of its own accord.
     recording: Option<Recording>,
     delivery: Delivery,
     services: Services,
@@ -70,7 +67,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Creates a cluster. All nodes are down; see [`start_all`](Self::start_all).
+    /// All nodes are down at first; see [`start_all`](Self::start_all).
     #[must_use]
     pub fn new(config: ClusterConfig, compat: Compat, seed: u64) -> Self {
         let file = ConfigFile::new(config);
@@ -94,7 +91,7 @@ impl Cluster {
     }
 
     /// Turns random timing of message delivery and failure detection (*ring races*) on or off. A
-    /// scenario turns it on with `schedule = "seeded"`.
+    /// scenario turns it on with a seeded schedule.
     ///
     /// If it is on, the seed decides what corosync leaves to chance when a ring breaks: which of
     /// the separated nodes receive the last messages, when they notice the break, and whether
@@ -146,7 +143,6 @@ impl Cluster {
         self.events.now()
     }
 
-    /// Returns the seed from which all random decisions of the cluster are derived.
     #[must_use]
     pub fn seed(&self) -> u64 {
         self.seed
@@ -200,7 +196,7 @@ impl Cluster {
         self.services.engine(self.network.node(node)?)
     }
 
-    /// Returns the state of a node's corosync, or `None` if the node is unknown.
+    /// Returns `None` if the node is unknown.
     #[must_use]
     pub fn daemon_state(&self, node: NodeId) -> Option<DaemonState> {
         Some(self.network.state(self.network.node(node)?))
@@ -226,7 +222,6 @@ impl Cluster {
         &self.events.log
     }
 
-    /// Removes and returns the logged events.
     pub fn take_log(&mut self) -> Vec<Record> {
         std::mem::take(&mut self.events.log)
     }
@@ -238,7 +233,6 @@ impl Cluster {
         self.network.forget_history();
     }
 
-    /// Returns the virtual time of the next scheduled event, or `None` if no event is scheduled.
     #[must_use]
     pub fn next_event_at(&self) -> Option<Duration> {
         self.events.next_at()
@@ -309,28 +303,22 @@ impl Cluster {
         self.events.advance_to(until);
     }
 
-    /// Advances virtual time until the cluster [is idle](Self::is_idle), which means that nothing
-    /// changes without a further operation or request.
     pub fn run_until_idle(&mut self) {
         while !self.is_idle() && self.run_event() {}
     }
 
-    /// Advances virtual time until the cluster [is quiescent](Self::is_quiescent): rings have
-    /// formed and messages are delivered, but a `last_man_standing_window` may still be running.
     pub fn run_until_quiescent(&mut self) {
         while !self.is_quiescent() && self.run_event() {}
     }
 
-    /// Returns whether the cluster can't change without a further operation or request: rings have
-    /// formed, messages are delivered, and no timeout is pending. That is, the cluster is
-    /// [quiescent](Self::is_quiescent), and no `last_man_standing_window` is running.
+    /// Returns whether nothing changes without a further operation or request.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.is_quiescent() && !self.services.awaits_last_man_standing()
     }
 
-    /// Returns whether nothing changes without a further operation or request, except that a
-    /// running `last_man_standing_window` may still lower the expected votes.
+    /// Like `is_idle`, except that a running `last_man_standing_window` may still lower the
+    /// expected votes.
     ///
     /// All rings have then formed and synchronized, all messages are delivered, and no node is
     /// stopping. No timeout of a disconnected quorum device or of a shutdown request is running,
@@ -340,9 +328,8 @@ impl Cluster {
         self.pending.wakeups == 0 && self.is_delivered() && self.has_formed()
     }
 
-    /// Returns whether all rings have formed and synchronized, and no timeout is about to change a
-    /// node. Unlike [`is_idle`](Self::is_idle), this permits messages in flight, and requests that
-    /// injected faults delay.
+    /// Unlike [`is_idle`](Self::is_idle), this permits messages in flight, and requests that faults
+    /// delay.
     #[must_use]
     pub fn is_stable(&self) -> bool {
         self.has_formed() && !self.services.awaits_last_man_standing()
@@ -381,8 +368,8 @@ impl Cluster {
     /// neither when a node starts nor when it fails. Replaces the rings of an earlier call.
     ///
     /// A ring waits for nodes that are stopping, and for the synchronization of the previous ring
-    /// if the real cluster completed that synchronization. Nodes that are down or unknown are left
-    /// out.
+    /// if the real cluster completed that synchronization. Nodes that are down, paused or unknown
+    /// are left out.
     pub fn replay_rings(&mut self, rings: Vec<RecordedRing>) {
         self.membership.cancel_next_rings();
         self.set_instant_links(true);
@@ -393,29 +380,26 @@ impl Cluster {
         self.recording = Some(Recording::schedule(rings, &mut self.events));
     }
 
-    /// Calls `call` with the corosync of one node, and then passes what that node's services have
-    /// sent on to the quorum devices and to the node's send queue.
+    /// Calls `call` with one node's corosync, and then forwards the services' output as
+    /// `with_delivery` does.
     fn on<R>(&mut self, node: Node, call: impl FnOnce(&mut Corosync<'_>) -> R) -> R {
         self.with_devices(|_, cx| call(&mut cx.services.on(node, cx.events)))
     }
 
-    /// Runs the closure `call` on the simulated quorum devices, and returns its result. Afterwards
-    /// forwards all output that the nodes' services have produced: votequorum's answers go to the
-    /// devices, and multicasts go into the nodes' send queues.
+    /// Calls `call` with the quorum devices, and then forwards the services' output as
+    /// `with_delivery` does.
     fn with_devices<R>(
         &mut self,
         call: impl FnOnce(&mut Devices, &mut DeviceContext<'_>) -> R,
     ) -> R {
         let (services, events) = (&mut self.services, &mut self.events);
         let result = call(&mut self.devices, &mut DeviceContext { services, events });
-        // The empty call only passes on what the services have sent.
         self.with_delivery(|_, _| ());
         result
     }
 
-    /// Runs the closure `call` on `Delivery`, which carries messages around the rings. Afterwards
-    /// forwards all output that the nodes' services have produced: votequorum's answers go to the
-    /// quorum devices, and multicasts go into the nodes' send queues.
+    /// Calls `call`, and then forwards all output of the nodes' services: votequorum's answers go
+    /// to the quorum devices, and multicasts go into the nodes' send queues.
     fn with_delivery(&mut self, call: impl FnOnce(&mut Delivery, &mut DeliveryContext<'_>)) {
         let mut cx = DeliveryContext {
             network: &self.network,
@@ -440,10 +424,9 @@ impl Cluster {
         self.with_delivery(|delivery, cx| delivery.install(&new, recorded, cx));
     }
 
-    /// Forms one of the rings that the simulation copies from a real cluster, when the
-    /// [`Event::Recorded`] with this `number` is due. Members that are down or paused are left out.
-    /// The ring is postponed while a member's present ring is still synchronizing or has a stopping
-    /// node.
+    /// Forms the recorded ring whose [`Event::Recorded`] is due. Members that are down or paused
+    /// are left out. The ring is postponed while a member's present ring has a stopping node, or
+    /// has yet to complete a synchronization that the real ring completed.
     fn form_recorded(&mut self, number: u64) {
         let (network, membership) = (&self.network, &self.membership);
         let reachable = |id| {
@@ -507,16 +490,15 @@ impl Cluster {
         self.network_changed();
     }
 
-    /// Works out again which nodes reach each other, and which rings break or form as a result.
-    /// Called after a change of partitions, links, node lists or a node's state.
+    /// Call this after a change of partitions, links, node lists or a node's state.
     fn network_changed(&mut self) {
         self.regroup();
         self.update_rings();
     }
 
-    /// Recomputes which nodes can exchange messages with each other, and schedules the moments at
-    /// which knet will mark links down or up. Returns whether any node now belongs to another set
-    /// of connected nodes. In that case it also cancels the rings that were going to form.
+    /// Recomputes the network's groups, and schedules the moments at which knet will mark links
+    /// down or up. Returns whether any running node now belongs to another group. In that case it
+    /// also cancels the rings that were going to form.
     fn regroup(&mut self) -> bool {
         let now = self.events.now();
         let has_changed = self.network.regroup(now, |node| self.services.config(node));
