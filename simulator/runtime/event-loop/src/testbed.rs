@@ -1,4 +1,4 @@
-//! Defines the *testbed*: everything that the programs under test run against.
+//! The testbed, which the programs under test run against.
 //!
 //! The testbed decides nothing. The scheduler decides what happens next, `advance` applies that to
 //! the testbed, and the event loop's caller decides when a run ends.
@@ -29,20 +29,17 @@ use crate::log::LogSink;
 use crate::run_state::RunState;
 use crate::test_process::TestProcesses;
 
-/// Everything that the programs under test run against: the simulated or real nodes of a cluster,
-/// with the state of their scenario, scheduler and log.
 pub struct Testbed<'a> {
-    /// The programs that tests have started on the nodes themselves. This field comes first, so
-    /// that dropping the testbed kills their processes before the daemons end.
+    /// This field comes first, so that dropping the testbed kills the attached programs' processes
+    /// before the daemons end.
     pub(crate) attached: Attached,
     pub backend: Box<dyn Backend>,
     pub state: RunState<'a>,
     /// Tracks the tests that call libncssdk in their own process, because virtual time has to wait
     /// for the library's threads there.
     pub(crate) tests: TestProcesses,
-    /// What the cluster has learnt about the processes that tests and shells have started on its
-    /// nodes: which have connected to corosync, and which have failed. `quorate run` does not need
-    /// this.
+    /// What a served cluster has learnt about the processes that tests and shells have started on
+    /// its nodes.
     pub(crate) observed: Observations,
 }
 
@@ -81,13 +78,11 @@ impl<'a> Testbed<'a> {
         })
     }
 
-    /// Returns the state of the nodes, whether they are simulated or real.
     #[must_use]
     pub fn nodes(&self) -> &dyn Nodes {
         self.backend.nodes()
     }
 
-    /// Returns the present virtual time.
     #[must_use]
     pub fn now(&self) -> Duration {
         self.nodes().now()
@@ -129,9 +124,9 @@ impl<'a> Testbed<'a> {
         Ok(self.backend.server().watch(fd).map_err(DaemonError::from)?)
     }
 
-    /// Applies an operation, such as healing a partition, to the cluster outside the scenario's
-    /// steps. The inner result is an error if the operation is impossible. If the operation is a
-    /// request to votequorum, the inner result contains votequorum's answer.
+    /// Applies an operation outside the scenario's steps. The inner result is an error if the
+    /// operation is impossible. If the operation is a request to votequorum, the inner result
+    /// contains votequorum's answer.
     pub fn operate(
         &mut self,
         operation: &Operation,
@@ -144,8 +139,8 @@ impl<'a> Testbed<'a> {
     }
 
     /// Runs the scenario's next step at once, without waiting for programs, and skips the time that
-    /// it would wait for. A step that needs a program's call (`on_call`) or a shell command
-    /// (`check`) is skipped and counts as a failure.
+    /// it would wait for. A step that needs a program's call or a shell command is skipped and
+    /// counts as a failure.
     pub fn force_step(&mut self) -> Result<()> {
         self.read_reports()?;
         self.state.player.splits.note(Reaction::Ignored);
@@ -158,9 +153,8 @@ impl<'a> Testbed<'a> {
         Ok(())
     }
 
-    /// Answers the programs' pending requests to corosync, and returns whether there were any. If a
-    /// step of the scenario is triggered by such a call (`on_call`), the step runs before the call
-    /// is answered.
+    /// Answers the programs' pending requests to corosync, and returns whether there were any. A
+    /// step that such a call triggers (`on_call`) runs before the call is answered.
     pub(crate) fn serve(&mut self) -> Result<bool> {
         self.read_reports()?;
         let has_served = self.backend.serve(&mut self.state)?;
@@ -180,9 +174,8 @@ impl<'a> Testbed<'a> {
         }
     }
 
-    /// Reads and handles what the preload library has reported from inside the programs since the
-    /// last call. Failed calls of a client library go to the event log. Crashes, and anything that
-    /// the simulation cannot model, are stored for the verdict.
+    /// Handles the preload library's new reports. Failed calls of a client library go to the event
+    /// log. Crashes, and anything that the simulation cannot model, are stored for the verdict.
     pub(crate) fn read_reports(&mut self) -> Result<()> {
         let lines = self.state.limits.read_reports()?;
         let mut refusals = Vec::new();
@@ -204,10 +197,9 @@ impl<'a> Testbed<'a> {
         Ok(())
     }
 
-    /// Fails if a disk fault or a jump of a node's date (`clock_step`) that the scenario asks for
-    /// could not be simulated. Pass true as `is_end` when the event loop is about to return. That
-    /// adds one test: a power cut can lose unsynced writes only if the preload library has been
-    /// able to see every program's calls of fsync.
+    /// Fails if a disk fault or a `clock_step` could not be simulated. `is_end` says that the event
+    /// loop is about to return, and adds one test: a power cut can lose unsynced writes only if the
+    /// preload library has been able to see every program's calls of fsync.
     pub(crate) fn validate_hardware(&mut self, is_end: bool) -> Result<()> {
         let scheduler = &mut self.state.scheduler;
         if is_end {
@@ -227,9 +219,8 @@ impl<'a> Testbed<'a> {
         std::mem::take(&mut self.state.programs.actions)
     }
 
-    /// Tells the scheduler of something done outside it that may have set threads running: a
-    /// process was started or woken, or the run has waited for a debugger. The scheduler must know
-    /// which threads may be running before it lets virtual time advance.
+    /// Tells the scheduler of something done outside it that may have set threads running. The
+    /// scheduler must know that before it lets virtual time advance.
     pub fn note(&mut self, influence: Influence) {
         let is_start = matches!(influence, Influence::Starts(origin) if !origin.is_check);
         if is_start && !self.state.is_step_due_at_program_start() {
@@ -238,31 +229,28 @@ impl<'a> Testbed<'a> {
         self.state.scheduler.note(influence);
     }
 
-    /// Tells the cluster that a program on `node` has exited with `status`. This logs the program's
-    /// last failed calls of the client libraries, and updates two warnings. A child's crash is not
-    /// reported separately if `status` already shows its signal. A port that the program found in
-    /// use is reported if the program has failed.
+    /// Logs the program's last failed calls of the client libraries, and updates two warnings. A
+    /// child's crash is not reported separately if `status` already shows its signal. A port that
+    /// the program found in use is reported if the program has failed.
     pub fn program_ended(&mut self, node: NodeId, status: i32) {
         // An error can be ignored here, because the next pass of the event loop meets it again.
         let _ = self.read_reports();
         self.state.limits.program_ended(node, status);
     }
 
-    /// Records the result of the command of a step's `check`, and logs it.
     pub fn command_ended(&mut self, result: CommandResult) {
         let now = self.now();
         self.state.player.command_ended(now, result);
         self.state.log_new_checks(now);
     }
 
-    /// Adds the outcome of something that the event loop's caller has tested, such as an invariant,
-    /// to the run's results. It is also logged if it has failed or has run a shell command.
+    /// Adds a check of the event loop's caller, such as an invariant. The check is also logged if
+    /// it has failed or has run a shell command.
     pub fn add_check(&mut self, check: Check) {
         self.state.player.add_check(check);
         self.state.log_new_checks(self.backend.nodes().now());
     }
 
-    /// Writes an event of a node to the log.
     pub fn log_event(&mut self, node: NodeId, event: LogEvent) {
         let (at, node) = (self.now(), Some(node));
         self.state.log.write(&[Record { at, node, event }]);

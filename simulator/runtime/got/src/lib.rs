@@ -32,23 +32,19 @@ const DT_RELA: u64 = 7;
 const DT_RELASZ: u64 = 8;
 const DT_JMPREL: u64 = 23;
 
-/// An `Elf64_Dyn`, which is an entry of the dynamic section: a tag and its value.
+/// An `Elf64_Dyn`: a tag and its value.
 type DynamicEntry = [u64; 2];
 
-/// An `Elf64_Rela`, which is a relocation: the offset of the slot to fill, a word whose upper half
-/// is the index of the symbol, and an addend.
+/// An `Elf64_Rela`: the offset of the slot to fill, a word whose upper half is the index of the
+/// symbol, and an addend.
 type Relocation = [u64; 3];
 
-/// The arguments and results of one walk over the process's loaded ELF objects, which
-/// `dl_iterate_phdr` passes to its callback.
+/// The arguments and results of one call of `dl_iterate_phdr`.
 struct Walk<'a> {
-    /// The start of the file names of the loaded libraries whose calls of `connect` are to be
-    /// redirected. Other libraries are left alone.
+    /// Only the objects whose file names begin with this prefix are patched.
     prefix: &'a [u8],
     /// The address of the function that replaces `connect`.
     connect: u64,
-    /// The number of libraries with a matching name that do not import `connect`, and so have
-    /// nothing to patch.
     objects_without_slot: usize,
     result: io::Result<()>,
 }
@@ -88,10 +84,6 @@ pub unsafe fn redirect_connect(prefix: &[u8], connect: u64) -> io::Result<usize>
 }
 
 impl Walk<'_> {
-    /// Makes the loaded library `object` call `self.connect` in place of connect(2), by overwriting
-    /// its entries for that function in its global offset table (GOT). Does nothing unless the
-    /// library's file name begins with `self.prefix`.
-    ///
     /// # Safety
     ///
     /// `object` must describe an ELF object that stays loaded during the call.

@@ -6,8 +6,8 @@
 //! The programs under test are unmodified. So this library is loaded by `LD_PRELOAD`, and
 //! *interposes* functions of the C library: it defines functions of the same names, which handle a
 //! call themselves or pass it on to the *original*. The directories group these functions by topic,
-//! and `syscall` routes the calls that programs make by number to them. Only `scheduling` and
-//! `support` serve all groups.
+//! and `syscall` routes the calls that programs make by number to them. `scheduling` and `support`
+//! serve all groups.
 //!
 //! Without `QUORATE_RUN_DIR`, and in set-user-ID programs, every call goes to the original. If the
 //! cluster runs in real time, so do the calls that concern time. With `QUORATE_SCENARIO` in place
@@ -15,10 +15,10 @@
 //!
 //! # Terms
 //!
-//! With a *seeded schedule*, only one thread of all programs runs at a time. Its *turn* lasts until
-//! it blocks: see `scheduling::turns`. A thread *announces* a wait by sending its deadline to the
-//! simulator before it blocks: see `scheduling::wait`. An interposed function whose body returns
-//! `None` leaves the call to the original: see `support::interpose`.
+//! With a *seeded schedule*, only one thread of all programs runs at a time: see
+//! `scheduling::turns`. A thread *announces* a wait by sending its deadline to the simulator before
+//! it blocks: see `scheduling::wait`. An interposed function whose body returns `None` leaves the
+//! call to the original: see `support::interpose`.
 //!
 //! # Rules
 //!

@@ -28,13 +28,9 @@ pub(crate) struct AwaitedFds {
     entries: [AtomicU64; MAX_FDS + 8],
 }
 
-/// The mask that extracts from an entry of [`AwaitedFds`] the number of a descriptor for which a
-/// thread waits. The upper 32 bits hold a duplicate, which keeps the file open if another thread
-/// closes that descriptor.
+/// Extracts the program's descriptor from an entry of [`AwaitedFds`].
 const FD_MASK: u64 = u32::MAX as u64;
 
-/// Returns the duplicate that was made when the awaited descriptor in this entry of [`AwaitedFds`]
-/// was closed, or `None` if there is no duplicate.
 fn copy_in(entry: u64) -> Option<c_int> {
     (entry > FD_MASK).then_some((entry >> 32) as c_int)
 }
@@ -60,10 +56,9 @@ impl AwaitedFds {
         }
     }
 
-    /// Forgets all awaited descriptors but the first `count`, because their wait has ended, and
-    /// closes the duplicates that were made of them.
+    /// Forgets all awaited descriptors but the first `count`, and closes their duplicates.
     pub(crate) fn truncate(&self, count: usize) {
-        // Each entry is overwritten with `FD_MASK`, which means descriptor -1 and no duplicate.
+        // As an entry, `FD_MASK` means descriptor -1 and no duplicate.
         let removed = self.used().iter().skip(count);
         removed
             .filter_map(|entry| copy_in(entry.swap(FD_MASK, SeqCst)))
@@ -71,16 +66,14 @@ impl AwaitedFds {
         self.count.fetch_min(count, SeqCst);
     }
 
-    /// Returns the duplicates that keep this thread's awaited files open, after other threads have
-    /// closed the program's descriptors.
     pub(crate) fn copies(&self) -> impl Iterator<Item = c_int> {
         self.used()
             .iter()
             .filter_map(|entry| copy_in(entry.load(SeqCst)))
     }
 
-    /// Duplicates each awaited descriptor for which `is_closing` is true, so that the wait can
-    /// continue on the duplicate. Returns whether any descriptor was duplicated.
+    /// Duplicates each awaited descriptor for which `is_closing` is true. Returns whether any
+    /// descriptor was duplicated.
     pub(crate) fn duplicate(&self, is_closing: impl Fn(c_int) -> bool) -> bool {
         let mut has_copied = false;
         for entry in self.used() {
@@ -99,9 +92,9 @@ impl AwaitedFds {
     }
 }
 
-/// Makes the calling thread's wait use the program's descriptor numbers again, by closing the
-/// duplicates that were made when other threads closed those descriptors. This imitates the kernel,
-/// which looks the numbers up again when it restarts a call after a signal handler.
+/// Makes the calling thread's wait use the program's descriptor numbers again, and closes the
+/// duplicates. This imitates the kernel, which looks the numbers up again when it restarts a call
+/// after a signal handler.
 pub(crate) fn restart() {
     let entries = ThreadSlot::own()
         .into_iter()
@@ -128,8 +121,8 @@ pub(crate) fn holding_all<R>(all: Descriptors<'_>, act: impl FnOnce() -> R) -> R
     })
 }
 
-/// Calls `act`, and meanwhile keeps the file of `fd` open, even if another thread closes `fd`.
-/// `act` gets a function that returns a currently valid descriptor of the file.
+/// Calls `act`, and meanwhile keeps the file of `fd` open. `act` gets a function that returns a
+/// currently valid descriptor of the file.
 pub(crate) fn holding<R>(fd: c_int, act: impl FnOnce(&dyn Fn() -> c_int) -> R) -> R {
     // This is the next free entry, into which `holding_all` will put `fd`.
     let entry =

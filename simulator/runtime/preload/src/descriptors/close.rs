@@ -3,9 +3,9 @@
 //!
 //! A program may close or overwrite any descriptor number. That endangers two kinds of descriptors:
 //!
-//! * The library's [private](super::private) descriptors, such as its sockets to the simulator. To
-//!   the program they must look unused: `close`, `dup`, `fstat` and `fcntl` fail with `EBADF`,
-//!   `close_range` and `closefrom` skip them, and `dup2` first moves them to another number.
+//! * The library's [private](super::private) descriptors. To the program they must look unused:
+//!   `close`, `dup`, `fstat` and `fcntl` fail with `EBADF`, `close_range` and `closefrom` skip
+//!   them, and `dup2` first moves them to another number.
 //! * The program's descriptors for which another thread is [waiting](super::awaited). The kernel
 //!   would keep such a file open until the wait ends, so the waiter first gets a duplicate.
 //!
@@ -16,11 +16,6 @@
 //! dup2(5, 960)    the library switches to a duplicate, 961; then the C library replaces 960
 //! closefrom(3)    closes 3 to 959, and everything from 961
 //! ```
-//!
-//! `interpose!` defines functions in place of the C library's. Each body returns an `Option`, and
-//! so do the helpers here. `Some(result)` is the result for the program. `None`, also through `?`,
-//! leaves the call to the *original*, the C library's own function, which is `NAME::original()`.
-//! `missing` is the result if there is no original, and `; ...` precedes a variadic argument.
 
 use libc::{c_int, c_uint};
 
@@ -32,11 +27,8 @@ use crate::support::interpose::interpose;
 use crate::support::kernel::direct;
 use crate::waits::unannounced;
 
-/// Call this before the program closes its descriptors from `first` to `last`. Each other thread
-/// that waits for one of them gets a duplicate, on which its wait continues. Leaves `errno`
-/// unchanged.
+/// Call this before the program closes the descriptors `first..=last`. Leaves `errno` unchanged.
 pub(crate) fn before_closing(first: c_int, last: c_int) {
-    // A slot holds the state of one thread, including the descriptors for which it waits.
     for slot in slots() {
         // Only other threads get a duplicate: a signal handler that closes a descriptor ends the
         // call of its own thread.
@@ -52,30 +44,26 @@ pub(crate) fn before_closing(first: c_int, last: c_int) {
     }
 }
 
-/// Makes one of the library's own, hidden descriptors look closed to the program: returns -1 with
-/// `errno` set to `EBADF` if `fd` is such a descriptor. Returns `None` if the call may proceed.
+/// Fails with `EBADF` if `fd` is private. Returns `None` if the call may proceed.
 pub(crate) fn refusal(fd: c_int) -> Option<c_int> {
     is_private(fd).then(|| fail(libc::EBADF))
 }
 
-/// If `command` makes `fcntl` wait for a file lock, calls `original`, the C library's `fcntl`, and
-/// returns its result. With a seeded schedule, the thread afterwards waits until the simulator lets
-/// it run again. Returns `None` for any other command.
+/// Calls `original` as an unannounced wait if `command` waits for a file lock. Returns `None` for
+/// any other command.
 fn await_lock(command: c_int, original: impl FnOnce() -> c_int) -> Option<c_int> {
     matches!(command, libc::F_SETLKW | libc::F_OFD_SETLKW).then(|| unannounced::call(original))
 }
 
-/// Prepares for `close(fd)`, by keeping the file open for threads that wait for it. Returns -1 with
-/// `EBADF` if `fd` belongs to this library, and otherwise `None`: the caller must then close `fd`.
+/// Prepares for `close(fd)`. Fails with `EBADF` if `fd` is private. After `None`, the caller must
+/// close `fd`.
 pub(crate) fn closing(fd: c_int) -> Option<c_int> {
     before_closing(fd, fd);
     refusal(fd)
 }
 
-/// Prepares for `dup2(source, target)`, which closes `target`: keeps that file open for threads
-/// that wait for it, and moves this library's own descriptor away if it has that number. Returns -1
-/// with `EBADF` if `source` belongs to this library, and otherwise `None`: the caller must then
-/// make the call.
+/// Prepares for `dup2(source, target)`, which closes `target`. Fails with `EBADF` if `source` is
+/// private. After `None`, the caller must make the call.
 pub(crate) fn replacing(source: c_int, target: c_int) -> Option<c_int> {
     refusal(source).or_else(|| {
         before_closing(target, target);
@@ -84,17 +72,16 @@ pub(crate) fn replacing(source: c_int, target: c_int) -> Option<c_int> {
     })
 }
 
-/// Begins to close the range `first..=last`, and spares this library's private descriptors in it.
-/// Stops after the last private one, and returns the number from which the caller must close the
-/// rest. For 3 to 1000 with a private 960, this closes 3 to 959 and returns 961.
+/// Closes the range `first..=last` up to its last private descriptor, and spares the private ones.
+/// Returns the number from which the caller must close the rest. For 3 to 1000 with a private 960,
+/// this closes 3 to 959 and returns 961.
 fn close_around_private(mut first: c_int, last: c_int) -> c_int {
     before_closing(first, last);
     while let Some(private) = private::next(first).filter(|fd| *fd <= last) {
         // SAFETY: these calls take no pointers, and close only descriptors that the program has
         // asked to close.
         keeping_errno(|| unsafe {
-            // Close the gap below `private` in one call, or one by one if that fails, as on a
-            // kernel without `close_range`.
+            // Older kernels lack `close_range`.
             if first < private && direct!(SYS_close_range(first, private - 1)) < 0 {
                 (first..private).for_each(|fd| _ = direct!(SYS_close(fd)));
             }
@@ -104,9 +91,9 @@ fn close_around_private(mut first: c_int, last: c_int) -> c_int {
     first
 }
 
-/// Implements `close_range` without closing the library's private descriptors. `original` closes
-/// the part of the range above them, and gets the first number of that part. Returns `None`, so
-/// that the caller makes the call unchanged, if the call has flags or an empty range.
+/// Implements `close_range`. `original` closes the part of the range above the private descriptors,
+/// and gets the first number of that part. Returns `None`, so that the caller makes the call
+/// unchanged, if the call has flags or an empty range.
 pub(crate) fn closing_range(
     first: c_uint,
     last: c_uint,
@@ -135,9 +122,7 @@ interpose! {
         closing_range(first, last, flags, |rest| unsafe { original(rest, last, flags) })
     }
 
-    /// Closes all descriptors from `first` upwards, except those that this library keeps for
-    /// itself. The C library's `closefrom` returns nothing, so callers ignore this result.
-    ///
+    /// The C library's `closefrom` returns nothing, so callers ignore this result.
     fn closefrom(first: c_int) -> c_int {
         // SAFETY: `closefrom` takes no pointers.
         Some(unsafe { closefrom::original()?(close_around_private(first.max(0), c_int::MAX)) })

@@ -15,17 +15,15 @@ use crate::support::errno::keeping_errno;
 use crate::support::fd::{close, inode};
 use crate::support::kernel::direct;
 
-/// The number from which this library allocates the descriptors that it hides from the program. It
-/// leaves a program most of the usual 1,024 descriptors, and keeps the kernel's descriptor table at
-/// that size.
+/// The number from which private descriptors are allocated. It leaves a program most of the usual
+/// 1,024 descriptors, and keeps the kernel's descriptor table at that size.
 const FIRST: c_int = 960;
 
-/// A lower bound on the numbers of all descriptors that this library has ever hidden from the
-/// program. It lets `is_private` answer at once for the program's usual, low descriptors.
+/// A lower bound on the numbers of all private descriptors so far. It lets `is_private` answer at
+/// once for the program's usual, low descriptors.
 static LOWEST: AtomicI32 = AtomicI32::new(FIRST);
 
-/// The descriptors that this library keeps open, hidden from the program, for the whole process.
-/// Those of single threads are in the threads' slots.
+/// The private descriptors of the whole process. Those of single threads are in the threads' slots.
 static OF_PROCESS: [&PrivateFd; 4] = [
     &broker::CONNECTION,
     &REPORTS.kept,
@@ -33,13 +31,11 @@ static OF_PROCESS: [&PrivateFd; 4] = [
     &PORTS.kept,
 ];
 
-/// A socket or file that this library keeps open and hides from the program.
 pub(crate) struct PrivateFd {
     /// The descriptor in the lower 32 bits, or 0 if nothing is open. The upper 32 bits have the
     /// file's inode number, which reveals whether the program has replaced the descriptor.
     socket: AtomicU64,
-    /// The id of the process in which this library has opened the hidden descriptor. The child of a
-    /// `vfork` shares this memory, and sees an id other than its own.
+    /// The id of the process that has opened the descriptor.
     owner: AtomicI32,
 }
 
@@ -51,8 +47,8 @@ impl PrivateFd {
         }
     }
 
-    /// Returns the number of this descriptor, which the library hides from the program, or -1 if
-    /// nothing was opened. Does not check whether the program has closed it.
+    /// Returns -1 if nothing was opened. Does not check whether the program has closed the
+    /// descriptor.
     pub(crate) fn number(&self) -> c_int {
         match self.socket.load(SeqCst) {
             0 => -1,
@@ -60,22 +56,19 @@ impl PrivateFd {
         }
     }
 
-    /// Returns the number of this descriptor, which the library hides from the program. Returns
-    /// `None` if nothing was opened, or if the inode shows that the program has closed or replaced
-    /// the descriptor.
+    /// Returns `None` if nothing was opened, or if the inode shows that the program has closed or
+    /// replaced the descriptor.
     pub(crate) fn get(&self) -> Option<c_int> {
         let both = self.socket.load(SeqCst);
         (both != 0 && inode(both as c_int) == (both >> 32) as u32).then_some(both as c_int)
     }
 
-    /// Returns whether `fd` is the number of this hidden descriptor, and still refers to the file
-    /// or socket that the library has opened.
     pub(crate) fn has(&self, fd: c_int) -> bool {
         self.number() == fd && self.get().is_some()
     }
 
-    /// Returns whether this hidden descriptor was opened in the calling process. That is false in
-    /// the child of a `vfork`, which shares its parent's memory, but has its own descriptor table.
+    /// Returns false in the child of a `vfork`, which shares its parent's memory, but has its own
+    /// descriptor table.
     pub(crate) fn is_of_this_process(&self) -> bool {
         self.owner.load(SeqCst) == std::process::id() as c_int
     }
@@ -93,8 +86,8 @@ impl PrivateFd {
         self.socket.store(both, SeqCst);
     }
 
-    /// Moves this hidden descriptor to another number by duplicating it, because the program wants
-    /// the old number, as in `dup2`. The old number stays open until the program replaces it.
+    /// Switches to a duplicate, because the program wants the old number. The old number stays open
+    /// until the program replaces it.
     pub(crate) fn renumber(&self) {
         if let Some(copy) = self.get().and_then(copy_high) {
             self.store(copy);
@@ -107,8 +100,7 @@ impl PrivateFd {
     }
 }
 
-/// Returns whether `fd` is one of the descriptors that this library hides from the program. Leaves
-/// `errno` unchanged.
+/// Leaves `errno` unchanged.
 pub(crate) fn is_private(fd: c_int) -> bool {
     fd >= LOWEST.load(SeqCst)
         && keeping_errno(|| {
@@ -116,8 +108,7 @@ pub(crate) fn is_private(fd: c_int) -> bool {
         })
 }
 
-/// Returns the lowest of this library's hidden descriptors that is at least `first`, so that a
-/// caller that closes a range can skip it.
+/// Returns the lowest private descriptor that is at least `first`.
 pub(crate) fn next(mut first: c_int) -> Option<c_int> {
     loop {
         let of_threads = slots().iter().flat_map(|slot| slot.numbers());
@@ -130,8 +121,8 @@ pub(crate) fn next(mut first: c_int) -> Option<c_int> {
     }
 }
 
-/// Moves this library's own descriptor to another number if it has the number `fd`, because the
-/// program is about to put a file there, as with `dup2`.
+/// Moves a private descriptor away from the number `fd`, because the program is about to put a file
+/// there.
 pub(crate) fn vacate(fd: c_int) {
     if !is_private(fd) {
         return;
@@ -144,13 +135,11 @@ pub(crate) fn vacate(fd: c_int) {
     slots().iter().for_each(|slot| slot.vacate(fd));
 }
 
-/// Moves a descriptor to a high number that the program is unlikely to need, and returns the new
-/// number. Returns `fd` if no such number is free.
+/// Returns the descriptor's new number, or `fd` if no high number is free.
 pub(crate) fn move_high(fd: c_int) -> c_int {
     copy_high(fd).inspect(|_| close(fd)).unwrap_or(fd)
 }
 
-/// Duplicates a descriptor to a high number that the program is unlikely to need.
 pub(crate) fn copy_high(fd: c_int) -> Option<c_int> {
     let copy_from = |first: c_int| {
         // SAFETY: `F_DUPFD_CLOEXEC` takes no pointers.

@@ -23,26 +23,21 @@ use crate::support::kernel::direct;
 use crate::time::clock::Clock;
 use crate::timers::timer_requests::{atomically, exchange};
 
-/// A handle for telling the simulator about calls on the files of this process's node. It can be
-/// had only while the scenario simulates a disk fault: power cuts that lose unsynced writes, or a
-/// disk that returns errors. All methods leave `errno` unchanged.
+/// The disk of this process's node, while one of the two faults applies to it. All methods leave
+/// `errno` unchanged.
 #[derive(Clone, Copy)]
 pub(crate) struct Disk(Clock);
 
 /// How a failing disk answers a call: with an error, or with a short write.
 pub(crate) struct Refusal {
-    /// The `errno` that a simulated disk failure gives to the program's write or sync. It is used
-    /// only if `part` is 0, that is, if there is no short write.
+    /// The call's `errno`, which is used only if `part` is 0.
     pub(crate) error: c_int,
-    /// The number of bytes that a failing simulated disk still accepts from the program's write,
-    /// which becomes a short write. With 0, the call fails with `error`.
+    /// The number of bytes that the disk still accepts as a short write.
     pub(crate) part: usize,
 }
 
 impl Disk {
-    /// Returns a handle for reporting file operations to the simulator, or `None` unless a disk
-    /// fault is being simulated: lost writes at power cuts, or I/O errors. If the simulator runs
-    /// threads one at a time, this waits for permission to run before it returns a handle.
+    /// With a seeded schedule, waits for a turn before it returns a disk.
     pub(crate) fn current() -> Option<Self> {
         let disk = Self(Clock::current()?);
         if disk.0.has_ended() || !(disk.loses_writes() || disk.error().is_some()) {
@@ -52,28 +47,26 @@ impl Disk {
         Some(disk)
     }
 
-    /// Returns whether a power cut would lose the writes that have not been synced.
     pub(crate) fn loses_writes(self) -> bool {
         self.0.sync_time() != 0
     }
 
-    /// Returns the `errno` with which file operations fail while the node's simulated disk is
-    /// broken. Returns `None` while the disk works.
+    /// Returns the `errno` of the failing disk, or `None` while the disk works.
     fn error(self) -> Option<c_int> {
         let machine = self.0.machine()?;
         (self.0.now() < machine.error_end.load(Acquire)).then(|| machine.error.load(Acquire))
     }
 
-    /// Asks the simulator whether the failing disk refuses the call that `action` describes.
-    /// Returns `None` if the call may proceed.
+    /// Asks the simulator whether the failing disk refuses a call. Returns `None` if the call may
+    /// proceed.
     pub(crate) fn refusal(self, action: DiskAction) -> Option<Refusal> {
         let error = self.error()?;
         let part = self.ask(action).filter(|part| *part != UNAFFECTED)? as usize;
         Some(Refusal { error, part })
     }
 
-    /// Tells the simulator, on a new connection, what the program is about to do to a file, and
-    /// waits for the reply. `DiskAction` says what the number in the reply means.
+    /// Sends `action` on a new connection, and waits for the reply. `DiskAction` says what the
+    /// number in the reply means.
     fn ask(self, action: DiskAction) -> Option<u64> {
         atomically(|| {
             let socket = connection::open(self.0)?;
@@ -83,8 +76,8 @@ impl Disk {
         })
     }
 
-    /// Tells the simulator what the program has done to a file, without waiting for a reply. Does
-    /// nothing unless the scenario lets power cuts lose unsynced writes.
+    /// Sends `action` without waiting for a reply. Does nothing unless power cuts lose unsynced
+    /// writes.
     pub(crate) fn tell(self, action: DiskAction) {
         if self.loses_writes() {
             keeping_errno(|| {
@@ -93,9 +86,8 @@ impl Disk {
         }
     }
 
-    /// Tells the simulator of a call such as `fsync`, and sleeps for the virtual time that it
-    /// takes. `call` names the function, and `action` builds the message from the time at which the
-    /// sync ends.
+    /// Reports a sync, and sleeps for the virtual time that it takes. `action` builds the message
+    /// from the time at which the sync ends.
     pub(crate) fn sync(self, call: &'static str, action: impl FnOnce(u64) -> DiskAction) {
         let end = self.0.after(self.0.sync_time());
         let reason = errno();
@@ -106,15 +98,13 @@ impl Disk {
     }
 }
 
-/// Returns the message that tells the simulator of a file operation on this process's node.
 fn encode(action: DiskAction) -> [u8; disks::LEN] {
     let node = environment::node();
     DiskRequest { node, action }.to_bytes()
 }
 
-/// A regular file or directory on which the program is about to operate, with its inode and current
-/// length. Its methods report the operation to the simulator, and leave `errno` unchanged. Values
-/// of this type are created only while the scenario simulates a disk fault.
+/// A regular file or directory on which the program is about to operate, with its length before the
+/// operation. All methods leave `errno` unchanged.
 #[derive(Clone, Copy)]
 pub(crate) struct StoredFile {
     pub(crate) disk: Disk,
@@ -123,8 +113,8 @@ pub(crate) struct StoredFile {
 }
 
 impl StoredFile {
-    /// Looks up the file behind a descriptor. Returns `None` if the simulator does not track the
-    /// disk, or if the file is neither regular nor a directory.
+    /// Returns `None` if the simulator does not track the disk, or if the file is neither regular
+    /// nor a directory.
     pub(crate) fn of(fd: c_int) -> Option<Self> {
         let disk = Disk::current()?;
         let status = keeping_errno(|| status(fd));
@@ -156,7 +146,7 @@ impl StoredFile {
     }
 
     /// Lets the simulator save the bytes `start..end` of the file before a call
-    /// [replaces](DiskAction::WillReplace) them. A simulated power cut may have to restore them.
+    /// [replaces](DiskAction::WillReplace) them. A power cut may have to restore them.
     pub(crate) fn before_change(self, start: u64, end: u64) {
         let file = self.id;
         if self.len == 0 {
@@ -168,20 +158,17 @@ impl StoredFile {
         }
     }
 
-    /// Tells the simulator how a call has changed the file.
     pub(crate) fn report(self, change: Change) {
         self.disk.tell(DiskAction::Changed(self.id, change));
     }
 
     /// Tells the simulator that the file may get synced without this library noticing, as with
-    /// `O_SYNC` or `aio_fsync`. A simulated power cut must then not undo the changes that `syncs`
-    /// describes.
+    /// `O_SYNC` or `aio_fsync`. A power cut must then not undo the changes that `syncs` describes.
     pub(crate) fn hide_syncs(self, syncs: HiddenSyncs) {
         self.disk.tell(DiskAction::HidesSyncs(self.id, syncs));
     }
 
-    /// Tells the simulator that the function `call`, such as `fsync`, is flushing this file to
-    /// disk, and sleeps for the virtual time that this takes.
+    /// Reports a sync of this file, and sleeps for the virtual time that it takes.
     pub(crate) fn sync(self, call: &'static str) {
         let file = self.id;
         let action = |until| DiskAction::Syncs { file, until };

@@ -3,7 +3,7 @@
 //!
 //! * `disk` exchanges these messages with the simulator.
 //! * `open`, `writes`, `truncate` and `syncs` interpose the calls that the messages are about.
-//! * `read` makes a read wait for its thread's turn to run, and adjusts what special files return.
+//! * `read` makes a read wait for its thread's turn, and adjusts what special files return.
 //! * `stdout` makes standard output line-buffered, so that each line gets the right virtual time.
 
 pub(crate) mod disk;

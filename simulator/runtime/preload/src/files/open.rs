@@ -3,9 +3,6 @@
 //! These functions report the files that they create or truncate to the simulator, and refuse the
 //! files that would reset the machine. They also replace the content of `/proc/uptime` and
 //! `/proc/loadavg` by simulated values, and recognize streams of `/dev/random` and `/dev/urandom`.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::CStr;
 use std::io::Write as _;
@@ -25,7 +22,7 @@ use crate::time::clock::Epoch;
 use crate::time::clock_gettime;
 
 /// Lets the simulator save the content of a file that an open with `O_TRUNC` is about to empty. A
-/// simulated power cut may have to restore it.
+/// power cut may have to restore it.
 pub(crate) fn before_opening(directory: c_int, path: *const c_char, flags: c_int) {
     if flags & libc::O_TRUNC != 0 {
         StoredFile::at(directory, path).inspect(|file| file.before_change(0, u64::MAX));
@@ -70,17 +67,16 @@ unsafe fn replace_proc_file(path: *const c_char, fd: c_int) -> c_int {
     fd
 }
 
-/// A buffer on the stack for the simulated content of a file in `/proc`.
 type ProcText = std::io::Cursor<[u8; 128]>;
 
-/// Writes a simulated `/proc/uptime` into the buffer `text`: the virtual uptime, and the real idle
-/// time, which is read from `fd`, a descriptor of the real file.
+/// Writes the virtual uptime and the real idle time. `fd` is a descriptor of the real
+/// `/proc/uptime`.
 fn write_uptime(fd: c_int, text: &mut ProcText) -> Option<()> {
     let now = clock_gettime::read(Epoch::Boot)?;
     let mut actual = [0_u8; 64];
     // SAFETY: the read is limited to the length of the local array `actual`.
     let size = unsafe { libc::pread(fd, actual.as_mut_ptr().cast(), actual.len(), 0) };
-    // The second number is the idle time of the CPUs, which stays real.
+    // The second number is the idle time of the CPUs.
     let idle = actual
         .get(..usize::try_from(size).ok()?)?
         .rsplit(|byte| *byte == b' ')
@@ -89,8 +85,7 @@ fn write_uptime(fd: c_int, text: &mut ProcText) -> Option<()> {
     text.write_all(idle).ok()
 }
 
-/// Writes the content of `/proc/loadavg` with the simulated load. Returns `None` without a seeded
-/// schedule.
+/// Returns `None` without a seeded schedule.
 fn write_load(_: c_int, text: &mut ProcText) -> Option<()> {
     let load = turns::clock()?.load();
     (0..3)
@@ -119,9 +114,6 @@ fn replace(fd: c_int, text: &ProcText) {
     }
 }
 
-/// Defines replacements for `open` and its variants. They refuse files that can reset the machine,
-/// simulate `/proc/uptime` and `/proc/loadavg`, and tell the simulator of created or emptied files.
-///
 /// An entry such as `openat(dir; mode)` says whether the function has a directory before its path,
 /// and a mode after its flags. `mode` is variadic in the originals, but arrives in the same place
 /// as a declared argument, and is ignored if the program has passed none.
@@ -150,9 +142,8 @@ interpose_opens! {
     __open_2(;) __open64_2(;) __openat_2(dir;) __openat64_2(dir;)
 }
 
-/// Defines replacements for `creat`, `mkostemp` and `mkostemps` that treat the new file as this
-/// library's `open` does, so that the simulator learns of it. The names are parameters because each
-/// function has a second name for large files, which is the same function on 64-bit CPUs.
+/// Defines replacements for `creat`, `mkostemp` and `mkostemps`. The names are parameters because
+/// each function has a second name for large files, which is the same function on 64-bit CPUs.
 macro_rules! interpose_creations {
     ($($creat:ident $mkostemp:ident $mkostemps:ident;)*) => {$(
         interpose! {

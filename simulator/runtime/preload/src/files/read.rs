@@ -6,9 +6,6 @@
 //!
 //! `original` is a closure that makes the program's call on a given descriptor. That may be a
 //! duplicate, if another thread has closed the program's descriptor during the wait.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, c_void, iovec, size_t, ssize_t};
 use quorate_preload_protocol::NEVER;
@@ -28,8 +25,8 @@ use crate::timers::{overruns, timerfd};
 use crate::waits::unannounced;
 
 /// The device number of `/dev/fuse`. Unlike for other devices, this library waits for input itself
-/// before a read. If a FUSE daemon's threads blocked in the kernel, they would take requests while
-/// the simulator lets only another thread run.
+/// before a read. If a FUSE daemon's threads blocked in the kernel, they would take requests out of
+/// turn.
 const FUSE: libc::dev_t = libc::makedev(10, 229);
 
 /// With a seeded schedule, waits until `fd` is readable, and then calls `original`. Returns `None`
@@ -66,7 +63,6 @@ pub(crate) fn await_input(
     if (is_device && file.st_rdev != FUSE) || timeout != [0; 2] {
         return None;
     }
-    // Wait until the descriptor is readable, and only then read.
     attempt().or_else(|| {
         set_errno(reason);
         let wait = Wait::new(clock, WaitKind::Polling, call, NEVER).restarting();
@@ -76,10 +72,7 @@ pub(crate) fn await_input(
     })
 }
 
-/// Reads by calling `original`. With a seeded schedule, first waits until there is something to
-/// read.
 fn read_in_turn(fd: c_int, original: impl Fn(c_int) -> ssize_t) -> ssize_t {
-    // Try the read once without blocking, by setting `O_NONBLOCK` for its duration.
     // SAFETY: `F_GETFL` and `F_SETFL` take no pointers. No other thread runs during this turn, so
     // none can notice the temporary flag.
     let attempt = || unsafe {
@@ -108,7 +101,8 @@ unsafe fn after_read(fd: c_int, buffer: iovec, result: ssize_t) -> ssize_t {
     };
     // SAFETY: `size` is at most `buffer.iov_len`, and the caller guarantees that many bytes.
     unsafe {
-        // A timerfd returns one `u64`. The call corrects it, and is false for a cancelled timer.
+        // A timerfd returns one `u64`. `timerfd::after_read` corrects it, and returns false for a
+        // cancelled timer.
         if size == size_of::<u64>() && !timerfd::after_read(fd, buffer.iov_base) {
             return fail(libc::ECANCELED) as ssize_t;
         }
@@ -129,7 +123,7 @@ interpose! {
         let part = iovec { iov_base: buffer, iov_len: size };
         // SAFETY: the program passes a writable buffer of `size` bytes, as read(2) requires.
         unsafe {
-            // `timed` is the result if `fd` is a socket with a timeout. Otherwise read as usual.
+            // `timed` is the result if `fd` is a socket with a timeout.
             let timed = if size > 0 { transfer_parts(Receive, fd, &part, 1) } else { None };
             timed.or_else(|| {
                 let result = read_in_turn(fd, |fd| original(fd, buffer, size));
@@ -157,7 +151,6 @@ interpose! {
         // SAFETY: the program passes `count` valid parts, as readv(2) requires. There is a first
         // part if any bytes were read.
         unsafe {
-            // `transfer_parts` handles a socket with a timeout. Otherwise read as usual.
             transfer_parts(Receive, fd, parts, count).or_else(|| {
                 let result = read_in_turn(fd, |fd| original(fd, parts, count));
                 Some(if result > 0 { after_read(fd, *parts, result) } else { result })

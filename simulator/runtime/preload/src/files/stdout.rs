@@ -22,8 +22,6 @@ unsafe extern "C" {
 #[unsafe(link_section = ".init_array")]
 static BUFFER_LINES: extern "C" fn() = buffer_lines;
 
-/// Runs when the library is loaded, and makes standard output line-buffered if it is still the one
-/// with which Quorate has started the program, unless `stdbuf` has chosen a mode.
 extern "C" fn buffer_lines() {
     first_process::identify();
     let is_inherited = first_process::has_same_output();

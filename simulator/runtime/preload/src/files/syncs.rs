@@ -3,9 +3,6 @@
 //! Each sync is reported to the simulator, takes virtual time, and may fail while the node's disk
 //! is failing. If a sync happens in the background, the library cannot see when it ends, and
 //! reports the file as having hidden syncs.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{FILE, aiocb, c_char, c_int, c_void, size_t};
 use quorate_preload_protocol::disks::{DiskAction, FileUse, HiddenSyncs};
@@ -28,9 +25,8 @@ fn sync_file(call: &'static str, fd: c_int, original: impl FnOnce() -> c_int) ->
     Some(result)
 }
 
-/// Tells the simulator that the file of `fd` will be synced in the background, at a time that this
-/// library cannot see, so that a power cut spares the file. Returns `None`, so that the original
-/// function is called.
+/// Reports that the file of `fd` will be synced in the background, so that a power cut spares the
+/// file. Always returns `None`.
 fn hide_syncs<R>(fd: c_int) -> Option<R> {
     StoredFile::of(fd)?.hide_syncs(HiddenSyncs::OfAll);
     None
@@ -48,8 +44,7 @@ pub(crate) struct IoRequest {
     fd: c_int,
 }
 
-/// Tells the simulator which files the first `count` requests of an `io_submit` will sync in the
-/// background, so that a simulated power cut spares these files.
+/// Reports the files that the first `count` requests of an `io_submit` will sync in the background.
 ///
 /// # Safety
 ///
@@ -74,15 +69,13 @@ pub(crate) fn flags_of(fd: c_int) -> c_int {
     keeping_errno(|| unsafe { libc::fcntl(fd, libc::F_GETFL) }).max(0)
 }
 
-/// Returns whether a descriptor has `O_SYNC` or `O_DSYNC`, so that each write syncs the file.
 pub(crate) fn is_synchronous(fd: c_int) -> bool {
     // `O_SYNC` includes the bit of `O_DSYNC`.
     flags_of(fd) & libc::O_DSYNC != 0
 }
 
-/// A constructor that tells the simulator if standard output or standard error has `O_SYNC`, so
-/// that a simulated power cut keeps what was written there. A shell without this library may have
-/// opened them, unseen by the simulator.
+/// Reports standard output and standard error if they have `O_SYNC`, so that a power cut keeps what
+/// was written there. A shell without this library may have opened them, unseen by the simulator.
 #[used]
 #[unsafe(link_section = ".init_array")]
 static REPORT_STREAMS: extern "C" fn() = report_streams;
@@ -116,17 +109,13 @@ interpose! {
         sync_file("syncfs", fd, || unsafe { original(fd) })
     }
 
-    /// Calls the C library's `sync`. While a disk fault is simulated, first tells the simulator
-    /// that all files are being synced, and sleeps for the virtual time that this takes. The
-    /// original returns nothing, so callers ignore this result.
-    ///
+    /// The original returns nothing, so callers ignore this result.
     fn sync() -> c_int {
         Disk::current()?.sync("sync", |until| DiskAction::SyncsAll { until });
         None
     }
 
     fn msync(address: *mut c_void, size: size_t, flags: c_int) -> c_int {
-        // Leave the call to the original without `MS_SYNC`, or if no disk fault is simulated.
         let disk = (flags & libc::MS_SYNC != 0).then(Disk::current)??;
         let original = msync::original()?;
         let range = (address.addr() as u64, address.addr().saturating_add(size) as u64);

@@ -1,8 +1,5 @@
 //! Interposes `truncate`, `ftruncate` and `fallocate`, and reports the changes that they make to
 //! the simulator.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_char, c_int, off_t};
 use quorate_preload_protocol::disks::{Change, FileUse};
@@ -30,8 +27,8 @@ fn resize(
     Some(result)
 }
 
-/// Tells the simulator how a call has changed a file. If `fd` has `O_SYNC`, also reports a sync,
-/// and sleeps for the virtual time that it takes.
+/// Reports a change. If `fd` has `O_SYNC`, also reports a sync, and sleeps for the virtual time
+/// that it takes.
 fn changed(file: StoredFile, fd: c_int, change: Change) {
     file.report(change);
     if file.disk.loses_writes() && is_synchronous(fd) {
@@ -39,9 +36,9 @@ fn changed(file: StoredFile, fd: c_int, change: Change) {
     }
 }
 
-/// Implements `fallocate` by calling `original`, unless the failing disk refuses that, and tells
-/// the simulator how the file has changed. Both this function and `original` return 0 or an error
-/// number. Returns `None` if the simulator does not track the file, or an argument is negative.
+/// Implements `fallocate` by calling `original`, unless the failing disk refuses that, and reports
+/// the change. Both this function and `original` return 0 or an error number. Returns `None` if the
+/// simulator does not track the file, or an argument is negative.
 pub(crate) fn allocate(
     fd: c_int,
     mode: c_int,
@@ -68,9 +65,8 @@ pub(crate) fn allocate(
     Some(error)
 }
 
-/// Defines replacements for `truncate`, `ftruncate` and `fallocate` that tell the simulator how the
-/// file changes. The names are parameters because each function has a second name for large files,
-/// which is the same function on 64-bit CPUs.
+/// The names are parameters because each function has a second name for large files, which is the
+/// same function on 64-bit CPUs.
 macro_rules! interpose_lengths {
     ($($truncate:ident $ftruncate:ident $fallocate:ident;)*) => {$(
         interpose! {

@@ -3,9 +3,6 @@
 //!
 //! stdio writes through the C library's internal calls, which cannot be interposed. Of those
 //! writes, this library sees only the ones that `fflush` and `fclose` make.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{FILE, c_int, c_uint, c_void, iovec, off_t, size_t, ssize_t};
 use quorate_preload_protocol::disks::{Change, DiskAction, FileUse};
@@ -28,7 +25,7 @@ unsafe extern "C" {
     fn __fpurge(stream: *mut FILE);
 }
 
-/// Describes a program's call that writes to a descriptor, whichever function the program has used.
+/// A program's call that writes to a descriptor, whichever function the program has used.
 #[derive(Clone, Copy)]
 pub(crate) struct Write {
     fd: c_int,
@@ -99,7 +96,6 @@ impl Write {
     pub(crate) fn make(self, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
         let file = StoredFile::of(self.fd)?;
         let flags = flags_of(self.fd);
-        // Find out where in the file the write will begin.
         let start = match u64::try_from(self.offset) {
             _ if flags & libc::O_APPEND != 0 || self.flags & libc::RWF_APPEND != 0 => file.len,
             Ok(offset) => offset,
@@ -115,13 +111,11 @@ impl Write {
         let end = end_of(self.size);
         let of_all = (self.size > first_len).then_some(FileUse::WholeWrite { start, end });
         file.before_change(start, end);
-        // Ask the simulator about each of the two parts. The first refusal decides.
         let result = match of_first.into_iter().chain(of_all).find_map(refusal) {
             None => original(),
             Some(refusal) if refusal.part == 0 => fail(refusal.error) as ssize_t,
             Some(refusal) => self.write_short(refusal.part),
         };
-        // Report the bytes that were really written, which a power cut may lose until a sync.
         if result > 0 && file.disk.loses_writes() {
             let end = if self.offset < 0 {
                 position(self.fd)
@@ -141,8 +135,7 @@ impl Write {
         Some(result)
     }
 
-    /// Writes at most `limit` bytes of the first buffer, as a failing disk that accepts only a
-    /// part.
+    /// Writes at most `limit` bytes of the first buffer.
     fn write_short(self, limit: usize) -> ssize_t {
         let number = if self.offset < 0 {
             libc::SYS_write
@@ -163,10 +156,10 @@ fn position(fd: c_int) -> u64 {
     keeping_errno(|| unsafe { libc::lseek(fd, 0, libc::SEEK_CUR) }).max(0) as u64
 }
 
-/// Flushes a stdio stream by calling `original`, unless the simulated disk refuses the write, and
-/// tells the simulator what was written. After an error, discards the buffered data and sets the
-/// stream's error flag, as the C library does. Returns `None`, without flushing, if nothing is
-/// buffered or the simulator does not track the file.
+/// Flushes a stream by calling `original`, unless the failing disk refuses the write, and reports
+/// what was written. After an error, discards the buffered data and sets the stream's error flag,
+/// as the C library does. Returns `None`, without flushing, if nothing is buffered or the simulator
+/// does not track the file.
 ///
 /// # Safety
 ///
@@ -193,9 +186,8 @@ unsafe fn flush(stream: *mut FILE, original: impl FnOnce() -> c_int) -> Option<c
     }
 }
 
-/// Defines replacements for `pwrite`, `pwritev`, `pwritev2` and `sendfile` that tell the simulator
-/// of each write, and fail if the simulated disk does. The names are parameters because each
-/// function has a second name for large files, which is the same function on 64-bit CPUs.
+/// The names are parameters because each function has a second name for large files, which is the
+/// same function on 64-bit CPUs.
 macro_rules! interpose_writes {
     ($($pwrite:ident $pwritev:ident $pwritev2:ident $sendfile:ident;)*) => {$(
         interpose! {
@@ -247,8 +239,6 @@ interpose! {
         let original = write::original()?;
         // SAFETY: the program passes a readable buffer of `size` bytes, as write(2) requires.
         unsafe {
-            // There are three cases: a file that the simulator tracks, a socket with a timeout, and
-            // any other descriptor, which gets the original call.
             let plain = || unannounced::call(|| original(fd, buffer, size));
             let to_file = if size > 0 { Write::new(fd, buffer, size).make(plain) } else { None };
             let to_socket = || transfer_parts(Direction::Send, fd, &part_of(buffer, size), 1);
@@ -260,7 +250,6 @@ interpose! {
         let original = writev::original()?;
         // SAFETY: the program passes `count` valid parts, as writev(2) requires.
         unsafe {
-            // The three cases are those of `write`.
             let plain = || unannounced::call(|| original(fd, parts, count));
             let write_file = |_| Write::of_parts(fd, parts, count).make(plain);
             let to_file = Disk::current().and_then(write_file);

@@ -12,15 +12,12 @@ use crate::support::errno::keeping_errno;
 use crate::support::kernel::direct;
 use crate::support::text::Text;
 
-/// Returns whether `host`, an address or host name, is on the cluster's list of hosts from
-/// corosync.conf, which programs must not reach. Returns an error number if the file with that list
-/// cannot be read.
+/// `host` is an address or a host name. Returns an error number if the list cannot be read.
 pub(super) fn has_host(host: impl fmt::Display) -> Result<bool, c_int> {
     ADDRESSES.has_any(&[Text::new(format_args!("host {host}"))])
 }
 
-/// Adds an address to the cluster's list of hosts that programs must not reach, because they may be
-/// live nodes. Call this when a host name from corosync.conf has resolved to the address.
+/// Call this when a host name from corosync.conf has resolved to `address`.
 pub(super) fn add_host(address: IpAddr) {
     if has_host(address) == Ok(false) {
         ADDRESSES.append(format_args!("host {address}"));
@@ -44,21 +41,18 @@ pub(super) fn has_own_network() -> bool {
     ADDRESSES.has_any(&[Text::new(format_args!("own network"))]) == Ok(true)
 }
 
-/// Records that a program of the cluster listens at `address`.
 pub(super) fn add_port(protocol: Protocol, address: SocketAddr) {
     PORTS.append(format_args!("{}", port_line(protocol, address).as_str()));
 }
 
-/// Formats `NAMESPACE PROTOCOL ADDRESS:PORT` with this process's network namespace. That is a line
-/// of the file that lists the ports at which the cluster's programs listen.
+/// Formats `NAMESPACE PROTOCOL ADDRESS:PORT` with this process's network namespace.
 fn port_line(protocol: Protocol, address: SocketAddr) -> Text {
     let network = namespace(c"/proc/self/ns/net");
     Text::new(format_args!("{network} {} {address}", protocol.name()))
 }
 
-/// Returns whether this process is in the host's PID namespace, that of the process that runs the
-/// cluster, where a `reboot` would hit the real machine. Also returns true if that cannot be
-/// determined.
+/// Returns whether this process is in the PID namespace of the process that runs the cluster, where
+/// a `reboot` would hit the real machine. Also returns true if that cannot be determined.
 pub(super) fn is_in_namespace_of_machine() -> bool {
     let own = namespace(c"/proc/self/ns/pid");
     own == 0 || ADDRESSES.has_any(&[Text::new(format_args!("machine {own}"))]) != Ok(false)

@@ -2,7 +2,7 @@
 //! unchanged.
 //!
 //! A file is normally opened for each use. Before a process changes its user or its root directory,
-//! or installs a seccomp filter, the library opens the files and keeps them open.
+//! or installs a seccomp filter, the library opens all files but `DEBTS` and keeps them open.
 
 use std::fmt;
 
@@ -23,13 +23,9 @@ pub(crate) static REPORTS: ClusterFile = ClusterFile::new(reports::REPORTS, libc
 pub(crate) static ADDRESSES: ClusterFile = ClusterFile::new(reports::ADDRESSES, libc::O_APPEND);
 /// The list of the ports at which the cluster's own programs listen.
 pub(crate) static PORTS: ClusterFile = ClusterFile::new(reports::PORTS, libc::O_APPEND);
-/// The file through which the processes of a node share a rate limit for connecting to corosync. It
-/// records how much virtual time must pass to make up for each node's attempts.
+/// The debts of the nodes for connecting to corosync: see `polling`.
 pub(super) static DEBTS: ClusterFile = ClusterFile::new(programs::DEBTS, 0);
 
-/// A file in the cluster's directory that all programs share, such as the list of reports. It is
-/// opened for each use, until the process [keeps](Self::keep) it open because it is about to lose
-/// access to the directory.
 pub(crate) struct ClusterFile {
     name: &'static str,
     flags: c_int,
@@ -45,8 +41,7 @@ impl ClusterFile {
         }
     }
 
-    /// Opens this shared file in the cluster's directory, and returns its descriptor or an error
-    /// number. Falls back to read-only access if the file's usual flags fail.
+    /// Returns a descriptor or an error number.
     fn open(&self) -> Result<c_int, c_int> {
         let dir = any_run_dir().ok_or(libc::ENOENT)?;
         // A sandbox may permit only reading, which is enough to keep a program away from live
@@ -57,9 +52,6 @@ impl ClusterFile {
         attempts.find(|file| *file >= 0).ok_or_else(errno)
     }
 
-    /// Opens this shared file of the cluster and keeps it open, so that it stays usable after a
-    /// call such as `chroot`. The descriptor is hidden from the program. Does nothing if the file
-    /// is already kept open.
     fn keep(&self) {
         if self.kept.get().is_none() {
             if let Ok(file) = self.open() {
@@ -68,8 +60,8 @@ impl ClusterFile {
         }
     }
 
-    /// Calls `act` with a descriptor of this shared file of the cluster, which is opened for the
-    /// call unless the process keeps it open. Returns an error number if it cannot be opened.
+    /// Calls `act` with a descriptor of the file. Returns an error number if the file cannot be
+    /// opened.
     fn with<R>(&self, act: impl FnOnce(c_int) -> R) -> Result<R, c_int> {
         keeping_errno(|| {
             if let Some(file) = self.kept.get() {
@@ -82,14 +74,13 @@ impl ClusterFile {
         })
     }
 
-    /// Calls `act` with a descriptor of the file. Returns `None` if the file cannot be opened, or
-    /// if a write could exceed the program's limit of file sizes.
+    /// Returns `None` if the file cannot be opened, or if a write could exceed the program's limit
+    /// of file sizes.
     pub(super) fn with_writable<R>(&self, act: impl FnOnce(c_int) -> R) -> Option<R> {
         self.with(|file| may_grow(file).then(|| act(file))).ok()?
     }
 
-    /// Appends a line to this shared file in the cluster's directory, and returns whether that was
-    /// possible.
+    /// Appends a line, and returns whether that was possible.
     pub(super) fn append(&self, line: fmt::Arguments<'_>) -> bool {
         self.with_writable(|file| write_line(file, line)) == Some(true)
     }
@@ -128,9 +119,7 @@ impl ClusterFile {
     }
 }
 
-/// Opens the cluster's files and keeps them open, before this process changes its user or its root
-/// directory, or installs a seccomp filter. Returns `None`, so that the original function is
-/// called.
+/// Call this before the process may lose access to the cluster's directory. Always returns `None`.
 pub(crate) fn keep_all() -> Option<c_int> {
     run_dir()?;
     for file in [&REPORTS, &ADDRESSES, &PORTS] {
@@ -139,9 +128,8 @@ pub(crate) fn keep_all() -> Option<c_int> {
     None
 }
 
-/// Opens the cluster's shared files for good, and turns off the report of this process's exit
-/// status, before the program installs a seccomp filter that may forbid the calls for these.
-/// Returns `None`, so that the original function is called.
+/// Call this before the program installs a seccomp filter, which may forbid the calls that open the
+/// files or report the exit status. Always returns `None`.
 pub(crate) fn before_filter() -> Option<c_int> {
     super::exits::omit_exit();
     keep_all()

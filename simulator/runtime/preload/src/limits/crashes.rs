@@ -36,11 +36,10 @@ pub(crate) fn report_own_crash(info: &siginfo_t) {
         // This is no crash, although it will look like one to the parent.
         report(Fact::Sent { process, signal });
     } else if !first_process::is_descendant() {
-        // The process with which a program has started reports a crash like any other failure.
+        // A program's first process reports a crash like any other failure.
         exits::report_own_failure(Cause::Crash(signal));
     } else if !is_check() {
-        // This is a descendant of a program under test. A check, which is a command with which the
-        // scenario verifies the cluster, is not under test, so its crashes are left out.
+        // A check is not under test, so its crashes are left out.
         report(Fact::Crash {
             process,
             signal,
@@ -50,7 +49,7 @@ pub(crate) fn report_own_crash(info: &siginfo_t) {
     }
 }
 
-/// Reports the crash of the child `process` if its `status` from `wait` shows one.
+/// Reports the crash of a child if its `status` from `wait` shows one.
 pub(crate) fn report_child_crash(process: pid_t, status: c_int) {
     let signal = libc::WTERMSIG(status);
     let is_crash = libc::WIFSIGNALED(status) && CRASH_SIGNALS.contains(&signal);
@@ -67,8 +66,8 @@ pub(crate) fn report_child_crash(process: pid_t, status: c_int) {
     }
 }
 
-/// Tells the cluster that this process is about to send a signal such as SIGSEGV, so that the
-/// receiver's death is not taken for a crash. `receiver` is the argument of `kill`.
+/// Reports that this process is about to send a signal such as SIGSEGV, so that the receiver's
+/// death is not taken for a crash. `receiver` is the argument of `kill`.
 pub(crate) fn before_sending(receiver: pid_t, signal: c_int) {
     // A signal to the process itself does count as a crash, so it is not reported here.
     if CRASH_SIGNALS.contains(&signal) && receiver as u32 != std::process::id() {

@@ -4,9 +4,6 @@
 //! leaves its status to a parent that may never ask, and a daemon leaves it to nobody. So such a
 //! process tells the cluster itself when it exits with an error, crashes, or has a sanitizer's
 //! report.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::{c_int, c_void};
 use std::os::unix::process::parent_id;
@@ -21,11 +18,10 @@ use crate::processes::first_process;
 use crate::processes::linkage::requires_any;
 use crate::support::interpose::interpose;
 
-/// Whether this process reports its own failures to the cluster, because it was not started by
-/// `quorate run`, which would get its exit status.
+/// Whether this process reports its own failures.
 static ARE_REPORTED: AtomicBool = AtomicBool::new(false);
-/// Whether this process must not tell the cluster of a nonzero exit status. It is set when the
-/// program installs a seccomp filter, which could turn the report into a crash.
+/// Whether the program has installed a seccomp filter, which could turn the report of its exit
+/// status into a crash.
 static IS_EXIT_OMITTED: AtomicBool = AtomicBool::new(false);
 /// Whether this process was linked with a client library of corosync.
 static IS_LINKED: AtomicBool = AtomicBool::new(false);
@@ -44,8 +40,6 @@ unsafe extern "C" {
 #[unsafe(link_section = ".init_array")]
 static START: extern "C" fn() = start;
 
-/// Runs when the library is loaded. If nobody else would learn of this process's failure, registers
-/// a handler that reports the exit status.
 extern "C" fn start() {
     extern "C" fn at_exit(status: c_int, _: *mut c_void) {
         report_exit_status(status);
@@ -64,16 +58,15 @@ extern "C" fn start() {
     ARE_REPORTED.store(true, Relaxed);
 }
 
-/// Returns whether this process has to report its own failure to the cluster: it runs on a
-/// simulated node, but `quorate run`, which would get its exit status, has not started it. Call
-/// this only from constructors, because it uses `dlopen`.
+/// Returns whether this process has to report its own failure. Call this only from constructors,
+/// because it uses `dlopen`.
 pub(crate) fn is_unsupervised() -> bool {
     // `quorate run` sets the variable `BACKTRACE` for the programs that it supervises.
     if any_run_dir().is_none() || variable(BACKTRACE).is_some() || is_check() {
         return false;
     }
-    // A test opens this library with `RTLD_LOCAL`, which keeps the library's symbols out of the
-    // program's scope.
+    // The test's own process does not report. It opens this library with `RTLD_LOCAL`, which keeps
+    // the library's symbols out of the program's scope.
     // SAFETY: the name is a NUL-terminated string, and `dlopen` of null loads nothing.
     unsafe {
         let program = libc::dlopen(std::ptr::null(), libc::RTLD_LAZY);
@@ -81,13 +74,10 @@ pub(crate) fn is_unsupervised() -> bool {
     }
 }
 
-/// Returns whether this process reports its own failures to the cluster.
 pub(crate) fn are_reported() -> bool {
     ARE_REPORTED.load(Relaxed)
 }
 
-/// Reports a failure of this process to the cluster, unless `quorate run` has started the program,
-/// and so learns of the failure by itself.
 pub(crate) fn report_own_failure(cause: Cause<'_>) {
     if !are_reported() {
         return;
@@ -105,8 +95,6 @@ pub(crate) fn report_own_failure(cause: Cause<'_>) {
     }));
 }
 
-/// Classifies this process for a failure report: as the one that Quorate has started, as a daemon
-/// that has forked and left its session, or as any other process.
 fn kinship() -> ProcessRole {
     // SAFETY: `getpid` and `getsid` take no pointers.
     let (process, session) = unsafe { (libc::getpid(), libc::getsid(0)) };
@@ -119,13 +107,10 @@ fn kinship() -> ProcessRole {
     }
 }
 
-/// Stops this process from reporting its exit status, because a seccomp filter could turn the
-/// report into a crash.
 pub(super) fn omit_exit() {
     IS_EXIT_OMITTED.store(true, Relaxed);
 }
 
-/// Reports that this process exits with `status`, unless that is a success.
 pub(crate) fn report_exit_status(status: c_int) {
     // The kernel keeps only the lowest byte of an exit status.
     let status = status & 0xff;

@@ -1,11 +1,7 @@
 //! Keeps a program from setting the host machine's clock, and from resetting the machine.
 //!
-//! Cluster software fences its own node, and tests often run as root. A private node, which has its
-//! own namespaces, may reset itself: its `reboot` ends only those namespaces, and its watchdog
-//! devices are `/dev/null`.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
+//! Cluster software fences its own node, and tests often run as root. A private node may reset
+//! itself: its `reboot` ends only its own namespaces, and its watchdog devices are `/dev/null`.
 
 use std::ffi::{CStr, c_char, c_int, c_long, c_void};
 
@@ -23,7 +19,7 @@ use crate::support::interpose::interpose;
 use crate::support::kernel::direct;
 use crate::support::text::Text;
 
-/// The prefix of the paths of the watchdog devices, which can reset the machine.
+/// The prefix of the paths of the watchdog devices.
 const WATCHDOG: &str = "/dev/watchdog";
 /// The file through which root can reset the machine at once.
 const SYSRQ: &str = "/proc/sysrq-trigger";
@@ -36,11 +32,8 @@ fn refuse(what: &str) -> Option<c_int> {
     Some(fail(libc::EPERM))
 }
 
-/// Refuses `what`, a function or file that resets the machine, like [`refuse`]. The exception is a
-/// process inside a private node, which has namespaces of its own, so that a reset ends only that
-/// node.
 fn refuse_unless_private(what: &str) -> Option<c_int> {
-    // Only a private node has this file. It is opened just to see whether it exists.
+    // Only a private node has this file.
     let mark = Text::new(format_args!("{NODE_PREFIX}{}/{NAMESPACES}", node()));
     let mark = open_in_cluster(run_dir()?, mark.as_str(), libc::O_PATH);
     close(mark);
@@ -103,9 +96,8 @@ pub(crate) fn refuse_opening(directory: c_int, path: *const c_char, flags: c_int
     refuse_unless_private(keeping_errno(|| resetting_file(directory, path))?)
 }
 
-/// Checks whether `path`, relative to `directory`, leads to a file that can reset the machine.
-/// Returns [`WATCHDOG`] or [`SYSRQ`] as the name of that file, and otherwise `None`. Most paths
-/// cost one system call.
+/// Returns [`WATCHDOG`] or [`SYSRQ`] if `path`, relative to `directory`, leads to such a file. Most
+/// paths cost one system call.
 fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str> {
     // SAFETY: all zeros is a valid `stat`. `path` is read here only after the kernel has read it as
     // a string.
@@ -140,8 +132,7 @@ fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str>
     })
 }
 
-/// Recognizes a file that can reset the machine by its path: returns [`WATCHDOG`] or [`SYSRQ`] if
-/// `path` is that path, optionally followed by digits.
+/// Returns [`WATCHDOG`] or [`SYSRQ`] if `path` is that path, optionally followed by digits.
 fn by_name(path: &[u8]) -> Option<&'static str> {
     [WATCHDOG, SYSRQ].into_iter().find(|start| {
         path.strip_prefix(start.as_bytes())
@@ -149,8 +140,7 @@ fn by_name(path: &[u8]) -> Option<&'static str> {
     })
 }
 
-/// Recognizes a file that can reset the machine by an open descriptor, whichever path has led to
-/// it. Returns [`WATCHDOG`] or [`SYSRQ`], or `None` for a harmless file.
+/// Returns [`WATCHDOG`] or [`SYSRQ`] if `file` is such a file, whichever path has led to it.
 fn by_descriptor(file: c_int) -> Option<&'static str> {
     let status = status(file);
     let mut target = [0; 256];
@@ -168,7 +158,7 @@ fn by_descriptor(file: c_int) -> Option<&'static str> {
     by_name(read_link(&link, &mut target))
 }
 
-/// Reads a symbolic link into `target`, and returns the bytes, which are empty after an error.
+/// Returns no bytes after an error.
 fn read_link<'a>(link: &Text, target: &'a mut [u8]) -> &'a [u8] {
     // SAFETY: the path is a NUL-terminated string, and the call is limited to the length of
     // `target`.

@@ -4,9 +4,6 @@
 //! A simulated node has no address. The address that cmap shows is either made up, or belongs to a
 //! live node. So a program may use such an address only if it leads to another program of this
 //! cluster, or if the run has its own network.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::{CStr, c_char, c_int};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -25,9 +22,8 @@ use crate::support::fd::inode;
 use crate::support::interpose::interpose;
 use crate::support::text::Text;
 
-/// Keeps a `connect` or a send from reaching a host of corosync.conf, which may be a live node, and
-/// reports the destination to the cluster. Local ports at which the cluster's own programs listen
-/// are allowed. Returns -1 and sets `errno` if the call is refused, and `None` if it may proceed.
+/// Refuses a `connect` or a send that might reach a live node, and otherwise reports its
+/// destination. Returns `None` if the call may proceed.
 ///
 /// # Safety
 ///
@@ -37,7 +33,6 @@ pub(crate) unsafe fn refuse_or_report(
     address: *const sockaddr,
     len: socklen_t,
 ) -> Option<c_int> {
-    // There is nothing to check without a readable address, or outside a simulated node.
     std::ptr::NonNull::new(address.cast_mut())?;
     run_dir()?;
     if is_unmapped(address) {
@@ -56,7 +51,6 @@ pub(crate) unsafe fn refuse_or_report(
         // Without the list, the address might be that of a live node, so fail the call.
         return Some(fail(error));
     }
-    // Refuse an address of corosync.conf, unless it can lead only to a program of the cluster.
     let is_configured = listed == Ok(true);
     let is_ours = || protocol.is_some_and(|it| addresses::has_port(it, peer)) && is_local(host);
     if is_configured && !is_ours() && !addresses::has_own_network() {
@@ -77,22 +71,20 @@ pub(crate) unsafe fn refuse_or_report(
     None
 }
 
-/// Tells the cluster that a socket of the program connects or sends to an address. A repeated
-/// report within one [`period`] of 10 ms is usually left out.
+/// A repeated report within one [`period`] is usually left out.
 fn report_sending(socket: Socket) {
     static RECENT: [AtomicU64; 64] = [const { AtomicU64::new(0) }; 64];
     let key = (socket.inode, socket.address, period());
     let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(key);
-    // `swap` stores the hash of this report, and returns the one that was there before.
     if RECENT[hash as usize % RECENT.len()].swap(hash, Relaxed) != hash {
         report(Fact::Sends(socket));
     }
 }
 
 /// Binds a UDP socket to a free port if it has none yet, before the kernel does so implicitly on
-/// sending. This goes through the interposed `bind`, which records the port as one of the test
-/// cluster's own. This library would otherwise refuse replies to the socket that go to an address
-/// in corosync.conf.
+/// sending. This goes through the interposed `bind`, which records the port as one of the cluster's
+/// own. This library would otherwise refuse replies to the socket that go to an address in
+/// corosync.conf.
 fn bind_if_unbound(fd: c_int) {
     let (own, len) = raw_address_of(fd);
     // An IPv4 address has its port at the same place.
@@ -119,9 +111,8 @@ fn report_listener(fd: c_int, protocol: Protocol) -> Option<()> {
     Some(())
 }
 
-/// Tells the cluster of a failed `bind` or `listen` if the port was in use, according to `errno`,
-/// or if the address is one from corosync.conf. Such a call might have succeeded on a node with its
-/// own network.
+/// Reports a failed `bind` or `listen` if `errno` says that the port was in use, or if the address
+/// is in corosync.conf. Such a call might have succeeded on a node with its own network.
 fn report_failed_bind(fd: c_int, address: SocketAddr) -> Option<()> {
     if errno() == libc::EADDRINUSE {
         report(Fact::PortInUse(Socket {
@@ -137,8 +128,8 @@ fn report_failed_bind(fd: c_int, address: SocketAddr) -> Option<()> {
 }
 
 /// Adds the addresses `hosts`, to which `name` has resolved, to those that programs must not reach,
-/// if corosync.conf lists `name` as a host. If such a name has no address, reports it to the
-/// cluster as unreachable.
+/// if corosync.conf lists `name` as a host. If such a name has no address, reports it as
+/// unreachable.
 ///
 /// # Safety
 ///

@@ -30,30 +30,24 @@ use crate::time::clock::Clock;
 
 const MILLISECOND: u64 = 1_000_000;
 
-/// The step, in virtual nanoseconds, in which this library delays a loop that polls corosync: each
-/// forced sleep ends at a multiple of this value. A sleep takes more real time than a call, so one
-/// long sleep is cheaper than many short ones.
+/// Each wait ends at a multiple of this virtual time. A sleep takes more real time than a call, so
+/// one long sleep is cheaper than many short ones.
 const WAIT_GRANULARITY: u64 = 10 * MILLISECOND;
 
-/// The virtual time that one kind of call costs a program that repeats it without a pause, in
-/// nanoseconds. Each cost is several times the real time of the call, so that loops on several
-/// nodes still keep up with the wall clock.
+/// The cost and the allowance of one kind of call, in virtual nanoseconds. Each cost is several
+/// times the real time of the call, so that loops on several nodes still keep up with the wall
+/// clock.
 #[derive(Clone, Copy)]
 struct Price {
     cost: u64,
-    /// How much unpaid cost, in virtual nanoseconds, a caller may run up before it has to sleep.
     allowance: u64,
 }
 
-/// The rate limit for attempts to connect to corosync: the virtual time that each attempt counts
-/// as, and how much of it may add up before the caller has to sleep. Virtual time would otherwise
-/// stand still during a retry loop.
 const CONNECTION: Price = Price {
     cost: 8 * MILLISECOND,
     allowance: 8000 * MILLISECOND,
 };
-/// The rate limit for a process's first attempt to connect to corosync. That attempt counts as more
-/// virtual time than later ones, because it also stands for starting the process and its helpers.
+/// A process's first attempt to connect also stands for starting the process and its helpers.
 const FIRST_CONNECTION: Price = Price {
     cost: 80 * MILLISECOND,
     ..CONNECTION
@@ -67,15 +61,11 @@ const SDK_QUERY: Price = Price {
     allowance: 5000 * MILLISECOND,
 };
 
-/// The number of `u64` entries in the file `DEBTS`, through which the processes of a node share a
-/// rate limit for connecting to corosync. A node uses the entry at its id modulo this number, so
-/// nodes may share one. Each attempt to connect moves the virtual time in the entry further into
-/// the future, and a caller sleeps if that time is too far ahead.
+/// The number of `u64` entries in the file `DEBTS`. A node uses the entry at its id modulo this
+/// number, so nodes may share a debt.
 const DEBT_SLOTS: usize = 4093;
 
-/// Counts an attempt to connect to corosync against a rate limit that all processes of the node
-/// share, and sleeps in virtual time if it is exceeded. Virtual time would otherwise stand still
-/// during a retry loop.
+/// Charges for an attempt to connect to corosync. All processes of the node share this debt.
 pub(crate) fn charge_connection() {
     const SIZE: usize = size_of::<u64>();
     static HAS_CONNECTED: AtomicBool = AtomicBool::new(false);
@@ -97,10 +87,8 @@ pub(crate) fn charge_connection() {
     });
 }
 
-/// Counts a multicast that was refused with `CS_ERR_TRY_AGAIN`, and sleeps after too many, so that
-/// a retry loop lets virtual time pass. Acts only if the simulator runs threads one at a time.
-/// Otherwise the number of refusals depends on the machine, and the simulator recognizes the loop
-/// by its CPU time instead.
+/// Charges only with a seeded schedule. Otherwise the number of refusals depends on the machine,
+/// and the simulator recognizes the loop by its CPU time instead.
 pub(super) fn charge_refused_multicast() {
     static PAID_OFF: AtomicU64 = AtomicU64::new(0);
     if turns::are_enabled() {
@@ -108,17 +96,13 @@ pub(super) fn charge_refused_multicast() {
     }
 }
 
-/// Rate-limits a program's calls of libncssdk, Quorate's library of cluster-wide locks: counts one
-/// call, and sleeps after too many, so that a polling loop lets virtual time pass. It applies to
-/// `NCS_Query_Epoch`, and to failed calls about a lock.
+/// Charges for a call of libncssdk: `NCS_Query_Epoch`, or a failed call about a lock.
 pub(crate) fn charge_sdk_query() {
     static PAID_OFF: AtomicU64 = AtomicU64::new(0);
     charge_process(SDK_QUERY, &PAID_OFF);
 }
 
-/// Counts one call against a rate limit of this process alone, and sleeps in virtual time if the
-/// limit is exceeded. `paid_off` is the limit's state: a virtual time that each call moves
-/// `price.cost` further into the future.
+/// Charges a debt of this process alone.
 fn charge_process(price: Price, paid_off: &AtomicU64) {
     charge(price, |change| {
         let new = change(paid_off.load(Relaxed));
@@ -127,12 +111,10 @@ fn charge_process(price: Price, paid_off: &AtomicU64) {
     });
 }
 
-/// Counts one call against a rate limit, and sleeps in virtual time if the limit is exceeded. The
-/// commands with which a test scenario verifies the cluster are exempt.
+/// Adds the cost of one call to a debt, and sleeps if the debt exceeds the allowance. Checks are
+/// exempt.
 ///
-/// The limit's state is a virtual time, which each call moves `price.cost` further into the future.
-/// The caller sleeps if that time is more than `price.allowance` ahead. `update` applies a function
-/// to the stored time, and returns the new value.
+/// `update` applies a function to the stored debt, and returns the new value.
 fn charge(price: Price, update: impl Fn(&dyn Fn(u64) -> u64) -> Option<u64>) {
     let (Some(clock), false) = (Clock::current(), is_check()) else {
         return;

@@ -10,8 +10,8 @@ use super::report::{period, report};
 use crate::processes::environment::run_dir;
 use crate::support::kernel::direct;
 
-/// The most failed calls to corosync that a process reports in one [`period`] of 10 ms, so that a
-/// loop cannot fill the log.
+/// The most failed calls that a process reports in one [`period`], so that a loop cannot fill the
+/// log.
 const MOST_REPORTS: u32 = 10;
 
 /// Reports that a connection to `service` has found the node's corosync down. Connections of
@@ -25,8 +25,8 @@ pub(crate) fn no_daemon(service: &str) {
     }
 }
 
-/// Tells the cluster that a client library has refused a multicast with `CS_ERR_TRY_AGAIN`. May
-/// sleep after many refusals, so that a retry loop lets virtual time pass.
+/// Reports that a client library has refused a multicast with `CS_ERR_TRY_AGAIN`. May sleep after
+/// many refusals.
 pub(crate) fn multicast_refused() {
     if run_dir().is_some() {
         report_unless_frequent(Fact::MulticastRefused);
@@ -38,7 +38,6 @@ fn report_unless_frequent(fact: Fact<'_>) {
     static PERIOD: AtomicU64 = AtomicU64::new(0);
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let now = period();
-    // A new period begins a new count.
     if PERIOD.swap(now, Relaxed) != now {
         COUNT.store(0, Relaxed);
     }

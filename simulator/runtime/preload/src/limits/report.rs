@@ -9,10 +9,8 @@ use crate::support::errno::keeping_errno;
 use crate::support::text::Text;
 use crate::time::clock::{Clock, kernel_now};
 
-/// The most characters of a process's name that a report contains.
 const LONGEST_NAME: usize = 64;
 
-/// Returns the name of this process for a report: escaped, without spaces, and of limited length.
 pub(super) fn own_name() -> Text {
     let name = Text::new(format_args!("{}", program_name().escape_ascii()));
     // A daemon may have changed its title, and spaces separate the fields of a report.
@@ -21,14 +19,13 @@ pub(super) fn own_name() -> Text {
 }
 
 /// Returns the current time in units of 10 ms: virtual time, or else `CLOCK_MONOTONIC`. Callers use
-/// it to limit the rate of their reports, by leaving out repeats while the value stays the same.
+/// it to limit the rate of their reports.
 pub(super) fn period() -> u64 {
     const PERIOD_NS: u64 = 10_000_000;
     Clock::current().map_or_else(|| kernel_now(libc::CLOCK_MONOTONIC), Clock::now) / PERIOD_NS
 }
 
-/// Reports a fact about this process to the cluster, and returns whether that was possible. Leaves
-/// `errno` unchanged.
+/// Returns whether the report could be written. Leaves `errno` unchanged.
 pub(super) fn report(fact: Fact<'_>) -> bool {
     let report = Report { node: node(), fact };
     REPORTS.append(format_args!("{report}"))

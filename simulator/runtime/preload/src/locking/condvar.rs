@@ -7,12 +7,6 @@
 //!
 //! Only the C library knows which clock a condition variable uses, so this library [guesses the
 //! clock](crate::time::clock::Clock::epoch_of) from the deadline.
-//!
-//! With a seeded schedule, threads run one at a time, and `turns::may_stall` marks a call at which
-//! the simulator may switch to another thread. It returns `None` without such a schedule.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -33,14 +27,13 @@ use crate::time::clock::{Clock, Epoch, nanoseconds_at};
 /// The mutex that a wait on a condition variable releases, and must lock again at its end.
 struct Released {
     mutex: *mut pthread_mutex_t,
-    /// The result, 0 or an error number, of unlocking the mutex at the start of a wait on a
-    /// condition variable. If that has succeeded, the result of locking it again at the end
-    /// replaces the value. `None` until the unlock.
+    /// The result, 0 or an error number, of unlocking the mutex, or `None` before that. After a
+    /// successful unlock, the result of locking the mutex again replaces the value.
     error: Cell<Option<c_int>>,
 }
 
-/// Locks the mutex again at the end of a wait. This is a cleanup handler, because POSIX requires
-/// that the mutex is also held when the cleanup handlers of a cancelled thread run.
+/// This is a cleanup handler, because POSIX requires that the mutex is also held when the cleanup
+/// handlers of a cancelled thread run.
 extern "C-unwind" fn lock_again(released: *mut c_void) {
     // SAFETY: the argument points to the `Released` in the frame of `park`, which still exists
     // while its cleanup handler runs.
@@ -62,8 +55,7 @@ unsafe fn park(
     condition: *mut pthread_cond_t,
     mutex: *mut pthread_mutex_t,
 ) -> c_int {
-    // A variable that processes share has a count that each signal changes. Note its value now.
-    // Only polling notices such a change, so the kind of wait depends on this.
+    // A shared variable has a count that each signal changes. Only polling notices such a change.
     // SAFETY: the caller passes a valid variable. After a signal from this process, which may then
     // unmap the variable, the variable is not read again.
     let shared = unsafe { SharedCondition::of(condition) }.map(|it| (it, it.first_count()));
@@ -100,8 +92,8 @@ unsafe fn park(
     error.or(result.err()).unwrap_or(0)
 }
 
-/// Wakes at least `count` of the threads that wait for a condition variable in this library, if
-/// there are so many. Returns true if it has certainly woken a thread.
+/// Wakes at least `count` parked threads, if there are so many. Returns true if it has certainly
+/// woken a thread.
 ///
 /// # Safety
 ///

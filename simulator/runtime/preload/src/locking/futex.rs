@@ -26,8 +26,8 @@ const FUTEX_LOCK_PI2: c_int = 13;
 /// CPUs.
 const SYS_FUTEX_WAIT: c_long = 455;
 
-/// Describes the timeout of a futex wait: returns the index of that argument, the epoch of its
-/// clock, and whether the timeout is relative. Returns `None` for any other system call.
+/// Returns the index of a futex wait's timeout argument, the epoch of its clock, and whether the
+/// timeout is relative. Returns `None` for any other system call.
 fn timeout_of(number: c_long, arguments: [usize; 6]) -> Option<(usize, Epoch, bool)> {
     // In the newer system calls, the clock is the argument after the timeout.
     let with_clock = |at: usize| Some((at, Epoch::of(arguments[at + 1] as clockid_t)?, false));
@@ -63,9 +63,8 @@ pub(crate) unsafe fn call(number: c_long, arguments: [usize; 6]) -> Option<c_lon
     unsafe { wake(number, arguments).or_else(|| wait(number, arguments)) }
 }
 
-/// Handles a futex operation that wakes threads. Returns the number of woken threads, both those
-/// that waited in the kernel and those that waited in this library, or -1. Returns `None` for any
-/// other system call.
+/// Returns the number of woken threads, whether they were parked or waited in the kernel, or -1.
+/// Returns `None` unless the call is a futex operation that wakes threads.
 ///
 /// # Safety
 ///
@@ -85,7 +84,7 @@ unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
     turns::regain();
     // The kernel wakes one waiter even if the count is 0 or negative.
     let count = (count as c_int).max(1) as usize;
-    // Wake the threads that wait in this library first. The kernel gets the rest of the count.
+    // The kernel gets what the parked threads leave of the count.
     let mut parked = 0;
     if is_plain {
         parked = parking::wake(address, count);
@@ -111,8 +110,7 @@ unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
     })
 }
 
-/// Handles a futex operation that waits, with its timeout in virtual time. Returns `None` for any
-/// other system call, and if the kernel can get the call unchanged.
+/// Returns `None` if the call is no futex wait, or if the kernel can get the call unchanged.
 ///
 /// # Safety
 ///
@@ -144,8 +142,6 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
         result.set(unsafe { kernel(number, arguments) });
         if result.get() < 0 { errno() } else { 0 }
     };
-    // Wait in this library if possible. Otherwise repeat the attempt until the virtual deadline, or
-    // leave a call without a timeout to the kernel.
     let error = without_deferred_cancellation(|| {
         // SAFETY: the caller's arguments are valid for `futex`.
         let parked = (number == libc::SYS_futex)
@@ -162,9 +158,8 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     })
 }
 
-/// Emulates a futex wait: queues the thread in this library instead of the kernel, and blocks until
-/// it is woken or `wait` times out in virtual time. Returns 0 or an error number. Returns `None`
-/// for a wait that must go to the kernel, because this library would not see its end.
+/// Parks the thread until it is woken or `wait` times out. Returns 0 or an error number. Returns
+/// `None` for a wait that must go to the kernel, because this library would not see its end.
 ///
 /// # Safety
 ///
@@ -190,8 +185,8 @@ unsafe fn park(
     let mut is_first = true;
     let attempt = |is_woken: bool| {
         let has_changed = || word.load(Ordering::SeqCst) != value as u32;
-        // The value is true only in the first attempt. Later, a changed word stands for the wake-up
-        // of a shared futex, which this library cannot see.
+        // After the first attempt, a changed word stands for the wake-up of a shared futex, which
+        // this library cannot see.
         match std::mem::take(&mut is_first) {
             _ if is_woken => Some(0),
             true => has_changed().then_some(libc::EAGAIN),

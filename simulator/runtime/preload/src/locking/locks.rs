@@ -3,13 +3,6 @@
 //! The C library still keeps the state of each lock. This library only waits in the C library's
 //! place: if the call has a timeout, and always with a seeded schedule. It then tries the lock
 //! through the original timed function, so that no attempt blocks for long.
-//!
-//! With a seeded schedule, threads run one at a time. `turns::regain` waits until this thread may
-//! run, and `turns::may_stall` also lets the simulator switch to another thread. They and
-//! `turns::clock` return `None` without such a schedule.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, clockid_t, pthread_mutex_t, pthread_rwlock_t, pthread_spinlock_t, timespec};
 use quorate_preload_protocol::waits::WaitKind;
@@ -53,7 +46,6 @@ pub(crate) unsafe fn field<T>(object: *mut T, index: usize) -> c_int {
     unsafe { object.cast::<c_int>().add(index).read_volatile() }
 }
 
-/// A mutex or read-write lock of the C library.
 trait Lock {
     /// Returns whether only this process can unlock the lock. Returns `None` if the kernel has to
     /// keep the lock's waiters, as for priority inheritance.
@@ -113,9 +105,8 @@ unsafe fn take<L: Lock>(
     without_deferred_cancellation(|| unsafe { access.queued(lock, wait) })
 }
 
-/// Locks a mutex like this library's `pthread_mutex_lock`, but without first giving the simulator a
-/// chance to switch to another thread. Returns 0 or an error number, or `None` if the C library
-/// lacks a function.
+/// Locks a mutex like the interposed `pthread_mutex_lock`, but without a stall point. Returns 0 or
+/// an error number, or `None` if the C library lacks a function.
 ///
 /// # Safety
 ///
@@ -138,8 +129,7 @@ pub(crate) unsafe fn lock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> {
     })
 }
 
-/// Unlocks a mutex, and wakes the threads that wait for it in this library. Unlike in the
-/// interposed `pthread_mutex_unlock`, the simulator cannot pause the thread afterwards. Returns 0
+/// Unlocks a mutex like the interposed `pthread_mutex_unlock`, but without a stall point. Returns 0
 /// or an error number, or `None` if the C library lacks the function.
 ///
 /// # Safety
@@ -154,7 +144,7 @@ pub(crate) unsafe fn unlock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> 
 
 /// Calls `attempt`, a non-blocking function such as `pthread_mutex_trylock`, and returns its
 /// result. After many failures the thread yields or sleeps, so that a retry loop lets virtual time
-/// pass. Returns `None`, without the call, unless the simulator runs threads one at a time.
+/// pass. Returns `None`, without the call, unless the schedule is seeded.
 pub(crate) fn try_once(call: &'static str, attempt: impl FnOnce() -> c_int) -> Option<c_int> {
     let clock = turns::may_stall(call)?;
     let result = attempt();
@@ -164,9 +154,8 @@ pub(crate) fn try_once(call: &'static str, attempt: impl FnOnce() -> c_int) -> O
     Some(result)
 }
 
-/// Defines the replacements of locking functions such as `pthread_mutex_timedlock`, which wait in
-/// virtual time. A row has the type of the lock, the `Access`, and the names of the functions:
-/// non-blocking, timed, timed with a choice of clock, and optionally the one without a timeout.
+/// A row has the type of the lock, the `Access`, and the names of the functions: non-blocking,
+/// timed, timed with a choice of clock, and optionally the one without a timeout.
 macro_rules! interpose_locks {
     ($($type:ty, $access:ident: $try:ident $timed:ident $clock:ident $($untimed:ident)?;)*) => {$(
         interpose! {

@@ -16,18 +16,13 @@ use crate::scheduling::wait::Wait;
 use crate::support::cleanup::with_cleanup;
 use crate::support::errno::{errno, set_errno};
 
-/// The number of threads that are parked, that is, queued in this library for a lock or another
-/// object. It lets [`wake`] return quickly if there are none.
+/// The number of parked threads, which lets [`wake`] return quickly if there are none.
 static PARKED: AtomicUsize = AtomicUsize::new(0);
 
-/// The serial number for the next thread that queues for a lock or another object. The waiter with
-/// the lowest number is woken first.
 static TICKETS: AtomicU64 = AtomicU64::new(0);
 
-/// Queues the calling thread for the lock or other object at `address`, and alternates between the
-/// non-blocking `attempt` and `block` until there is a result or a timeout, as [`Wait::until`]
-/// does. The argument of `attempt` says whether [`wake`] has chosen this thread since the previous
-/// attempt.
+/// Parks the calling thread at `address`, and waits as [`Wait::until`] does. The argument of
+/// `attempt` says whether [`wake`] has chosen this thread since the previous attempt.
 pub(crate) fn until<R>(
     wait: Wait<'_>,
     address: usize,
@@ -38,7 +33,6 @@ pub(crate) fn until<R>(
     let Some(slot) = ThreadSlot::own() else {
         return wait.until(|| attempt(true), block);
     };
-    // `wake` marks a thread as woken by clearing the address in its slot.
     let is_woken = || slot.address.load(SeqCst) != address;
     let enqueue = || {
         slot.ticket.store(TICKETS.fetch_add(1, SeqCst), SeqCst);
@@ -62,9 +56,8 @@ pub(crate) fn until<R>(
     })
 }
 
-/// Removes the calling thread from this library's queue of waiters for the lock or other object at
-/// `address`. This cleanup handler runs when the thread stops waiting. If the thread was woken but
-/// has not tried the object since, this wakes the next waiter, so that no wake-up is lost.
+/// Removes the calling thread from the queue of `address`. If the thread was woken but has not
+/// tried the object since, this wakes the next waiter, so that no wake-up is lost.
 extern "C-unwind" fn leave(address: *mut c_void) {
     let is_woken =
         ThreadSlot::own().is_some_and(|slot| slot.address.swap(0, SeqCst) != address as usize);
@@ -74,9 +67,8 @@ extern "C-unwind" fn leave(address: *mut c_void) {
     }
 }
 
-/// Wakes at most `count` of the threads that are queued in this library for the lock or other
-/// object at `address`, the longest waiting first, and returns their number. Leaves `errno`
-/// unchanged.
+/// Wakes at most `count` of the threads that are parked at `address`, and returns their number.
+/// Leaves `errno` unchanged.
 pub(crate) fn wake(address: usize, count: usize) -> usize {
     // Either the waiter sees what the caller has changed, or this function sees the waiter.
     fence(SeqCst);
@@ -95,7 +87,7 @@ pub(crate) fn wake(address: usize, count: usize) -> usize {
         let Some((_, slot)) = tickets.filter(|it| it.0 < end).min_by_key(|it| it.0) else {
             break;
         };
-        // Clearing the address marks the thread as woken. That fails if another waker was faster.
+        // This fails if another waker was faster.
         let claim = slot.address.compare_exchange(address, 0, SeqCst, SeqCst);
         if claim.is_ok() {
             slot.wake();

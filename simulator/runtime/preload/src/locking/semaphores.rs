@@ -1,11 +1,5 @@
 //! Interposes the functions for POSIX semaphores. Python's locks and libqb's clients also wait on
 //! these.
-//!
-//! With a seeded schedule, threads run one at a time. `turns::regain` waits until this thread may
-//! run, and `turns::may_stall` also lets the simulator switch to another thread.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, clockid_t, sem_t, timespec};
 

@@ -47,7 +47,7 @@ fn flags_field() -> Option<usize> {
 }
 
 impl SharedCondition {
-    /// Wraps a condition variable if it is shared between processes, and otherwise returns `None`.
+    /// Returns `None` unless the variable is shared between processes.
     ///
     /// # Safety
     ///
@@ -57,27 +57,22 @@ impl SharedCondition {
         (unsafe { field(condition, flags_field()?) } & 1 != 0).then_some(Self(condition))
     }
 
-    /// Returns the address of the word that this library uses as a futex for the condition
-    /// variable: the lower half of the 64-bit counter of begun waits, which glibc keeps in its
-    /// first field.
+    /// Returns the address of the lower half of glibc's 64-bit count, which this library uses as a
+    /// futex.
     fn word(self) -> *mut u32 {
         self.0
             .cast::<u32>()
             .wrapping_add(cfg!(target_endian = "big").into())
     }
 
-    /// Returns the lower 32 bits of glibc's counter of waits in the condition variable. This
-    /// library changes the counter whenever it signals the variable, so a new value tells a waiter
-    /// to wake up.
     pub(super) fn count(self) -> u32 {
         // SAFETY: the word is an aligned part of the mapped variable, and the C library changes it
         // atomically.
         unsafe { AtomicU32::from_ptr(self.word()) }.load(Ordering::SeqCst)
     }
 
-    /// Returns the value of glibc's counter in the condition variable for a new waiter to remember:
-    /// a later change means that the variable was signalled. The counter is first made nonzero, so
-    /// that the waiter also notices a signal after which the program has zeroed the variable.
+    /// Returns the count for a new waiter to remember. The count is first made nonzero, so that the
+    /// waiter also notices a signal after which the program has zeroed the variable.
     pub(super) fn first_count(self) -> u32 {
         if self.count() == 0 {
             self.notify();
@@ -85,8 +80,8 @@ impl SharedCondition {
         self.count()
     }
 
-    /// Blocks until the condition variable is signalled, which shows in its counter no longer being
-    /// `count`, for at most `timeout` real nanoseconds. Returns false after the timeout.
+    /// Blocks while the count is `count`, for at most `timeout` real nanoseconds. Returns false
+    /// after the timeout.
     pub(super) fn wait(self, count: u32, timeout: u64) -> bool {
         let timeout = timespec_of(timeout);
         // SAFETY: the kernel only reads the word and the local `timeout`.
@@ -101,9 +96,8 @@ impl SharedCondition {
         cancellable(wait) == 0 || errno() != libc::ETIMEDOUT
     }
 
-    /// Wakes all threads, in any process, that wait for the condition variable through this
-    /// library. They watch glibc's counter of waits in the variable, so this changes the counter by
-    /// a `pthread_cond_timedwait` that times out at once.
+    /// Changes the count, and so wakes all threads, in any process, that wait for the variable
+    /// through this library.
     pub(super) fn notify(self) {
         let mut mutex = libc::PTHREAD_MUTEX_INITIALIZER;
         // SAFETY: the variable and the local mutex are valid, and the C library does not bind a

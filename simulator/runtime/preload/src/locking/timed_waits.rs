@@ -17,14 +17,12 @@ use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, slices};
 use crate::time::clock::{Clock, Epoch, kernel_now, nanoseconds, nanoseconds_at, timespec_of};
 
-/// An expired deadline that makes a function such as `pthread_mutex_timedlock` try once without
-/// blocking. It is negative, so that the C library gives up without a system call.
+/// An expired deadline. It is negative, so that the C library gives up without a system call.
 const LONG_AGO: timespec = timespec {
     tv_sec: -1,
     tv_nsec: 0,
 };
 
-/// The kind of object for which a thread waits, which decides how the thread learns of a change.
 #[derive(Clone, Copy)]
 pub(crate) enum Object {
     /// A lock or semaphore at this address that only this process uses. This library sees each
@@ -33,14 +31,13 @@ pub(crate) enum Object {
     /// A lock or semaphore at this address that can change without this library's knowledge, for
     /// example by another process.
     Shared(usize),
-    /// The thread waits for something other than a lock or semaphore in memory, such as a message
-    /// queue. This library keeps no queue of waiters for it, so the thread has to retry its call.
+    /// Anything else, such as a message queue or a mutex with priority inheritance. The thread has
+    /// to retry its call.
     Other,
 }
 
-/// Describes a blocking call such as `sem_timedwait`, with its absolute deadline `until` converted
-/// to virtual time. `call` names the function, and `epoch` says which clock `until` refers to.
-/// Returns `None` if the process runs in real time, or if the deadline is null or invalid.
+/// Returns the wait of a call with the absolute deadline `until`, on the clock of `epoch`. Returns
+/// `None` if the process runs in real time, or if the deadline is null or invalid.
 ///
 /// # Safety
 ///
@@ -56,9 +53,8 @@ pub(crate) unsafe fn timed(
     Some(Wait::absolute(clock, call, epoch, time))
 }
 
-/// Returns a `Wait` without a deadline for the function `call`, such as `pthread_mutex_lock`. While
-/// the simulator runs threads one at a time, this library has to do the waiting for such a
-/// function. Returns `None` if threads run concurrently, so that the C library can do it.
+/// Returns the wait of a call without a deadline. Returns `None` without a seeded schedule, so that
+/// the C library does the waiting.
 pub(crate) fn untimed(call: &'static str) -> Option<Wait<'static>> {
     Some(Wait::new(turns::regain()?, WaitKind::Parked, call, NEVER))
 }
@@ -79,7 +75,6 @@ pub(crate) fn wait(
     epoch: Epoch,
     attempt: impl Fn(&timespec) -> c_int,
 ) -> c_int {
-    // A deadline in the past makes the original function try once without blocking.
     let (address, past) = match object {
         Object::Private(address) | Object::Shared(address) => (address, LONG_AGO),
         Object::Other => (0, timespec_of(0)),
@@ -92,8 +87,6 @@ pub(crate) fn wait(
     };
     let wait = Wait { kind, ..wait };
     let park = |socket, timeout| wait.park(socket, timeout);
-    // Between attempts, the thread queues until the object is released (`Parked`), waits for the
-    // simulator's cue (`Retrying`), or blocks in the original for a short real time (`Sliced`).
     let result = match kind {
         WaitKind::Parked => result_by(&past).map_or_else(
             || parking::until(wait, address, |_| result_by(&past), park),

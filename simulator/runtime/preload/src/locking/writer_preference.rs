@@ -34,9 +34,7 @@ pub(super) enum Access {
 }
 
 impl Access {
-    /// Returns whether this is a request to read-lock `lock` that must be held back, because the
-    /// lock prefers writers and a writer is waiting. The writer waits in this library, so the C
-    /// library does not know of it, and would grant the read lock.
+    /// Returns whether this is a read that must be held back for a waiting writer.
     ///
     /// # Safety
     ///
@@ -48,8 +46,8 @@ impl Access {
             && slots().iter().any(|slot| slot.wanted_lock.load(SeqCst) == lock.addr())
     }
 
-    /// Calls `wait`, which waits for `lock`, and returns its result. If the thread wants to write
-    /// and the lock prefers writers, new readers are held back meanwhile.
+    /// Calls `wait`, which waits for `lock`. If the thread wants to write and the lock prefers
+    /// writers, new readers are held back meanwhile.
     ///
     /// # Safety
     ///

@@ -4,9 +4,6 @@
 //! the change, the library maps the clock and opens a [broker
 //! connection](quorate_preload_protocol::BROKER). For each later connection it creates a socket
 //! pair, and passes one end to the simulator through the broker connection.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_char, c_int, uid_t};
 use quorate_preload_protocol::BROKER;
@@ -21,15 +18,10 @@ use crate::time::clock::Clock;
 
 const KIND: c_int = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
 
-/// A socket to the simulator that is opened before a call such as `chroot` or `setuid` puts the
-/// simulator's socket file out of reach. Later connections are socket pairs, with one end sent
-/// through this socket.
 pub(crate) static CONNECTION: PrivateFd = PrivateFd::new();
 
-/// Call this before `setuid`, `chroot` or another call that may make the cluster's directory
-/// unreachable. Opens the cluster's files, and the broker connection through which later
-/// connections reach the simulator. Leaves `errno` unchanged. Returns `None`, so that the original
-/// function is called.
+/// Call this before a call that may make the cluster's directory unreachable. Opens the cluster's
+/// files and the broker connection. Leaves `errno` unchanged, and always returns `None`.
 pub(crate) fn prepare() -> Option<c_int> {
     crate::limits::cluster_file::keep_all();
     let clock = Clock::current()?;
@@ -45,9 +37,8 @@ pub(crate) fn prepare() -> Option<c_int> {
     None
 }
 
-/// Connects to the simulator without its socket file: replaces `socket` by one end of a socket
-/// pair, and sends the other end through the connection that `prepare` has opened. Returns whether
-/// that succeeded. Leaves `errno` unchanged.
+/// Replaces `socket` by a connection that is made through the broker connection, and returns
+/// whether that succeeded. Leaves `errno` unchanged.
 pub(crate) fn connect(socket: c_int) -> bool {
     let reason = errno();
     let mut ends = [0; 2];
@@ -68,9 +59,6 @@ pub(crate) fn connect(socket: c_int) -> bool {
     connected
 }
 
-/// Defines replacements for functions such as `chroot` and `setuid`, after which the cluster's
-/// directory may be out of reach. Each first calls [`prepare`] to open what will be needed from
-/// there.
 macro_rules! interpose_changes {
     ($($name:ident($($argument:ident: $type:ty),*);)*) => {
         interpose! {

@@ -21,8 +21,7 @@ const PRELOAD: &CStr = c"LD_PRELOAD";
 /// An environment variable of Quorate's that stays in effect even if the program unsets it.
 pub(crate) struct Inherited {
     name: &'static CStr,
-    /// A copy of the value that the environment variable had when this library was loaded, or null.
-    /// It applies after the program has unset the variable.
+    /// A copy of the value that the variable had when this library was loaded, or null.
     first: AtomicPtr<c_char>,
 }
 
@@ -30,15 +29,12 @@ static RUN_DIR: Inherited = Inherited::new(c"QUORATE_RUN_DIR");
 pub(crate) static HOSTNAME: Inherited = Inherited::new(c"QUORATE_HOSTNAME");
 pub(crate) static RANDOM_SEED: Inherited = Inherited::new(c"QUORATE_RANDOM_SEED");
 pub(crate) static FIRST_PROCESS: Inherited = Inherited::new(programs::FIRST_PROCESS);
-/// The environment variables that tie a process to a test cluster, and that each new program must
-/// therefore get: its node's directory, host name and random seed, and the id of the process that
-/// Quorate has started.
+/// The variables that tie a process to its cluster.
 static OF_CLUSTER: [&Inherited; 4] = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED, &FIRST_PROCESS];
 
 pub(super) static SCENARIO: Inherited = Inherited::new(programs::SCENARIO);
 static OPTIONS: Inherited = Inherited::new(programs::OPTIONS);
 pub(super) static COMMAND: Inherited = Inherited::new(c"QUORATE_COMMAND");
-/// The variables that ask this library to start a cluster for a program.
 static OF_REQUEST: [&Inherited; 3] = [&SCENARIO, &OPTIONS, &COMMAND];
 
 impl Inherited {
@@ -57,9 +53,9 @@ impl Inherited {
         possibly_empty(self.name).filter(|value| self.accepts(value.to_bytes()))
     }
 
-    /// Returns whether this environment variable counts as set if it has `value`. An empty value
-    /// normally counts as unset. An empty `QUORATE_SCENARIO` counts as set: it may come from a
-    /// misspelled shell variable, and the test must not then reach the machine's real corosync.
+    /// Returns whether the variable counts as set if it has `value`. An empty value normally counts
+    /// as unset. An empty `QUORATE_SCENARIO` counts as set: it may come from a misspelled shell
+    /// variable, and the test must not then reach the machine's real corosync.
     fn accepts(&self, value: &[u8]) -> bool {
         !value.is_empty() || self.name == programs::SCENARIO
     }
@@ -75,7 +71,6 @@ static OWN_PATH: AtomicPtr<c_char> = AtomicPtr::new(std::ptr::null_mut());
 #[unsafe(link_section = ".init_array")]
 static SAVE: extern "C" fn() = save;
 
-/// Runs when the library is loaded, and saves the library's path and Quorate's variables.
 extern "C" fn save() {
     super::first_process::identify();
     let own_path = object_of(save as *const _).dli_fname;
@@ -109,14 +104,12 @@ fn saved(string: &AtomicPtr<c_char>) -> Option<&'static CStr> {
     (!string.is_null()).then(|| unsafe { CStr::from_ptr(string) })
 }
 
-/// Returns the value of an environment variable. Returns `None` if the value is empty, or if the
-/// program is set-user-ID or set-group-ID.
+/// Returns `None` if the value is empty, or if the program is set-user-ID or set-group-ID.
 pub(crate) fn variable(name: &CStr) -> Option<&'static CStr> {
     possibly_empty(name).filter(|value| !value.is_empty())
 }
 
-/// Returns the value of an environment variable, even if it is empty. Returns `None` if the program
-/// is set-user-ID or set-group-ID.
+/// Returns `None` if the program is set-user-ID or set-group-ID.
 fn possibly_empty(name: &CStr) -> Option<&'static CStr> {
     // SAFETY: `getauxval` takes no pointers.
     if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
@@ -139,27 +132,23 @@ pub(crate) fn program_name() -> &'static [u8] {
     unsafe { CStr::from_ptr(program_invocation_short_name) }.to_bytes()
 }
 
-/// Returns the directory of the simulated node (`QUORATE_RUN_DIR`). Returns `None` outside a
-/// simulated node, and in a set-user-ID program.
+/// Returns `None` outside a simulated node, and in a set-user-ID program.
 pub(crate) fn run_dir() -> Option<&'static CStr> {
     RUN_DIR.get()
 }
 
-/// Returns the directory of the test node on which this process runs. Unlike [`run_dir`], this also
-/// works if the node runs a real corosync instead of the simulated one (`QUORATE_REAL_DIR`).
+/// Returns the node's directory. Unlike [`run_dir`], this also works on a real node.
 pub(crate) fn any_run_dir() -> Option<&'static CStr> {
     run_dir().or_else(|| variable(c"QUORATE_REAL_DIR"))
 }
 
-/// Returns whether the user has asked for a simulated cluster, by setting `QUORATE_SCENARIO` or
-/// `QUORATE_OPTIONS`, and this process is not running in one.
+/// Returns whether the user has asked for a cluster, and this process is not running in one.
 pub(super) fn is_cluster_requested() -> bool {
     any_run_dir().is_none() && (SCENARIO.get().is_some() || OPTIONS.get().is_some())
 }
 
-/// Discards this library's saved copies of `QUORATE_SCENARIO`, `QUORATE_OPTIONS` and
-/// `QUORATE_COMMAND`. The library then no longer puts these variables back after the program has
-/// unset them.
+/// Discards the saved values of the variables that request a cluster, so that they no longer come
+/// back after the program has unset them.
 pub(super) fn forget_request() {
     for variable in OF_REQUEST {
         variable
@@ -168,15 +157,12 @@ pub(super) fn forget_request() {
     }
 }
 
-/// Returns whether this process belongs to a command that a test scenario runs to verify the
-/// cluster (a check or property), and not to a program under test. `QUORATE_CHECK` marks such
-/// processes.
+/// Returns whether this process belongs to the command of a check or a property.
 pub(crate) fn is_check() -> bool {
     variable(c"QUORATE_CHECK").is_some()
 }
 
-/// Returns the id of this process's node, from the name of the node's directory, or 0 outside a
-/// cluster.
+/// Returns the id of this process's node, or 0 outside a cluster.
 pub(crate) fn node() -> u32 {
     let id = || {
         let mut parts = any_run_dir()?.to_bytes().rsplit(|byte| *byte == b'/');
@@ -199,7 +185,6 @@ pub(crate) fn is_only_connecting() -> bool {
     own.is_some_and(|path| path.ends_with(ONLY_CONNECTING.as_bytes()))
 }
 
-/// Returns the environment of this process, `environ`.
 pub(crate) fn current() -> Strings {
     unsafe extern "C" {
         static mut environ: Strings;
@@ -230,19 +215,16 @@ fn value_of<'a>(entry: &'a CStr, name: &CStr) -> Option<&'a [u8]> {
     rest.strip_prefix(b"=")
 }
 
-/// An environment variable to add for a new program: its name, and three pieces that together form
-/// its value. Pieces need no allocation, as in this library's path, a space and the old
-/// `LD_PRELOAD`.
+/// A variable to add for a new program: its name, and three pieces that together form its value.
+/// Pieces need no allocation, as in this library's path, a space and the old `LD_PRELOAD`.
 type Variable<'a> = (&'static CStr, [&'a [u8]; 3]);
 
-/// The name and value of an optional environment variable that is different for each new program,
-/// such as the one from which the program derives its random numbers.
+/// The name and value of a variable that is different for each new program, such as its random key.
 pub(crate) type Extra<'a> = Option<(&'static CStr, &'a [u8])>;
 
-/// Returns the variables that must be added to or replaced in `envp`, so that a new program stays
-/// in its test cluster and loads this library. The variable `extra` is among them. Returns none if
-/// this process is not in a cluster and has no request for one, such as `QUORATE_SCENARIO`, to pass
-/// on.
+/// Returns the variables, including `extra`, that must be added to or replaced in `envp`, so that a
+/// new program stays in its cluster and loads this library. Returns none if this process is not in
+/// a cluster and has no request for a cluster to pass on.
 ///
 /// # Safety
 ///
@@ -272,7 +254,6 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
             .next()
             .is_some_and(|value| variable.accepts(value))
     };
-    // Each variable that `envp` lacks gets the value that applies to this process.
     let restored = |variable: &Inherited| {
         if has(variable) {
             return None;

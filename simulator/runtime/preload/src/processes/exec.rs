@@ -3,9 +3,6 @@
 //! The new program gets the cluster's [`environment`], and is recorded if this library cannot be
 //! loaded into it. The C library calls its own `execve` directly, so every variant has to be
 //! interposed.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{FILE, c_char, c_int, c_void, pid_t};
 use quorate_preload_protocol::waits::WaitKind;
@@ -21,18 +18,15 @@ use crate::support::interpose::interpose;
 use crate::timers::posix_timers;
 use crate::waits::unannounced;
 
-/// Calls `exec`, a closure that makes a call such as `execve`, and keeps the simulator's state
-/// correct across it. After a successful call, the simulator deletes the process's POSIX timers, as
-/// the kernel would. If threads run one at a time, the parent of a `vfork` must then also ask for
-/// permission to continue.
+/// Calls `exec`, and keeps the simulator's state correct across it. After a successful call, the
+/// simulator deletes the process's POSIX timers, as the kernel would, and the parent of a `vfork`
+/// has to ask for a turn.
 fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     posix_timers::during_exec(|| turns::during_exec(exec))
 }
 
-/// Pauses the calling thread after it has started a process, until the simulator lets it continue,
-/// and passes `result` through. `call` names the function that was used, such as `posix_spawn`,
-/// which returns while the child is still starting up. There is a pause only if the simulator runs
-/// threads one at a time.
+/// Waits for a new turn after the function `call` has started a process, because that function
+/// returns while the child is still starting up.
 fn spawned<R>(call: &'static str, result: R) -> R {
     turns::ask(WaitKind::Turn, call);
     turns::may_stall(call);
@@ -40,7 +34,7 @@ fn spawned<R>(call: &'static str, result: R) -> R {
 }
 
 /// Calls `start` with the environment for a new program: `envp`, plus the cluster's variables and
-/// the key from which the program derives its random numbers. Returns `None` if there is no memory.
+/// the program's random key. Returns `None` if there is no memory.
 ///
 /// # Safety
 ///
@@ -55,9 +49,8 @@ pub(crate) unsafe fn with_child_env<R>(
     })
 }
 
-/// Calls a C library function that starts a program, such as `execve`, with the test cluster's
-/// variables added to the environment by [`with_child_env`]. The environment is the argument after
-/// `;`. If there is no memory, the result is `$no_memory(ENOMEM)`.
+/// Calls an original that starts a program, through [`with_child_env`]. The environment is the
+/// argument after `;`. If there is no memory, the result is `$no_memory(ENOMEM)`.
 macro_rules! start {
     ($original:ident($($argument:expr),*; $envp:expr $(, $flags:expr)?), $no_memory:expr) => {{
         let original = $original::original()?;
@@ -171,8 +164,6 @@ interpose! {
     }
 }
 
-/// Replaces `execv`, by calling the interposed `execve`.
-///
 /// # Safety
 ///
 /// The arguments must be valid for `execv`.
@@ -183,8 +174,6 @@ unsafe extern "C-unwind" fn execv(path: *const c_char, argv: Strings) -> c_int {
     unsafe { execve(path, argv, current()) }
 }
 
-/// Replaces `execvp`, by calling the interposed `execvpe`.
-///
 /// # Safety
 ///
 /// The arguments must be valid for `execvp`.

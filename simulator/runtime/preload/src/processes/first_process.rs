@@ -17,15 +17,12 @@ use quorate_preload_protocol::programs::{self, UNKNOWN_PROCESS};
 use super::environment::{FIRST_PROCESS, variable};
 use crate::support::fd::status;
 
-/// A process id, or the number that identifies a standard output, as text for the environment
-/// variable `QUORATE_FIRST_PROCESS`, by which a process tells whether Quorate has started it. The
-/// text is 16 hexadecimal digits, the lowest first: 0x4d2 is `2d40000000000000`. The width is fixed
-/// so that the two numbers can overwrite the variable's placeholder in place.
+/// One half of the variable's value: 16 hexadecimal digits, the lowest first. The width is fixed so
+/// that the two numbers can overwrite the placeholder in place.
 type Digits = [u8; UNKNOWN_PROCESS.len() / 2];
 
-/// Marks this process as the one that Quorate has started for its program, by writing its id and
-/// standard output into `QUORATE_FIRST_PROCESS`. Does nothing unless the variable still has its
-/// placeholder, which an ancestor would have overwritten.
+/// Makes this process the first process, unless an ancestor has already overwritten the
+/// placeholder.
 pub(crate) fn identify() {
     if variable(programs::FIRST_PROCESS).map(CStr::to_str) != Some(Ok(UNKNOWN_PROCESS)) {
         return;
@@ -38,16 +35,14 @@ pub(crate) fn identify() {
     }
 }
 
-/// Returns whether this process has the same standard output as the process that Quorate has
-/// started.
+/// Returns whether this process has the same standard output as the first process.
 pub(crate) fn has_same_output() -> bool {
     FIRST_PROCESS
         .get()
         .is_some_and(|first| first.to_bytes().ends_with(&own_output()))
 }
 
-/// Returns whether this process descends from a process that Quorate has started, and is not that
-/// process itself.
+/// Returns whether this process descends from a first process, and is not that process itself.
 pub(crate) fn is_descendant() -> bool {
     FIRST_PROCESS
         .get()

@@ -1,8 +1,5 @@
 //! Interposes `uname` and `gethostname`, so that they return the node's name from
 //! `QUORATE_HOSTNAME`.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_char, c_int, size_t, utsname};
 
@@ -10,7 +7,7 @@ use crate::processes::environment::HOSTNAME;
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;
 
-/// The length of the longest host name, `HOST_NAME_MAX` of Linux.
+/// `HOST_NAME_MAX` of Linux.
 const LONGEST: usize = 64;
 
 fn name() -> Option<&'static [u8]> {

@@ -8,15 +8,12 @@ use std::ffi::{CStr, c_char, c_int, c_void};
 
 use libc::dl_phdr_info;
 
-/// The tag that ends an ELF dynamic section.
 const DT_NULL: u64 = 0;
-/// The tag of an ELF dynamic entry that names a required library.
 const DT_NEEDED: u64 = 1;
-/// The tag of the ELF dynamic entry with the address of the string table.
 const DT_STRTAB: u64 = 5;
 
 /// Returns whether the program or one of its loaded libraries was linked with a library whose file
-/// name begins with one of `names`, according to their ELF `DT_NEEDED` entries.
+/// name begins with one of `names`.
 pub(crate) fn requires_any(mut names: &[&str]) -> bool {
     unsafe extern "C" fn visit(object: *mut dl_phdr_info, _: usize, names: *mut c_void) -> c_int {
         // SAFETY: the dynamic linker passes a valid description of a loaded object, and the pointer
@@ -27,8 +24,6 @@ pub(crate) fn requires_any(mut names: &[&str]) -> bool {
     unsafe { libc::dl_iterate_phdr(Some(visit), (&raw mut names).cast()) != 0 }
 }
 
-/// Returns whether one loaded object requires a library whose file name begins with one of `names`.
-///
 /// # Safety
 ///
 /// `object` must be the dynamic linker's description of an object that is still loaded.

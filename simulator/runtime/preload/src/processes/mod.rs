@@ -5,7 +5,7 @@
 //!   `execl`. `environment` passes the cluster's variables on, and `not_preloaded` records the
 //!   programs that this library cannot reach.
 //! * `threads` and `signals` make new threads, forked children and signal handlers wait for their
-//!   turn to run.
+//!   turn.
 //! * `broker` keeps the simulator reachable after `setuid` or `chroot`.
 //! * `hostname` returns the node's name as the host name.
 //! * `own_cluster` starts a cluster for a program that is run with `QUORATE_SCENARIO`.

@@ -19,9 +19,7 @@ use crate::support::fd::{close, iovec_of};
 #[unsafe(link_section = ".init_array")]
 static RECORD_IF_GO: extern "C" fn() = record_if_go;
 
-/// Adds this program to the cluster's list of programs whose calls cannot be intercepted, if it is
-/// written in Go. Go makes system calls without the C library, so the `quorate` command warns of
-/// it. A Go program is recognized by the ELF note with Go's build id.
+/// A Go program is recognized by the ELF note with Go's build id.
 extern "C" fn record_if_go() {
     unsafe extern "C" fn has_note(
         info: *mut libc::dl_phdr_info,
@@ -137,8 +135,7 @@ pub(crate) unsafe fn check_in_path(file: *const c_char) {
     }
 }
 
-/// Notes in the cluster's file [`NOT_PRELOADED`] that this library cannot intercept the calls of
-/// the program at `path`, and why, so that the command can warn of it.
+/// Appends the program and its obstacle to the cluster's file [`NOT_PRELOADED`].
 fn record(run_dir: &CStr, obstacle: Obstacle, path: &CStr) {
     let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND;
     let file = open_in_cluster(run_dir, NOT_PRELOADED, flags);

@@ -25,8 +25,7 @@ use super::linkage::requires_any;
 use crate::support::errno::{errno, keeping_errno};
 use crate::support::kernel::direct;
 
-/// The file name of libquorate. A program that is linked with libquorate starts its clusters
-/// itself.
+/// A program that is linked with libquorate starts its clusters itself.
 const LIBQUORATE: [&str; 1] = ["libquorate.so"];
 
 /// The exit status of `quorate run` when Quorate itself has failed.
@@ -40,9 +39,6 @@ const SET_SCENARIO: &[u8] =
 #[unsafe(link_section = ".init_array")]
 static START: unsafe extern "C" fn(c_int, Strings) = start;
 
-/// Restarts a program that uses corosync inside a new simulated cluster if `QUORATE_SCENARIO` asks
-/// for one, by replacing the process with the `quorate` command. Runs when the library is loaded.
-///
 /// # Safety
 ///
 /// The arguments must be `argc` and `argv`, as glibc passes them to a constructor.
@@ -67,7 +63,7 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
     let Some(program) = std::env::current_exe().ok().and_then(c_string) else {
         exit_with(&[b"QUORATE_SCENARIO needs /proc to start a cluster; mount /proc"]);
     };
-    // Execute `quorate --preloaded PROGRAM ARGV...`. The code after that runs only if it fails.
+    // Execute `quorate --preloaded PROGRAM ARGV...`.
     let command = command();
     let mut words = vec![command.as_ptr(), PRELOADED.as_ptr(), program.as_ptr()];
     // SAFETY: `arguments` has `count` strings and a null, which also ends `words`. `strerror`
@@ -116,9 +112,8 @@ pub(super) unsafe fn before_reexec(path: *const c_char, arguments: Strings) {
     }
 }
 
-/// Ends the process with a message if `QUORATE_SCENARIO` or `QUORATE_OPTIONS` marks it as a test,
-/// but it has no simulated cluster. Call this before the process connects to the machine's
-/// corosync.
+/// Ends the process with a message if a cluster was requested, but the process has none. Call this
+/// before the process connects to the machine's corosync.
 pub(crate) fn forbid_corosync() {
     if !is_cluster_requested() {
         return;
@@ -149,9 +144,8 @@ pub(crate) fn suggest_scenario() {
     }
 }
 
-/// Advises the user on standard error to set `QUORATE_SCENARIO`, which gives a program a simulated
-/// cluster. `occasion` is the start of the line, and says what has gone wrong. Prints at most once
-/// in each process.
+/// Prints the advice to set `QUORATE_SCENARIO`, at most once in each process. `occasion` is the
+/// start of the line, and says what has gone wrong.
 fn suggest_once(occasion: &[u8]) {
     static HAS_SUGGESTED: AtomicBool = AtomicBool::new(false);
     let has_suggested = HAS_SUGGESTED.swap(true, Relaxed);
@@ -193,7 +187,6 @@ fn c_string(path: PathBuf) -> Option<CString> {
     CString::new(path.into_os_string().into_vec()).ok()
 }
 
-/// Prints one line to standard error, which consists of the program's name and `parts`.
 fn print(parts: &[&[u8]]) {
     let start = [b"quorate: ", environment::program_name(), b": "];
     for part in start.iter().chain(parts).chain(&[&b"\n"[..]]) {

@@ -6,9 +6,6 @@
 //! kernel still chooses the thread, and keeps the flags and masks.
 //!
 //! A signal can wake any thread, so the functions that send a signal first tell the simulator.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -28,14 +25,14 @@ use crate::tools::backtrace;
 /// The program's own signal handlers, which [`trampoline`] calls, indexed by signal number.
 static HANDLERS: [AtomicUsize; 65] = [const { AtomicUsize::new(0) }; 65];
 
-/// Counts of the signal handlers that have run in one thread, kept while the simulator runs threads
-/// one at a time. An emulated blocking call compares the counts from before and after blocking, to
-/// learn whether a handler has interrupted it.
+/// Counts of the signal handlers that have run in one thread, kept only with a seeded schedule. A
+/// wait compares the counts from before and after blocking, to learn whether a handler has
+/// interrupted it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct HandlerCounts {
     all: u32,
-    /// How many of the signal handlers that have run lacked `SA_RESTART`, and so make a call such
-    /// as `read` fail with `EINTR`.
+    /// The number of handlers that lacked `SA_RESTART`, and so make a call such as `read` fail with
+    /// `EINTR`.
     pub(crate) interrupting: u32,
 }
 
@@ -43,7 +40,6 @@ thread_local! {
     static COUNTS: Cell<HandlerCounts> = const { Cell::new(HandlerCounts { all: 0, interrupting: 0 }) };
 }
 
-/// Returns how many signal handlers have run in the calling thread.
 pub(crate) fn handler_counts() -> HandlerCounts {
     COUNTS.get()
 }
@@ -63,9 +59,6 @@ pub(crate) fn kernel_action(number: c_int) -> libc::sigaction {
 /// and ignores the other arguments.
 type Handler = unsafe extern "C-unwind" fn(c_int, *mut siginfo_t, *mut c_void);
 
-/// The signal handler that the kernel calls in place of the program's. It waits until the simulator
-/// lets this thread run, if threads run one at a time, fills in `si_overrun` for a timer's signal,
-/// and then calls the program's handler.
 unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, context: *mut c_void) {
     let reason = errno();
     let handler = HANDLERS
@@ -75,8 +68,7 @@ unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, cont
     // A fault of the thread's own instructions needs no new turn. During a wait, such a signal must
     // have come from another thread.
     let is_sent = !CRASH_SIGNALS.contains(&number) || wait::is_active();
-    // With a seeded schedule, end the interrupted wait, wait until this thread may run, and count
-    // the handler, so that the wait notices it.
+    // Count the handler, so that the interrupted wait notices it.
     if let Some(clock) = is_sent.then(turns::clock).flatten() {
         wait::interrupt(clock);
         turns::resume();
@@ -100,9 +92,9 @@ unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, cont
 }
 
 /// Installs the program's signal handler `new`, and returns the previous handler as the program
-/// knows it. If this library has to act before the handler, the kernel gets the wrapper
-/// [`trampoline`] instead. `install` gives a handler to the kernel, and returns the kernel's
-/// previous handler. Returns `None` for an invalid signal number.
+/// knows it. If this library has to act before the handler, the kernel gets [`trampoline`] instead.
+/// `install` gives a handler to the kernel, and returns the kernel's previous handler. Returns
+/// `None` for an invalid signal number.
 fn replace(
     number: c_int,
     new: sighandler_t,
@@ -111,7 +103,7 @@ fn replace(
     const SIG_HOLD: sighandler_t = 2;
     let own = trampoline as Handler as sighandler_t;
     let saved = HANDLERS.get(number as usize)?;
-    // The values up to `SIG_HOLD` are no addresses: the others are `SIG_DFL` and `SIG_IGN`.
+    // `SIG_DFL`, `SIG_IGN` and `SIG_HOLD` are 0, 1 and 2.
     let is_function = new > SIG_HOLD && new != libc::SIG_ERR && new != own;
     let is_replaced = is_function && (overruns::is_watched(number) || turns::are_enabled());
     let before = if is_replaced {
@@ -140,8 +132,6 @@ interpose! {
         // copy of `new` that may have another handler.
         unsafe {
             let new = new.as_ref().copied();
-            // The closure makes the real call with the handler that `replace` has chosen, keeps the
-            // call's result in `result`, and returns the kernel's previous handler.
             let before = replace(number, new.map_or(libc::SIG_DFL, |new| new.sa_sigaction), |sa_sigaction| {
                 let new = new.map(|new| libc::sigaction { sa_sigaction, ..new });
                 result = original(number, wait::pointer(new.as_ref()), old);
@@ -183,11 +173,8 @@ macro_rules! interpose_installers {
 
 interpose_installers!(signal bsd_signal sysv_signal __sysv_signal sigset);
 
-/// Tells the simulator that this thread is about to send a signal, as with `kill`, because that can
-/// wake any thread. Acts only while the simulator runs threads one at a time, and first waits for
-/// its permission to run. If `sends` is false, as for signal 0, this only waits.
-///
-/// Always returns `None`, so that the C library's own function is called next.
+/// With a seeded schedule, waits for a turn, and tells the simulator that this thread is about to
+/// send a signal. If `sends` is false, as for signal 0, this only waits. Always returns `None`.
 pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     let (clock, reason) = (turns::regain()?, errno());
     if sends {
@@ -197,8 +184,6 @@ pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     None
 }
 
-/// Defines replacements for functions that send a signal, such as `tgkill`. Each calls the original
-/// after [`announce`], which warns the simulator that any thread may wake up.
 macro_rules! interpose_senders {
     ($($name:ident($($argument:ident: $type:ty),*);)*) => {
         interpose! {

@@ -1,9 +1,6 @@
 //! Interposes `pthread_create` and `fork`. With a seeded schedule, a new thread or process waits
 //! for its first turn before it runs the program's code. A forked child also drops the state that
 //! belongs to its parent.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::c_void;
 
@@ -21,11 +18,8 @@ use crate::tools::debugger;
 /// register.
 pub(crate) type Routine = unsafe extern "C-unwind" fn(*mut c_void) -> *mut c_void;
 
-/// The program's start function for a new thread, and its argument.
 type Start = (Routine, *mut c_void);
 
-/// Runs first in a new thread: waits until the simulator, which runs threads one at a time, lets
-/// this one run, and then calls the program's start function.
 unsafe extern "C-unwind" fn begin(start: *mut c_void) -> *mut c_void {
     turns::ask(WaitKind::Turn, "pthread_create");
     // SAFETY: `start` is the allocation from `create`, which this thread owns, and which contains
@@ -37,9 +31,9 @@ unsafe extern "C-unwind" fn begin(start: *mut c_void) -> *mut c_void {
     }
 }
 
-/// With a seeded schedule, starts a thread that waits for the simulator's permission to run before
-/// it calls the program's function in `start`. `original` creates the thread, and returns 0 for
-/// success. Returns `None` without such a schedule. Like the original, this function allocates.
+/// Starts a thread that waits for a turn before it calls the program's function in `start`.
+/// `original` creates the thread, and returns 0 for success. Returns `None` without a seeded
+/// schedule. Like the original, this function allocates.
 fn create(start: Start, original: impl FnOnce(Routine, *mut c_void) -> c_int) -> Option<c_int> {
     turns::regain()?;
     // SAFETY: the new allocation has room for a `Start`. The new thread frees it, or this code does
@@ -71,8 +65,6 @@ extern "C" fn before_fork() {
     random_stream::before_fork();
 }
 
-/// Resets the library's state in the child of a `fork`. If the simulator runs threads one at a
-/// time, then waits until it lets the child run.
 extern "C" fn in_child() {
     random_stream::in_child();
     connection::forget_all();

@@ -11,10 +11,9 @@ use crate::processes::environment::Strings;
 use crate::support::errno::fail;
 use crate::support::scratch::with_words;
 
-/// Says where the arguments of `execl` lie on the stack on this CPU, so that a long list can be
-/// read from there. Argument `i` is `i - INDEX_AT_CFA` words above the canonical frame address
-/// (CFA), the base of the stack frame that the unwinder reports. Argument 0 is the first after the
-/// path.
+/// Where the arguments of `execl` lie on the stack on this CPU. Argument `i` is `i - INDEX_AT_CFA`
+/// words above the canonical frame address (CFA), which the unwinder reports. Argument 0 is the
+/// first after the path.
 const INDEX_AT_CFA: isize = if cfg!(target_arch = "x86_64") {
     5
 } else if cfg!(target_arch = "s390x") {
@@ -26,7 +25,6 @@ const INDEX_AT_CFA: isize = if cfg!(target_arch = "x86_64") {
 };
 
 /// The index of the first argument in `execl`'s list that all supported CPUs pass on the stack.
-/// Earlier arguments may be in registers.
 const ON_STACK: usize = 7;
 
 unsafe extern "C" {
@@ -37,7 +35,7 @@ unsafe extern "C" {
     fn _Unwind_GetCFA(context: *mut c_void) -> usize;
 }
 
-/// Returns the canonical frame address (CFA) of the stack frame that contains the address `local`.
+/// Returns the CFA of the stack frame that contains the address `local`.
 fn frame_address(local: usize) -> usize {
     const CONTINUE: c_int = 0;
     const STOP: c_int = 4;

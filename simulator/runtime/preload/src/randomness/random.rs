@@ -1,8 +1,5 @@
 //! Interposes `getrandom`, `arc4random` and the other sources of random numbers, so that they
 //! return bytes from [the seed](crate::randomness::random_stream) if there is one.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::sync::atomic::{AtomicPtr, Ordering};
 
@@ -18,8 +15,7 @@ use crate::waits::unannounced;
 /// replaces the bytes from this stream by bytes from the seed.
 static DEVICE_STREAM: AtomicPtr<FILE> = AtomicPtr::new(std::ptr::null_mut());
 
-/// Fills a buffer with repeatable pseudo-random bytes, derived from `QUORATE_RANDOM_SEED`. Returns
-/// `None` if that variable is not set.
+/// Fills a buffer with bytes from the seed. Returns `None` if there is no seed.
 ///
 /// # Safety
 ///
@@ -32,8 +28,7 @@ unsafe fn fill(buffer: *mut c_void, size: usize) -> Option<()> {
     Some(())
 }
 
-/// Returns a repeatable pseudo-random number, derived from `QUORATE_RANDOM_SEED`, or `None` if that
-/// variable is not set.
+/// Returns `None` if there is no seed.
 fn number() -> Option<u64> {
     let bytes = random_stream::bytes()?.take(size_of::<u64>());
     Some(bytes.fold(0, |number, byte| number << 8 | u64::from(byte)))
@@ -42,7 +37,6 @@ fn number() -> Option<u64> {
 /// Returns whether a descriptor is `/dev/random` or `/dev/urandom`.
 fn is_device(fd: c_int) -> bool {
     let meta = keeping_errno(|| status(fd));
-    // The device numbers are 1:8 for `/dev/random` and 1:9 for `/dev/urandom`.
     meta.st_mode & libc::S_IFMT == libc::S_IFCHR
         && [libc::makedev(1, 8), libc::makedev(1, 9)].contains(&meta.st_rdev)
 }
@@ -94,9 +88,8 @@ interpose! {
     }
 }
 
-/// Fills a buffer with random bytes for `arc4random` and its variants, and aborts if that fails.
-/// The bytes are derived from `QUORATE_RANDOM_SEED` if that is set, and otherwise come from the
-/// kernel. This cannot be left to glibc, which lacks these functions before 2.36.
+/// Fills a buffer from the seed, or else from the kernel, and aborts if that fails. `arc4random`
+/// and its variants cannot be left to glibc, which lacks them before 2.36.
 ///
 /// # Safety
 ///
@@ -114,8 +107,6 @@ unsafe fn fill_anyway(buffer: *mut c_void, size: usize) {
     }
 }
 
-/// Returns a random number that is derived from `QUORATE_RANDOM_SEED` if that is set, and otherwise
-/// comes from the kernel.
 fn number_anyway() -> u64 {
     number().unwrap_or_else(|| {
         let mut number = 0_u64;
@@ -130,14 +121,13 @@ extern "C-unwind" fn arc4random() -> u32 {
     number_anyway() as u32
 }
 
-/// Returns a random number below `bound`. It is the remainder of 64 random bits, whose bias is
-/// below 2^-32.
+/// The result is the remainder of 64 random bits, whose bias is below 2^-32.
 #[unsafe(no_mangle)]
 extern "C-unwind" fn arc4random_uniform(bound: u32) -> u32 {
     number_anyway().checked_rem(bound.into()).unwrap_or(0) as u32
 }
 
-/// Fills a buffer with random bytes. Like the original, this is no cancellation point.
+/// Like the original, this is no cancellation point.
 ///
 /// # Safety
 ///
@@ -156,9 +146,8 @@ pub(crate) fn after_fopen(fd: c_int, stream: *mut FILE) {
     }
 }
 
-/// Defines replacements for `fread` and its variants that return repeatable bytes, derived from the
-/// run's seed, for `/dev/random` and `/dev/urandom`. Replacing `read` is not enough, because
-/// streams use the C library's internal `read`.
+/// Interposes `fread` and its variants. Interposing `read` is not enough, because streams use the C
+/// library's internal `read`.
 macro_rules! interpose_streams {
     ($($read:ident($($capacity:ident)?))*) => {
         interpose! {

@@ -25,28 +25,25 @@ use crate::support::fd::close;
 use crate::support::kernel::{direct, yield_processor};
 use crate::time::clock::{Clock, kernel_now};
 
-/// One thread's entry in this library's table of threads: its socket to the simulator, and what it
-/// is waiting for. Other threads use the entry to wake the thread, or to rescue its descriptors
-/// before the program closes them.
 pub(crate) struct ThreadSlot {
     is_taken: AtomicBool,
     socket: PrivateFd,
-    /// The descriptor number under which the thread is polling its socket to the simulator right
-    /// now, or 0. A thread that moves the socket to another number waits until this changes.
+    /// The descriptor number under which the thread is polling its socket right now, or 0. A thread
+    /// that moves the socket to another number waits until this changes.
     polled: AtomicI32,
     pub(crate) poller: Poller,
     pub(crate) awaited: AwaitedFds,
     /// The address of the lock, condition variable, semaphore or futex for which the thread is
-    /// [queued in this library](crate::locking::parking), or 0.
+    /// [parked](crate::locking::parking), or 0.
     pub(crate) address: AtomicUsize,
-    /// The thread's place in the queue for the lock or other object at `address`. The waiter with
-    /// the lowest ticket is woken first.
+    /// The thread's place in the queue for `address`. The waiter with the lowest ticket is woken
+    /// first.
     pub(crate) ticket: AtomicU64,
     /// The address of the read-write lock that the thread is waiting to lock for writing, or 0.
     pub(crate) wanted_lock: AtomicUsize,
 }
 
-/// A slot for each thread of the process. A thread that finds no free slot waits in real time.
+/// A thread that finds no free slot waits in real time.
 static SLOTS: [ThreadSlot; 8192] = [const {
     ThreadSlot {
         is_taken: AtomicBool::new(false),
@@ -69,19 +66,16 @@ static USED: AtomicUsize = AtomicUsize::new(0);
 static KEY: AtomicU32 = AtomicU32::new(0);
 
 thread_local! {
-    /// The calling thread's entry in `SLOTS`, the table with each thread's socket to the simulator.
-    /// It is `None` until the thread first needs an entry.
     static OWN: Cell<Option<&'static ThreadSlot>> = const { Cell::new(None) };
-    /// The process id at the time when this thread connected to the simulator, or 0. The child of a
-    /// `vfork` shares this variable with its parent, and recognizes itself by having another id.
+    /// The process id at the time when this thread connected, or 0. The child of a `vfork` shares
+    /// this variable with its parent, and recognizes itself by having another id.
     static PROCESS_ID: Cell<c_int> = const { Cell::new(0) };
     /// The id by which this thread names itself to the simulator: its kernel thread id, or 0 for
     /// the first thread of a process.
     static THREAD_ID: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Returns the table with the state of each thread of this process, as far as it has ever been
-/// used. Some of the slots may be free.
+/// Returns the slots that have ever been taken. Some of them may be free.
 pub(crate) fn slots() -> &'static [ThreadSlot] {
     SLOTS.get(..USED.load(SeqCst)).unwrap_or(&SLOTS)
 }
@@ -91,7 +85,6 @@ impl ThreadSlot {
     /// `None` if no slot is available.
     pub(crate) fn own() -> Option<&'static Self> {
         OWN.get().or_else(|| {
-            // `swap` takes the first free slot in the same step in which it finds it.
             let at = SLOTS
                 .iter()
                 .position(|it| !it.is_taken.swap(true, SeqCst))?;
@@ -118,29 +111,26 @@ impl ThreadSlot {
         OWN.get().is_none_or(|own| !std::ptr::eq(own, self)) && self.socket.is_of_this_process()
     }
 
-    /// Returns the descriptors that this library has opened for one thread: duplicates of those for
-    /// which it waits, its socket to the simulator, and its epoll instance. Does not check that
-    /// they are still open.
+    /// Returns the thread's private descriptors. Does not check that they are still open.
     pub(crate) fn numbers(&self) -> impl Iterator<Item = c_int> {
         self.awaited
             .copies()
             .chain([self.socket.number(), self.poller.number()])
     }
 
-    /// Returns whether this library has `fd` open for this slot's thread: as its socket to the
-    /// simulator, its epoll instance, or a duplicate of a descriptor for which it waits.
+    /// Returns whether `fd` is a private descriptor of this slot's thread.
     pub(crate) fn has(&'static self, fd: c_int) -> bool {
         self.socket.has(fd)
             || (self.poller.number() == fd && self.poller.get(Connection(self)).is_some())
             || self.awaited.copies().any(|copy| copy == fd)
     }
 
-    /// Moves or closes the descriptor `fd` if this library has it open for this slot's thread, so
-    /// that the program can put its own file at that number, as with `dup2`.
+    /// Moves or closes `fd` if it is a private descriptor of this slot's thread, so that the
+    /// program can put its own file at that number.
     pub(crate) fn vacate(&'static self, fd: c_int) {
-        /// The most real nanoseconds that `vacate` waits, after moving a thread's socket to the
-        /// simulator to another descriptor number, for that thread to stop polling the old one.
-        /// Only a reply of the simulator wakes the thread, and the simulator may be stopped.
+        /// The longest real time to wait for the thread to stop polling the old number of its
+        /// socket. Only a reply of the simulator wakes the thread, and the simulator may be
+        /// stopped.
         const TIMEOUT_NS: u64 = 5_000_000_000;
 
         if !self.has(fd) || !self.socket.is_of_this_process() {
@@ -164,8 +154,6 @@ impl ThreadSlot {
         }
     }
 
-    /// Releases this entry of the thread table for use by another thread, and closes the
-    /// descriptors that this library had opened for the entry's thread.
     fn free(&'static self) {
         if self.socket.get().is_some() {
             self.poller.close(Connection(self));
@@ -179,8 +167,6 @@ impl ThreadSlot {
     }
 }
 
-/// Returns the pthread key whose destructor frees the slot of an exiting thread, and creates the
-/// key on first use.
 fn key() -> Option<libc::pthread_key_t> {
     unsafe extern "C" fn at_exit(_: *mut c_void) {
         if let Some(slot) = OWN.take() {
@@ -195,16 +181,15 @@ fn key() -> Option<libc::pthread_key_t> {
     KEY.load(SeqCst).checked_sub(1)
 }
 
-/// In the child of a `fork`, closes the connections to the simulator that the parent's threads had,
-/// and frees the slots of these threads.
+/// In the child of a `fork`, frees the slots of the parent's threads and closes their connections.
 pub(crate) fn forget_all() {
     slots().iter().for_each(ThreadSlot::free);
     OWN.set(None);
 }
 
 /// Returns whether the caller is the child of a `vfork`, which shares the thread-local variables of
-/// its parent, and so must not use the parent's connection to the simulator. Also true for any
-/// other thread that has not connected in this process.
+/// its parent, and so must not use the parent's connection. Also true for any other thread that has
+/// not connected in this process.
 pub(crate) fn is_vfork_child() -> bool {
     // SAFETY: `getpid` takes no pointers.
     PROCESS_ID.get() != unsafe { libc::getpid() }
@@ -235,9 +220,8 @@ impl Connection {
         self.0.socket.number()
     }
 
-    /// Calls `block` with the descriptor of this thread's socket to the simulator, for `block` to
-    /// poll it. Meanwhile the descriptor's number is recorded as being in use. If the program wants
-    /// that number, as in `dup2`, another thread moves the socket and waits for this poll to end.
+    /// Calls `block` with the socket's descriptor, and meanwhile records that number as being
+    /// polled.
     pub(crate) fn poll<R>(self, block: impl FnOnce(c_int) -> R) -> R {
         self.0.polled.store(self.fd(), SeqCst);
         let result = block(self.fd());
@@ -245,8 +229,7 @@ impl Connection {
         result
     }
 
-    /// Sends `request` to the simulator on this thread's socket, and ignores errors. If the
-    /// simulation has ended, [`Self::receive`] notices that.
+    /// Ignores errors. If the simulation has ended, [`Self::receive`] notices that.
     pub(crate) fn send(self, request: WaitRequest) {
         self.send_bytes(&request.to_bytes());
     }
@@ -258,16 +241,14 @@ impl Connection {
         while send() < 0 && errno() == libc::EINTR {}
     }
 
-    /// Sends the simulator a message of the type `kind` that only reports an event, and does not
-    /// block for a reply. `number` is the serial number of the blocking call that the event
+    /// Reports an event without blocking for a reply. `number` is that of the wait that the event
     /// concerns, or 0.
     pub(crate) fn tell(self, kind: WaitKind, number: u64) {
         self.send(request(kind, number));
     }
 
-    /// Reads the simulator's next reply from this thread's socket without blocking. Returns
-    /// `Ok(None)` if none has arrived yet. An error means that no reply will come, for example
-    /// because the simulation has ended.
+    /// Reads the next reply without blocking. Returns `Ok(None)` if none has arrived yet. An error
+    /// means that no reply will come, for example because the simulation has ended.
     pub(crate) fn receive(self, clock: Clock) -> Result<Option<WaitReply>, ()> {
         let mut bytes = [0; WaitReply::LEN];
         let (start, size) = (bytes.as_mut_ptr(), bytes.len());
@@ -285,8 +266,8 @@ impl Connection {
     }
 }
 
-/// Builds a message from the calling thread to the simulator about the wait `number`. It has no
-/// deadline and no function name, which a caller that begins a wait fills in.
+/// Builds the calling thread's request about the wait `number`. A caller that begins a wait fills
+/// in the deadline and the function's name.
 pub(crate) fn request(kind: WaitKind, number: u64) -> WaitRequest {
     WaitRequest {
         kind,
@@ -299,9 +280,9 @@ pub(crate) fn request(kind: WaitKind, number: u64) -> WaitRequest {
     }
 }
 
-/// Connects a new socket to the simulator, and returns its descriptor. Returns `None` if that
-/// fails, or if the simulation has ended. If the simulator's socket file is out of reach, as after
-/// `chroot`, this connects through an older socket that [`broker`] has kept open for the purpose.
+/// Connects a new socket to the simulator. Returns `None` if that fails, or if the simulation has
+/// ended. If the simulator's socket file is out of reach, as after `chroot`, this connects through
+/// [`broker`].
 pub(crate) fn open(clock: Clock) -> Option<c_int> {
     let dir = environment::run_dir().filter(|_| !clock.has_ended())?;
     let connect = || {

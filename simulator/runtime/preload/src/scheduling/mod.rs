@@ -1,8 +1,8 @@
 //! The core that all blocking functions share: how a thread waits in virtual time, and how it gets
-//! its turn to run with a seeded schedule, under which only one thread runs at a time.
+//! its turn with a seeded schedule.
 //!
 //! * `wait` blocks a thread until a virtual deadline, or until its call can succeed.
-//! * `turns` holds a thread back until the simulator lets it run.
+//! * `turns` holds a thread back until its turn.
 //! * `connection` has each thread's socket to the simulator, which both of them use.
 //! * `poller` lets the simulator see when the descriptors of a waiting thread become ready.
 

@@ -5,9 +5,6 @@
 //! epoll instance, of which the simulator has a copy. The kernel marks the instance as ready before
 //! the call that made a descriptor ready returns. One call after a turn thus tells the simulator
 //! who was woken, however many threads are waiting.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
 
@@ -29,12 +26,10 @@ pub(crate) type Descriptors<'a> = &'a dyn Fn(&mut dyn FnMut(c_int, c_short)) -> 
 /// polls them itself.
 pub(crate) const MAX_FDS: usize = 128;
 
-/// Whether the process has ever created a signalfd, which the simulator cannot watch in a thread's
-/// place.
+/// Whether the process has ever created a signalfd.
 static HAS_SIGNALFD: AtomicBool = AtomicBool::new(false);
 
-/// The descriptor of one thread's epoll instance, or 0 if it has none. The thread adds the
-/// descriptors for which it waits, and the simulator watches a copy of the instance.
+/// The descriptor of one thread's epoll instance, or 0 if it has none.
 ///
 /// The program may close the descriptor and reuse its number. To detect that, the instance always
 /// contains the thread's socket to the simulator, as a marker.
@@ -45,23 +40,20 @@ impl Poller {
         Self(AtomicI32::new(0))
     }
 
-    /// Returns the descriptor of the thread's epoll instance, or 0 if it has none. Does not check
-    /// whether the program has closed it.
+    /// Does not check whether the program has closed the descriptor.
     pub(crate) fn number(&self) -> c_int {
         self.0.load(Relaxed)
     }
 
-    /// Returns the descriptor of the thread's epoll instance. Returns `None` if there is none, or
-    /// if the program has closed or replaced it. The test is whether the instance contains
-    /// `connection`, the thread's socket to the simulator.
+    /// Returns `None` if there is no instance, or if the program has closed or replaced its
+    /// descriptor.
     pub(crate) fn get(&self, connection: Connection) -> Option<c_int> {
         let poller = self.0.load(Relaxed);
         // `EPOLL_CTL_MOD` changes nothing here. It fails unless the instance has the connection.
         (poller != 0 && control(poller, EPOLL_CTL_MOD, connection.fd(), 0, 0)).then_some(poller)
     }
 
-    /// Creates an epoll instance for the descriptors on which this thread will wait, and returns
-    /// its descriptor. Sends a copy over `connection`, so that the simulator can watch it.
+    /// Creates the epoll instance, and sends the simulator a copy.
     fn open(&self, connection: Connection) -> Option<c_int> {
         // SAFETY: `epoll_create1` takes no pointers.
         let poller = unsafe { direct!(SYS_epoll_create1(libc::EPOLL_CLOEXEC)) };
@@ -81,10 +73,9 @@ impl Poller {
         self.0.store(0, Relaxed);
     }
 
-    /// Adds the descriptors in `all` to the thread's epoll instance, so that the simulator wakes
-    /// the thread when one becomes ready. `number` is the serial number of the thread's blocking
-    /// call. Returns false if that is not possible, so that the thread has to poll the descriptors
-    /// itself.
+    /// Adds the descriptors in `all` to the instance, so that the simulator ends the wait `number`
+    /// when one becomes ready. Returns false if that is not possible, so that the thread has to
+    /// poll the descriptors itself.
     pub(crate) fn arm(&self, connection: Connection, number: u64, all: Descriptors<'_>) -> bool {
         // epoll takes each descriptor only once, so merge the events of duplicates. The extra entry
         // absorbs an overflow.
@@ -138,8 +129,7 @@ fn may_await_signalfd() -> bool {
         }
 }
 
-/// Records that the process is creating a signalfd. Returns `None`, so that the original function
-/// is called.
+/// Call this before the process creates a signalfd. Always returns `None`.
 pub(crate) fn expect_signalfd<R>() -> Option<R> {
     HAS_SIGNALFD.store(true, Relaxed);
     None

@@ -31,8 +31,8 @@ use crate::support::errno::{errno, fail, set_errno};
 use crate::time::clock::{Clock, Epoch, kernel_now, timespec_of};
 use crate::waits::poll::ppoll;
 
-/// The interval, in real nanoseconds, at which a blocked thread retries the program's call if it
-/// has no connection to the simulator, which would normally wake it.
+/// The real interval at which a blocked thread repeats its attempt if it has no connection to the
+/// simulator, which would normally wake it.
 const UNCONNECTED_NS: u64 = 1_000_000;
 
 /// What happens to a wait after a signal handler has run.
@@ -46,7 +46,7 @@ pub(crate) enum OnSignal {
     Ends,
 }
 
-/// Describes a blocking call of the program: its deadline, and what else may end it.
+/// A blocking call of the program: its deadline, and what else may end it.
 #[derive(Clone, Copy)]
 pub(crate) struct Wait<'a> {
     pub(crate) clock: Clock,
@@ -55,15 +55,14 @@ pub(crate) struct Wait<'a> {
     pub(crate) call: &'static str,
     /// The virtual time in nanoseconds at which the wait times out, or `NEVER`.
     pub(crate) deadline: u64,
-    /// The deadline as nanoseconds of `CLOCK_REALTIME`, if the program gave it on that clock. It is
-    /// kept so that `deadline`, which is in virtual time, can be recalculated if the node's clock
-    /// is set during the call.
+    /// The deadline as nanoseconds of `CLOCK_REALTIME`, if the program gave it on that clock.
+    /// `deadline` is recalculated from it if the node's clock is set during the call.
     pub(crate) date: Option<u64>,
     pub(crate) on_signal: OnSignal,
     /// The signal mask during the wait.
     pub(crate) mask: Option<&'a sigset_t>,
-    /// The program's descriptors whose readiness ends this blocking call, if it has any. While
-    /// threads run one at a time, the simulator watches them in the thread's place where it can.
+    /// The program's descriptors whose readiness ends the wait. With a seeded schedule, the
+    /// simulator watches them in the thread's place where it can.
     pub(crate) descriptors: Option<Descriptors<'a>>,
     /// Whether the thread is blocking again for the same call, after a wake-up that brought neither
     /// a result nor a signal. The simulator is told so, and does not take it for progress of the
@@ -72,8 +71,8 @@ pub(crate) struct Wait<'a> {
 }
 
 thread_local! {
-    /// The serial number of the last blocking call of which this thread has told the simulator. The
-    /// simulator's wake-up message repeats the number, and one with another number is ignored.
+    /// The number of the last wait that this thread has announced. A reply with another number is
+    /// ignored.
     static NUMBER: Cell<u64> = const { Cell::new(0) };
     /// Whether the simulator has yet to reply to this thread's last wait.
     static IS_PENDING: Cell<bool> = const { Cell::new(false) };
@@ -82,18 +81,16 @@ thread_local! {
     static ACTIVE: Cell<u64> = const { Cell::new(0) };
 }
 
-/// A wait of which the simulator has been told, with all that the cleanup handler [`finish`] needs
-/// in order to tell the simulator of its end.
+/// What the cleanup handler [`finish`] needs in order to end an announced wait.
 struct Announced<'a> {
     wait: Wait<'a>,
     connection: Connection,
-    /// If this wait is made inside a signal handler, the serial number of the wait that the signal
-    /// has interrupted, and otherwise 0.
+    /// The number of the wait that a signal handler has interrupted to make this wait, or 0.
     outer: u64,
 }
 
 impl<'a> Wait<'a> {
-    /// Creates a wait until a virtual deadline. Any signal handler ends the wait with `EINTR`.
+    /// Any signal handler ends the new wait with `EINTR`.
     pub(crate) fn new(clock: Clock, kind: WaitKind, call: &'static str, deadline: u64) -> Self {
         Self {
             clock,
@@ -108,8 +105,7 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// Creates a wait that lasts until the program's clock shows `time`, in nanoseconds. `epoch`
-    /// says whether that is a monotonic clock or the date, and `call` names the waiting function.
+    /// Creates a wait that lasts until the program's clock of `epoch` shows `time`, in nanoseconds.
     pub(crate) fn absolute(clock: Clock, call: &'static str, epoch: Epoch, time: u64) -> Self {
         Self {
             date: (epoch == Epoch::Unix).then_some(time),
@@ -123,9 +119,8 @@ impl<'a> Wait<'a> {
         self.date.map_or(self.deadline, of_date)
     }
 
-    /// Returns this wait, set to continue after a signal handler with `SA_RESTART` instead of
-    /// failing with `EINTR`. A wait with a timeout still fails. That is the kernel's rule for calls
-    /// such as `read`.
+    /// Lets the wait continue after a signal handler with `SA_RESTART`, unless it has a timeout.
+    /// That is the kernel's rule for calls such as `read`.
     pub(crate) fn restarting(self) -> Self {
         let on_signal = if self.deadline == NEVER {
             OnSignal::Restarts
@@ -135,14 +130,11 @@ impl<'a> Wait<'a> {
         Self { on_signal, ..self }
     }
 
-    /// Lets the wait continue after every signal handler.
     pub(crate) fn uninterruptible(self) -> Self {
         let on_signal = OnSignal::Continues;
         Self { on_signal, ..self }
     }
 
-    /// Returns this wait with the list of the descriptors that can end it. If the simulator runs
-    /// threads one at a time, it then polls them in the thread's place.
     pub(crate) fn watching(mut self, descriptors: Descriptors<'a>) -> Self {
         self.descriptors = Some(descriptors);
         self
@@ -172,12 +164,10 @@ impl<'a> Wait<'a> {
                 }
             }
             self.deadline = self.current_deadline();
-            // There is no result, so give up after an error of `block`, or at the deadline.
             if error != 0 || self.clock.now() >= self.deadline {
                 set_errno(reason);
                 break Err(if error == 0 { libc::ETIMEDOUT } else { error });
             }
-            // Block, and keep watched files open meanwhile, in case another thread closes them.
             let before = signals::handler_counts();
             error = match self.descriptors {
                 Some(all) if turns::are_enabled() => {
@@ -205,9 +195,8 @@ impl<'a> Wait<'a> {
         result
     }
 
-    /// Tells the simulator that this thread is about to block, and until when, and then blocks once
-    /// by calling `block`, a callback as for [`Self::until`]. Returns the error number of `block`,
-    /// or 0.
+    /// Announces the wait, and calls `block` as [`Self::until`] does, but makes no attempt. Returns
+    /// the error number of `block`, or 0.
     pub(crate) fn once(self, mut block: impl FnMut(c_int, Option<timespec>) -> c_int) -> c_int {
         // Without a connection no reply will come, so block with a real timeout.
         let Some(connection) = Connection::own(self.clock) else {
@@ -233,7 +222,7 @@ impl<'a> Wait<'a> {
             NUMBER.set(number);
             IS_PENDING.set(true);
             // If the simulator can watch the program's descriptors, the thread needs to wait only
-            // for the reply. `arm` sets that up, and returns whether it has worked.
+            // for the reply.
             let arm = |all| {
                 ThreadSlot::own().is_some_and(|slot| slot.poller.arm(connection, number, all))
             };
@@ -255,8 +244,7 @@ impl<'a> Wait<'a> {
                 return 0;
             }
             loop {
-                // Block until the reply has come or the call may succeed. A reply to an earlier
-                // wait also wakes the thread, which then blocks again.
+                // A reply to an earlier wait also wakes the thread, which then blocks again.
                 let ready = connection.poll(|socket| {
                     if is_watched {
                         self.park(socket, None)
@@ -278,16 +266,14 @@ impl<'a> Wait<'a> {
         error
     }
 
-    /// Blocks until the simulator replies on `socket` or the real `timeout` passes, and ignores the
-    /// program's descriptors. Returns 0, or -1 with `errno`. Pass it to [`Self::until`] as the
-    /// callback that blocks.
+    /// A `block` for [`Self::until`] that waits only for the simulator's reply or the real
+    /// `timeout`. Returns 0, or -1 with `errno`.
     pub(crate) fn park(self, socket: c_int, timeout: Option<timespec>) -> c_int {
         kernel_poll(&mut [readable(socket)], timeout, self.mask).min(0)
     }
 
-    /// Blocks until the program's descriptor `own` is ready (result 1), or until the simulator
-    /// replies on `socket` or the real `timeout` passes (result 0). Pass it to [`Self::until`] as
-    /// the callback that blocks.
+    /// A `block` for [`Self::until`] that also waits for the program's descriptor `own`, and
+    /// returns 1 if that is ready.
     pub(crate) fn poll(self, own: pollfd, socket: c_int, timeout: Option<timespec>) -> c_int {
         let fds = &mut [own, readable(socket)];
         match kernel_poll(fds, timeout, self.mask) {
@@ -296,10 +282,9 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// Calls the non-blocking `attempt` until it has a result, and waits for the descriptor `own`
-    /// in between. Fails like [`Self::until`], for example at the deadline. `attempt` gets the
-    /// descriptor to use, which is a duplicate if another thread has closed the program's
-    /// descriptor meanwhile.
+    /// Calls `attempt` until it has a result, and waits for the descriptor `own` in between. Fails
+    /// like [`Self::until`]. `attempt` gets the descriptor to use, which is a duplicate if another
+    /// thread has closed the program's descriptor meanwhile.
     pub(crate) fn until_ready<R>(
         self,
         own: pollfd,
@@ -330,9 +315,8 @@ impl<'a> Wait<'a> {
     }
 }
 
-/// Returns whether this thread still awaits the simulator's wake-up message for its latest blocking
-/// call. First reads the messages that have arrived, without blocking, and discards those for
-/// earlier calls.
+/// Returns whether this thread still awaits the reply to its latest wait. First reads the replies
+/// that have arrived, without blocking, and discards those for earlier waits.
 fn is_pending(connection: Connection, clock: Clock) -> bool {
     while IS_PENDING.get() {
         match connection.receive(clock) {
@@ -349,8 +333,7 @@ fn is_pending(connection: Connection, clock: Clock) -> bool {
 }
 
 /// Tells the simulator that this thread is no longer blocked, unless the simulator has ended the
-/// wait itself. If threads run one at a time, this then blocks, with the signal mask `mask`, until
-/// the simulator lets the thread run.
+/// wait itself. With a seeded schedule, this then waits for a turn, with the signal mask `mask`.
 fn leave(connection: Connection, clock: Clock, mask: Option<&sigset_t>) {
     if !IS_PENDING.get() {
         return;
@@ -368,9 +351,8 @@ fn leave(connection: Connection, clock: Clock, mask: Option<&sigset_t>) {
     });
 }
 
-/// Tells the simulator that this thread has stopped blocking, and returns to the wait that a signal
-/// handler has interrupted, if any. `announced` points to an `Announced`. This is a pthread cleanup
-/// handler, so it also runs after cancellation or `longjmp`.
+/// Leaves a wait, and returns to the wait that a signal handler has interrupted, if any. This is a
+/// cleanup handler, so it also runs after cancellation or `longjmp`.
 extern "C-unwind" fn finish(announced: *mut c_void) {
     // SAFETY: the argument points to the `Announced` in the frame of `once`, which still exists
     // while its cleanup handler runs.
@@ -383,24 +365,23 @@ extern "C-unwind" fn finish(announced: *mut c_void) {
     set_errno(reason);
 }
 
-/// Asks the simulator to repeat its wake-up message for a blocking call that a signal handler has
-/// interrupted. The handler's own calls have read the first message from the thread's socket, so
-/// the interrupted call could otherwise block for ever. Does nothing if no call was interrupted.
+/// Asks the simulator to repeat its reply to the wait that a signal handler has interrupted, if
+/// any. The handler's own calls have read the first reply from the thread's socket, so that wait
+/// could otherwise block for ever.
 fn wake_outer_wait(connection: Connection) {
     if ACTIVE.get() != 0 {
         connection.tell(WaitKind::Woken, ACTIVE.get());
     }
 }
 
-/// Returns whether the calling thread is inside a wait of which it has told the simulator, or in a
-/// signal handler that has interrupted such a wait.
+/// Returns whether the calling thread is inside an announced wait, or in a signal handler that has
+/// interrupted such a wait.
 pub(crate) fn is_active() -> bool {
     ACTIVE.get() != 0
 }
 
-/// Tells the simulator that a signal has interrupted this thread's blocking call, if it is in one.
-/// If threads run one at a time, this then waits for permission to run. Call this before the
-/// program's signal handler runs.
+/// If the thread is in a wait, leaves that wait, and with a seeded schedule waits for a turn. Call
+/// this before the program's signal handler runs.
 pub(crate) fn interrupt(clock: Clock) {
     if let Some(connection) = IS_PENDING.get().then(|| Connection::own(clock)).flatten() {
         leave(connection, clock, None);
@@ -408,7 +389,7 @@ pub(crate) fn interrupt(clock: Clock) {
     }
 }
 
-/// Returns a callback with which [`Wait::until`] blocks in a function that cannot also watch the
+/// Returns a `block` for [`Wait::until`] that waits in a function that cannot also watch the
 /// simulator's socket. Each time, it calls `attempt` with a short timeout in real nanoseconds, so
 /// that the socket gets checked in between. `attempt` returns whether it has a result.
 pub(crate) fn slices(
@@ -421,7 +402,6 @@ pub(crate) fn slices(
     }
 }
 
-/// Returns a `pollfd` that waits for input on `fd`.
 pub(crate) fn readable(fd: c_int) -> pollfd {
     pollfd {
         fd,
@@ -460,7 +440,6 @@ pub(crate) unsafe fn kernel_poll_raw(
     unsafe { ppoll(fds, count as libc::nfds_t, timeout, pointer(mask)) }
 }
 
-/// Converts an optional reference to a pointer that may be null.
 pub(crate) fn pointer<T>(argument: Option<&T>) -> *const T {
     argument.map_or(std::ptr::null(), std::ptr::from_ref)
 }

@@ -3,9 +3,6 @@
 //!
 //! Programs that were sandboxed separately cannot reach each other's abstract sockets. If such a
 //! connection fails with `EPERM`, the library asks the cluster's server to make it.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::CStr;
 
@@ -36,7 +33,6 @@ interpose! {
             // requires.
             return unsafe { network::refuse_or_report(fd, address, len) };
         };
-        // Outside a cluster, only a connection to the machine's corosync needs attention.
         let Some(dir) = run_dir() else {
             service_of(path)?;
             own_cluster::forbid_corosync();
@@ -64,7 +60,6 @@ interpose! {
             let has_socket = connected == 0 || errno() != libc::ECONNREFUSED;
             return has_socket.then_some(connected);
         }
-        // Of the remaining addresses, only an abstract name may need the server's help.
         let name = path.strip_prefix(b"\0")?;
         // SAFETY: the program's arguments are valid for `connect`, and are passed on unchanged.
         let connected = unsafe { connect::original()?(fd, address, len) };
@@ -75,9 +70,9 @@ interpose! {
     }
 }
 
-/// Connects to the simulated corosync's socket `name` by calling `connect`, and tells the cluster
-/// if that corosync is down. First sleeps if there have been too many attempts, so that a retry
-/// loop lets virtual time pass.
+/// Calls `connect` for the simulated corosync's socket `name`, and reports if that corosync is
+/// down. First sleeps if there have been too many attempts, so that a retry loop lets virtual time
+/// pass.
 fn to_daemon(name: &[u8], connect: impl FnOnce() -> c_int) -> c_int {
     polling::charge_connection();
     let result = connect();
@@ -89,8 +84,7 @@ fn to_daemon(name: &[u8], connect: impl FnOnce() -> c_int) -> c_int {
     result
 }
 
-/// Returns the socket's name if `path` is in the node's directory `dir`. Quorate's own client
-/// libraries connect by such a path.
+/// Returns the socket's name if `path` is in the node's directory `dir`.
 fn name_in_node<'a>(path: &'a [u8], dir: &CStr) -> Option<&'a [u8]> {
     let name = path.strip_prefix(dir.to_bytes())?.strip_prefix(b"/")?;
     name.split(|byte| *byte == 0).next()
@@ -132,9 +126,8 @@ fn service_of(path: &[u8]) -> Option<&'static str> {
     (unsafe { libc::access(FORCE_FILESYSTEM.as_ptr(), libc::F_OK) } == 0).then_some(service)
 }
 
-/// Asks the process that runs the cluster to connect the socket `fd` to the abstract socket `name`,
-/// on this program's behalf. Programs that were sandboxed separately cannot reach each other's
-/// abstract sockets themselves. `dir` is the node's directory. Returns 0 or an error number.
+/// Asks the cluster's server to connect `fd` to the abstract socket `name`. `dir` is the node's
+/// directory. Returns 0 or an error number.
 fn connect_by_server(fd: c_int, dir: &CStr, name: &[u8]) -> c_int {
     // SAFETY: `socket` takes no pointers.
     let server =

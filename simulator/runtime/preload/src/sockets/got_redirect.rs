@@ -3,9 +3,8 @@
 
 use std::ffi::{CStr, c_char, c_int};
 
-/// Makes the loaded libraries whose file names begin with `prefix` call the function at the address
-/// `connect` in place of the C library's `connect`. Returns how many of these libraries do not
-/// import `connect`, or a negated `errno`.
+/// Exports `quorate_got::redirect_connect`. Returns how many of the libraries whose file names
+/// begin with `prefix` do not import `connect`, or a negated `errno`.
 ///
 /// # Safety
 ///

@@ -11,8 +11,8 @@ use crate::support::errno::{errno, keeping_errno};
 use crate::support::fd::close;
 use crate::support::kernel::direct;
 
-/// Parses an IPv4 or IPv6 socket address, and converts an IPv4-mapped IPv6 address to IPv4. Returns
-/// `None` for other families.
+/// Converts an IPv4-mapped IPv6 address to IPv4. Returns `None` for families other than IPv4 and
+/// IPv6.
 ///
 /// # Safety
 ///
@@ -45,7 +45,6 @@ pub(crate) fn is_unmapped(address: *const sockaddr) -> bool {
     keeping_errno(|| unsafe { direct!(SYS_futex(word, COMPARE, 0, 0, word, 0)) } < 0 && errno() == libc::EFAULT)
 }
 
-/// Returns whether a socket uses TCP or UDP, or `None` for any other descriptor.
 pub(crate) fn protocol_of(fd: c_int) -> Option<Protocol> {
     match option(fd, libc::SO_PROTOCOL, 0) {
         libc::IPPROTO_TCP => Some(Protocol::Tcp),

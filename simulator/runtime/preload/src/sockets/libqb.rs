@@ -3,8 +3,8 @@
 //!
 //! libqb writes a request into its ring buffer without a lock, so on a real machine two concurrent
 //! messages can overwrite each other. With a seeded schedule only one thread runs, so that never
-//! happens. But the simulator can pause a thread inside the call, and a second thread that then
-//! enters the call reports the race.
+//! happens. But a thread can stall inside the call, and a second thread that then enters the call
+//! reports the race.
 
 use std::ffi::{CStr, c_void};
 use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
@@ -18,15 +18,13 @@ use crate::scheduling::turns;
 use crate::support::cleanup::with_cleanup;
 use crate::support::interpose::find_in_library;
 
-/// The id in the header of libcpg's multicast request, which tells it from the other requests that
-/// libqb sends.
+/// The id in the header of libcpg's multicast request.
 const MULTICAST: i32 = 2;
 
 /// The libqb connections on which a thread is in the middle of a multicast. Unused entries are
 /// null.
 static SENDING: [AtomicPtr<c_void>; 16] = [const { AtomicPtr::new(std::ptr::null_mut()) }; 16];
 
-/// Clears an entry of [`SENDING`] when its multicast has ended. This is a cleanup handler.
 extern "C-unwind" fn leave(slot: *mut c_void) {
     // SAFETY: `multicast` passes a pointer to an element of the static `SENDING`.
     unsafe { &*slot.cast::<AtomicPtr<c_void>>() }.store(std::ptr::null_mut(), Relaxed);
@@ -76,9 +74,6 @@ unsafe extern "C-unwind" fn qb_ipcc_sendv(
     sent
 }
 
-/// Calls `send`, which multicasts on a libqb connection of libcpg. If the simulator runs threads
-/// one at a time, first reports a race to it if another thread is in the middle of a multicast on
-/// the same connection.
 fn multicast(connection: *mut c_void, send: impl FnOnce() -> ssize_t + Copy) -> ssize_t {
     let Some(clock) = turns::regain() else {
         return send();
@@ -89,7 +84,6 @@ fn multicast(connection: *mut c_void, send: impl FnOnce() -> ssize_t + Copy) -> 
     {
         Connection::own(clock).inspect(|own| own.tell(WaitKind::SendsConcurrently, 0));
     }
-    // Enter the connection into a free entry of `SENDING` for as long as `send` runs.
     let null = std::ptr::null_mut();
     let mut slots = SENDING.iter();
     match slots.find(|slot| {

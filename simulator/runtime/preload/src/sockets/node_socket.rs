@@ -13,7 +13,6 @@ use crate::support::errno::{errno, fail};
 use crate::support::fd::{close, status};
 use crate::support::kernel::direct;
 
-/// The offset of the path in a `sockaddr_un`.
 pub(crate) const PATH_OFFSET: usize = offset_of!(sockaddr_un, sun_path);
 /// The capacity of the path in a `sockaddr_un`, including its NUL.
 pub(crate) const PATH_LEN: usize = size_of::<sockaddr_un>() - PATH_OFFSET;
@@ -81,7 +80,7 @@ fn is_trusted(dir: c_int) -> bool {
     // SAFETY: `geteuid` takes no pointers. The direct call returns the kernel's value, like
     // `status`, even under fakeroot.
     let own = unsafe { direct!(SYS_geteuid(0)) } as libc::uid_t;
-    // `status` gives all zeros after an error. 0o022 are the write bits of the group and of others.
+    // `status` gives all zeros after an error.
     let is_open = meta.st_mode != 0;
     is_open && (meta.st_uid == 0 || meta.st_uid == own) && meta.st_mode & 0o022 == 0
 }
@@ -114,15 +113,13 @@ fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]
     unsafe { connect(fd, address, len as socklen_t) }
 }
 
-/// The address of a Unix socket while its path is being built.
 struct SocketPath {
     address: sockaddr_un,
     len: usize,
 }
 
 impl SocketPath {
-    /// Appends bytes to the path. Bytes that do not fit are dropped, but callers stay within the
-    /// capacity.
+    /// Bytes that do not fit are dropped, but callers stay within the capacity.
     fn push(&mut self, bytes: &[u8]) {
         let room = &mut self.address.sun_path[self.len..PATH_LEN - 1];
         for (slot, byte) in room.iter_mut().zip(bytes) {

@@ -10,11 +10,7 @@
 //! thread's turn.
 //!
 //! The interposed functions mostly have the form `transfer(...).or_else(...)`. `transfer` handles a
-//! socket with a timeout. For any other socket, `receive` or `send_by` handles the seeded schedule,
-//! under which only one thread runs at a time.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
+//! socket with a timeout. For any other socket, `receive` or `send_by` handles the seeded schedule.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -34,16 +30,13 @@ use crate::time::clock::{Clock, nanoseconds_at, timespec_of, timeval_of};
 use crate::waits::sleep::sleep_until;
 use crate::waits::unannounced;
 
-/// The virtual nanoseconds to sleep before retrying a send or receive that would block although
-/// `poll` has reported the socket as ready. Polling again at once would spin.
+/// The virtual time to sleep before retrying a call that would block although `poll` has reported
+/// the socket as ready.
 const RETRY_NS: u64 = 1_000_000;
 
-/// Whether this process has ever set `SO_RCVTIMEO` or `SO_SNDTIMEO` on a socket. Until then, calls
-/// on sockets skip the check for a timeout.
+/// Whether this process has ever set `SO_RCVTIMEO` or `SO_SNDTIMEO` on a socket.
 static HAS_TIMEOUTS: AtomicBool = AtomicBool::new(false);
 
-/// Whether a call on a socket receives or sends, which decides whether `SO_RCVTIMEO` or
-/// `SO_SNDTIMEO` is its timeout.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Direction {
     Receive,
@@ -63,8 +56,7 @@ pub(crate) fn option<T>(fd: c_int, name: c_int, mut value: T) -> T {
     value
 }
 
-/// A blocking call on a socket that has a timeout, with the virtual time at which the call times
-/// out.
+/// A blocking call on a socket that has a timeout.
 #[derive(Clone, Copy)]
 struct TimedCall {
     clock: Clock,
@@ -157,7 +149,6 @@ impl TimedCall {
     }
 }
 
-/// Returns a message that has these buffers, and no address or control data.
 fn message_of(parts: *const iovec, count: usize) -> msghdr {
     // SAFETY: `msghdr` consists of integers and pointers, so all zeros is a valid value.
     let mut message: msghdr = unsafe { std::mem::zeroed() };
@@ -192,8 +183,7 @@ unsafe fn transfer(
 }
 
 /// Emulates a blocking `recvmsg` or `sendmsg` by non-blocking calls, until it is complete or the
-/// socket's timeout passes in virtual time. `fd` returns the descriptor to use, which changes if
-/// another thread closes the program's.
+/// socket's timeout passes in virtual time. `fd` returns the socket's current descriptor.
 ///
 /// # Safety
 ///
@@ -300,10 +290,9 @@ fn await_connection(fd: c_int, original: impl Fn(c_int) -> c_int) -> Option<c_in
     })
 }
 
-/// Implements a call such as `recv` while the simulator runs threads one at a time: waits for data,
-/// so that the thread takes it only when it may run, and calls `original` with a descriptor and
-/// flags. Returns `None` if threads run freely or the flags rule out blocking, so that the caller
-/// makes the call unchanged.
+/// With a seeded schedule, waits for data, so that the thread takes it only in its turn, and calls
+/// `original` with a descriptor and flags. Returns `None` without such a schedule, or if the flags
+/// rule out blocking.
 fn receive(
     call: &'static str,
     fd: c_int,
@@ -322,8 +311,7 @@ fn receive(
         .or_else(|| Some(unannounced::call(|| original(fd, flags))))
 }
 
-/// Checks the destination address of a message with [`refuse_or_report`], which keeps programs from
-/// the addresses of live nodes. Returns -1 with `errno` if the message must not be sent.
+/// Checks the destination of a message with [`refuse_or_report`].
 ///
 /// # Safety
 ///
@@ -337,9 +325,7 @@ unsafe fn refuse_message(fd: c_int, message: *const msghdr) -> Option<c_int> {
     }
 }
 
-/// With a seeded schedule, waits until the simulator lets this thread run, and sends by calling
-/// `original`. `call` names the function for reports. Otherwise returns `None`, so that the
-/// original gets the call unchanged.
+/// Sends by calling `original` in the thread's turn. Returns `None` without a seeded schedule.
 fn send_by(call: &'static str, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
     turns::may_stall(call)?;
     Some(unannounced::call(original))

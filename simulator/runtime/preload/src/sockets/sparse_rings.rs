@@ -2,9 +2,6 @@
 //!
 //! libqb allocates all pages of every ring buffer that it opens, 3 MiB for each connection.
 //! Pacemaker on five nodes would then not fit into the 64 MB of a container's `/dev/shm`.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::{c_int, off_t};
 
@@ -19,7 +16,6 @@ interpose! {
 
     fn posix_fallocate(fd: c_int, offset: off_t, len: off_t) -> c_int {
         let original = posix_fallocate::original()?;
-        // For a ring buffer, report success without allocating anything.
         if is_ring(fd) {
             return Some(0);
         }
@@ -38,9 +34,8 @@ interpose! {
 interpose! {
     missing fail(libc::ENOSYS);
 
-    /// Calls the C library's `mlockall` with `MCL_ONFAULT` added, so that each page is locked only
-    /// at its first use. Otherwise the kernel would allocate all pages of every mapped libqb ring
-    /// buffer.
+    /// Adds `MCL_ONFAULT`, because the kernel would otherwise allocate all pages of every mapped
+    /// ring buffer.
     fn mlockall(flags: c_int) -> c_int {
         let original = mlockall::original()?;
         // SAFETY: `mlockall` takes no pointers.

@@ -8,9 +8,6 @@
 //! Rust cannot define a variadic function. `syslog` is therefore declared with more arguments than
 //! a message has, and passes all of them to `asprintf`, which expects each argument in the same
 //! register or stack slot.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::ptr::null_mut;
@@ -36,7 +33,7 @@ unsafe extern "C" {
 }
 
 /// The number of integer and pointer arguments after the format that this library's `syslog`
-/// declares and passes on, because Rust cannot define a variadic function.
+/// declares.
 const WORDS: usize = 48;
 
 /// The name that the program has passed to `openlog`, or null.
@@ -109,7 +106,6 @@ fn send(socket: c_int, text: &[u8]) {
 fn fits(format: &CStr) -> bool {
     let is_modifier = |byte: &&u8| b"0123456789.-+ #'$*L".contains(byte);
     let conversions = format.to_bytes().split(|byte| *byte == b'%').skip(1);
-    // Count one word for each `%`, and two more for each `*` or `L` among its modifiers.
     let words = conversions.map(|rest| {
         1 + 2 * rest
             .iter()
@@ -120,9 +116,8 @@ fn fits(format: &CStr) -> bool {
     words.sum::<usize>() <= WORDS
 }
 
-/// Defines a replacement for `syslog` or one of its variants, which formats the message with
-/// `$print`, a variant of `asprintf`, and logs it. Rust cannot define a variadic function, so it
-/// declares 48 integer and 8 floating-point arguments, and passes them all on.
+/// Defines `syslog` or one of its variants, with 48 integer and 8 floating-point arguments.
+/// `$print` is the variant of `asprintf` that formats the message.
 macro_rules! define_variadic {
     ($name:ident($($flag:ident)?) by $print:ident) => {
         define_variadic!($name($($flag)?) by $print,

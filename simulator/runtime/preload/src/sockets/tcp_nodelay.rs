@@ -4,9 +4,6 @@
 //! algorithm), and a peer that does not reply acknowledges only after 40 ms. Meanwhile all programs
 //! are blocked, so virtual time would skip to the timeout of the program that waits for the
 //! segment. `TCP_NODELAY` prevents that, and accepted sockets inherit the option.
-//!
-//! In `interpose!`, a body that returns `None`, also through `?`, leaves the call to the C
-//! library's own function, `NAME::original()`. `missing` is the result if that does not exist.
 
 use libc::c_int;
 

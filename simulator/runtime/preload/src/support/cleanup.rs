@@ -14,11 +14,9 @@ use std::mem::MaybeUninit;
 
 use libc::c_int;
 
-/// A cleanup handler, which gets the pointer that was registered with it.
 type Routine = extern "C-unwind" fn(*mut c_void);
 
-/// The C library's `struct _pthread_cleanup_buffer`: one entry in a thread's stack of cleanup
-/// handlers.
+/// The C library's `struct _pthread_cleanup_buffer`.
 #[repr(C)]
 struct CleanupBuffer {
     routine: Routine,
@@ -55,7 +53,6 @@ pub(crate) fn with_cleanup<R>(
     result
 }
 
-/// Calls `act` with thread cancellation disabled, so that no call in `act` is a cancellation point.
 pub(crate) fn without_cancellation<R>(act: impl FnOnce() -> R) -> R {
     let mut before = 0;
     // SAFETY: the only pointer is to the local variable `before`.
