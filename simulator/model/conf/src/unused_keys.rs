@@ -11,11 +11,8 @@ use crate::advice::Advice;
 use crate::known_keys::{self, affects_quorum_or_timing};
 use crate::parser::{Parsed, Setting};
 
-/// The most ineffective settings (unknown, repeated or ignored keys) that are collected from one
-/// corosync.conf. The rest of the file is then not examined for more.
 const MAX_UNUSED_KEYS: usize = crate::MAX_ERRORS * 10;
 
-/// A line of corosync.conf that has no effect.
 pub(super) struct UnusedKey {
     pub(super) advice: Advice,
     /// Whether the line was meant to change quorum or timing, so that it deserves a warning and not
@@ -23,8 +20,6 @@ pub(super) struct UnusedKey {
     pub(super) is_serious: bool,
 }
 
-/// Returns the settings of a file that have no effect because they are unknown, repeated or
-/// ignored.
 pub(super) fn find(parsed: &Parsed) -> Vec<UnusedKey> {
     let mut found = Vec::new();
     let mut seen: BTreeMap<(&str, usize), &Setting> = BTreeMap::new();
@@ -43,17 +38,13 @@ pub(super) fn find(parsed: &Parsed) -> Vec<UnusedKey> {
     found
 }
 
-/// Creates the report that a line of corosync.conf has no effect. `advice` has the report's text,
-/// and gets the line number of `setting`. The report is a warning if `is_serious`, and otherwise a
-/// less urgent note.
 fn unused(setting: &Setting, mut advice: Advice, is_serious: bool) -> UnusedKey {
     advice.line = Some(setting.line);
     UnusedKey { advice, is_serious }
 }
 
-/// Creates the report that a key is set twice in corosync.conf. It points at the line whose value
-/// corosync ignores. It is a warning if the values differ and the key affects quorum or timing
-/// (`affects_cluster`), and otherwise a less urgent note.
+/// Reports the line whose value corosync ignores. `affects_cluster` says whether the key affects
+/// quorum or timing.
 fn repeated(first: &Setting, second: &Setting, affects_cluster: bool) -> UnusedKey {
     // In the sections inside logging, the first value counts. Elsewhere the last value does.
     // The prefix matches both `logger_subsys` and `logging_daemon`.
@@ -67,15 +58,13 @@ fn repeated(first: &Setting, second: &Setting, affects_cluster: bool) -> UnusedK
     unused(lost, advice, affects_cluster && lost.value != kept.value)
 }
 
-/// Checks whether corosync ignores a known key of corosync.conf, because of its value or of other
-/// settings. An example is `quorum.votes` in a file with a node list. Returns a report for the user
-/// if so, and `None` if the key takes effect.
+/// Reports a known key if corosync ignores it because of its value or of other settings.
 fn ignored(setting: &Setting, parsed: &Parsed) -> Option<UnusedKey> {
     let keys = &parsed.keys;
     let has_last_man_standing = keys.u8("quorum.last_man_standing").unwrap_or(0) != 0;
     let has_device = keys.get("quorum.device.model").is_some();
-    // The last value of each case makes it a warning and not just a note. That is so if the cluster
-    // gets other votes than the user has asked for, or no quorum device.
+    // A case is serious if the cluster gets other votes than the user has asked for, or no quorum
+    // device.
     let (reason, change, is_serious) = match &setting.path[..] {
         "quorum.votes" if !keys.node_positions().is_empty() => (
             "ignored beside a node list",
@@ -108,9 +97,8 @@ fn ignored(setting: &Setting, parsed: &Parsed) -> Option<UnusedKey> {
     Some(unused(setting, advice, is_serious))
 }
 
-/// Creates the report about a key in corosync.conf that corosync 3.1.7 does not read. The report
-/// says that the key belongs to another version of corosync, or suggests a similar name from
-/// `known`, the list of valid keys.
+/// Reports a key that corosync 3.1.7 does not read. The advice says that the key belongs to another
+/// version of corosync, or suggests a similar name from `known`.
 fn unknown(setting: &Setting, known: &[String]) -> UnusedKey {
     let path = &setting.path[..];
     let note = |reason, change: &str| unused(setting, Advice::new(path, reason, change), false);
@@ -158,7 +146,6 @@ fn unknown(setting: &Setting, known: &[String]) -> UnusedKey {
     unused(setting, advice, is_serious)
 }
 
-/// Returns a key's name without its sections: `token` for `totem.token`.
 fn name_of(path: &str) -> &str {
     path.rsplit('.').next().unwrap_or(path)
 }

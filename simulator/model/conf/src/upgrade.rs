@@ -24,8 +24,8 @@ const NODES_MAX: u32 = 384;
 /// The keys of one node of the node list, by names such as `nodeid` and `ring0_addr`.
 type NodeKeys = BTreeMap<String, Value>;
 
-/// The errors that corosync 3 can find in a corosync.conf that is valid for corosync 2. Each group
-/// has an instruction for upgrading the file, which is shown in place of the usual explanation.
+/// The errors that corosync 3 can find in a file that is valid for corosync 2. Each group has an
+/// instruction for upgrading the file.
 const UPGRADES: [(&[Problem], &str); 7] = [
     (
         &[Problem::TooManyLinks],
@@ -88,8 +88,7 @@ pub(super) fn is_for_corosync_2(parsed: &Parsed, errors: &[ConfigError]) -> bool
     !settings().any(is_newer) && (settings().any(is_older) || finds_nodes_itself || encrypts_udp)
 }
 
-/// Replaces an error's explanation by an instruction for upgrading the file to corosync 3, if
-/// corosync 2 accepts what the error is about.
+/// Replaces an error's explanation by its instruction in `UPGRADES`, if it has one.
 pub(super) fn reword(error: &mut ConfigError) {
     let is_error = |problem: &Problem| problem.message() == error.rule;
     let mut upgrades = UPGRADES.iter();
@@ -98,8 +97,8 @@ pub(super) fn reword(error: &mut ConfigError) {
     }
 }
 
-/// Translates a file for corosync 2 into the text of a file for corosync 3 with the same nodes,
-/// quorum and timeouts. Other settings, such as logging and encryption, are left out.
+/// Returns the text of the translated file. Settings other than the nodes, quorum and timeouts,
+/// such as logging and encryption, are left out.
 pub(super) fn upgraded(parsed: &Parsed, machine: &Machine) -> String {
     let keys = &parsed.keys;
     let mut text = String::from("totem {\n");
@@ -126,8 +125,8 @@ pub(super) fn upgraded(parsed: &Parsed, machine: &Machine) -> String {
     text + "}\n"
 }
 
-/// Appends keys to `text` in the syntax of corosync.conf. The dots in a key's name become nested
-/// sections, so `device.model` is written inside `device { … }`.
+/// The dots in a key's name become nested sections, so `device.model` is written inside
+/// `device { … }`.
 fn write_keys<'a>(text: &mut String, keys: impl Iterator<Item = (&'a str, &'a Value)>) {
     for (name, value) in keys {
         let closing = "}\n".repeat(name.matches('.').count());
@@ -136,8 +135,6 @@ fn write_keys<'a>(text: &mut String, keys: impl Iterator<Item = (&'a str, &'a Va
     }
 }
 
-/// Returns the node list for the translation of a corosync 2 file to corosync 3.
-///
 /// corosync 2 needs no node list. Without a list, the nodes are the `memberaddr` of the first ring.
 /// Without these either, as many nodes are invented as `quorum.expected_votes` implies.
 fn nodes(parsed: &Parsed, machine: &Machine) -> Vec<NodeKeys> {
@@ -157,7 +154,6 @@ fn nodes(parsed: &Parsed, machine: &Machine) -> Vec<NodeKeys> {
         nodes = invent_nodes(parsed, votes);
     }
     renumber_for_knet(&mut nodes, machine);
-    // A node without a name is named after its first address.
     for node in &mut nodes {
         if let Some(address) = node.get("ring0_addr").cloned() {
             node.entry("name".to_owned()).or_insert(address);

@@ -10,18 +10,15 @@ use quorate_engine::NodeId;
 use crate::ClusterConfig;
 use crate::keys::node_key;
 
-/// A section of the corosync.conf that is being written, with its keys and subsections.
 #[derive(Default)]
 struct SectionTree {
     values: Vec<(String, String)>,
-    /// The sections nested in this section of corosync.conf, by name and index. Only the repeatable
-    /// sections `node` and `interface` have an index, which is the N of cmap keys like
-    /// `nodelist.node.N.name`.
+    /// The subsections, by name and index. Only the repeatable sections `node` and `interface` have
+    /// an index, which is the N of cmap keys like `nodelist.node.N.name`.
     sections: BTreeMap<(String, Option<u32>), SectionTree>,
 }
 
 impl SectionTree {
-    /// Adds a key, and creates the subsections that the dots in its name imply.
     fn insert(&mut self, key: &str, value: String) {
         let Some((name, rest)) = key.split_once('.') else {
             return self.values.push((key.to_owned(), value));
@@ -41,7 +38,6 @@ impl SectionTree {
             .insert(rest, value);
     }
 
-    /// Appends the section's keys and then its subsections to `text`.
     fn write(&self, text: &mut String, indent: &str) -> std::fmt::Result {
         for (key, value) in &self.values {
             writeln!(text, "{indent}{key}: {value}")?;

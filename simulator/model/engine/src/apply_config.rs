@@ -17,13 +17,9 @@ use crate::message::Reconfigure;
 use crate::tie_breaker::TieBreaker;
 use quorate_proto::CsError;
 
-/// Whether votequorum applies its configuration at the daemon's start or at a reload. That decides
-/// which options are read, and whether a conflict between options is fatal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ConfigSource {
-    /// The daemon is starting, so all options are read and most conflicts are fatal.
-    /// `restored_barrier` is the highest expected votes that `expected_votes_tracking` saved in the
-    /// node's previous run, or 0.
+    /// `restored_barrier` is the tracking barrier that the node's previous run has saved, or 0.
     Startup {
         restored_barrier: u32,
     },
@@ -31,8 +27,6 @@ pub(crate) enum ConfigSource {
 }
 
 impl Engine {
-    /// Applies a changed configuration at runtime, and multicasts the resulting votes so that all
-    /// members recalculate quorum.
     pub(crate) fn reload(&mut self, config: QuorumConfig) {
         let old_votes = self.nodes.local.votes;
         let old_expected = self.nodes.local.expected_votes;
@@ -54,11 +48,8 @@ impl Engine {
         }
     }
 
-    /// Ends `wait_for_all`'s wait for absent nodes on all members, after an administrator has set
-    /// the cmap key `quorum.cancel_wait_for_all`.
-    ///
-    /// It first applies the configuration again. Real corosync does so too, because it resets that
-    /// key to 0, and a changed key triggers a reload.
+    /// The configuration is first applied again. corosync does so too, because it resets the key
+    /// `quorum.cancel_wait_for_all` to 0, and a changed key triggers a reload.
     pub(crate) fn cancel_wait_for_all(&mut self) {
         self.reload(self.config.clone());
         self.reconfigure_or_log(Reconfigure::CancelWaitForAll {
@@ -66,8 +57,8 @@ impl Engine {
         });
     }
 
-    /// Multicasts a change of votes or of `wait_for_all` that no client has requested. A failure to
-    /// send is logged, because there is no client to tell.
+    /// Multicasts a change that no client has requested. A failure to send is logged, because there
+    /// is no client to tell.
     fn reconfigure_or_log(&mut self, change: Reconfigure) {
         if self.reconfigure(change) != CsError::CS_OK {
             self.log(
@@ -77,8 +68,6 @@ impl Engine {
         }
     }
 
-    /// Copies the options and votes of `config` into the engine, and resolves conflicts between
-    /// options. The changes that precede an error stay in effect.
     pub(crate) fn apply_config(
         &mut self,
         config: &QuorumConfig,
@@ -89,7 +78,6 @@ impl Engine {
             // since.
             self.set_tie_breaker(self.configured_tie_breaker.clone());
         }
-        // `listed` sums up the node list's votes, and is `None` if the list lacks the local node.
         let listed = config.nodelist_votes(self.nodes.local.id, self.compat);
         let device = config.configured_device();
         if let Some(device) = device {
@@ -121,9 +109,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Resolves the conflict between `two_node` and a configured quorum device. If a device is
-    /// already registered, `two_node` is disabled. Otherwise a start fails, and a reload disables
-    /// the device.
+    /// If a device is already registered, `two_node` is disabled. Otherwise a start fails, and a
+    /// reload disables the device.
     fn resolve_two_node_with_device(&mut self, source: ConfigSource) -> Result<(), ConfigError> {
         let error = ConfigError::TwoNodeWithDevice;
         if self.is_qdevice_registered() {
@@ -137,8 +124,7 @@ impl Engine {
         self.disable_device(error, source)
     }
 
-    /// Handles an error in the configuration of the quorum device. At startup, returns the error.
-    /// At a reload, logs the error and disables the device.
+    /// At startup, returns the error. At a reload, logs the error and disables the device.
     fn disable_device(
         &mut self,
         error: ConfigError,
@@ -155,8 +141,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Applies the options that a reload cannot change: `wait_for_all`, `last_man_standing`,
-    /// `auto_tie_breaker`, `allow_downscale` and `expected_votes_tracking`.
+    /// Applies the options that a reload cannot change.
     fn apply_startup_options(&mut self, config: &QuorumConfig, restored_barrier: u32) {
         self.wait_for_all.on = config.wait_for_all.unwrap_or(false);
         self.wait_for_all.follows_two_node = config.wait_for_all.is_none();
@@ -180,8 +165,6 @@ impl Engine {
         }
     }
 
-    /// Returns the configured tie breaker, and logs a warning if `auto_tie_breaker_node` is unused
-    /// or invalid.
     fn read_tie_breaker(&mut self, config: &QuorumConfig) -> TieBreaker {
         match (
             config.auto_tie_breaker,
@@ -200,12 +183,8 @@ impl Engine {
         }
     }
 
-    /// Turns off options that conflict with `auto_tie_breaker`, or the tie breaker itself, and logs
-    /// a warning.
-    ///
-    /// `two_node` gives way to the tie breaker. The tie breaker is turned off if the node list's
-    /// votes (`listed`) have an odd sum and `wait_for_all` is off. With `last_man_standing`, that
-    /// case is an error instead.
+    /// Turns off `two_node` if it conflicts with the tie breaker, and the tie breaker if it is
+    /// unsafe.
     fn check_tie_breaker(&mut self, listed: Option<NodelistVotes>) -> Result<(), ConfigError> {
         if !self.tie_breaker.is_on() {
             return Ok(());
@@ -262,9 +241,6 @@ impl Engine {
         .collect()
     }
 
-    /// Sets the local node's votes, the quorum device's votes and the expected votes from the
-    /// configuration. `listed` sums up the node list, and is `None` if the list lacks the local
-    /// node.
     fn apply_votes(
         &mut self,
         config: &QuorumConfig,
@@ -298,10 +274,8 @@ impl Engine {
         self.set_key("two_node", KeyValue::U8(self.two_node.into()));
     }
 
-    /// Returns the node's expected votes, taking `expected_votes_tracking` into account.
-    ///
-    /// The configured value is `quorum.expected_votes` (`explicit`), or else the `sum` of the node
-    /// list's votes. With tracking, the highest value seen so far (the barrier) is a minimum, as
+    /// The configured expected votes are `quorum.expected_votes` (`explicit`), or else the `sum` of
+    /// the node list's votes. With `expected_votes_tracking`, the tracking barrier is a minimum, as
     /// votequorum(5) says.
     ///
     /// With `Compat::lost_tracking`, as in corosync, the barrier replaces the configured value
@@ -321,11 +295,8 @@ impl Engine {
         }
     }
 
-    /// Updates whether the node stays inquorate until all nodes are present, after its
-    /// configuration has been applied.
-    ///
-    /// At startup, that wait begins if `wait_for_all` is on. A reload never begins it. A reload
-    /// ends it by turning off `two_node`, if only that had implied `wait_for_all`.
+    /// At startup, the wait begins if `wait_for_all` is on. A reload never begins the wait, but
+    /// ends it by turning off `two_node`, if only that option had implied `wait_for_all`.
     fn reset_wait_for_all(&mut self, source: ConfigSource) {
         if self.wait_for_all.on {
             if source != ConfigSource::Reload {

@@ -7,8 +7,7 @@ use crate::compat::Compat;
 use crate::effect::LogLevel;
 use crate::ids::NodeId;
 
-/// The part of corosync.conf that votequorum reads. The fields are named after the keys of the
-/// section `quorum`, which votequorum(5) describes.
+/// The fields are named after the keys of the section `quorum`, which votequorum(5) describes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QuorumConfig {
     /// The total of votes in the whole cluster. It overrides the sum of the node list's votes. The
@@ -17,7 +16,7 @@ pub struct QuorumConfig {
     /// The local node's votes, by default 1. The value is used only if the node list lacks the
     /// local node.
     pub votes: Option<u32>,
-    /// The nodes of the section `nodelist`. The whole list is ignored if it lacks the local node.
+    /// The whole list is ignored if it lacks the local node.
     pub nodelist: Vec<NodelistEntry>,
     /// Lowers quorum to 1 in a cluster of two nodes, so that each node is quorate alone.
     pub two_node: bool,
@@ -41,7 +40,7 @@ pub struct QuorumConfig {
     pub allow_downscale: bool,
     /// Stores the highest expected votes ever seen, as a minimum for the node's next start.
     pub expected_votes_tracking: bool,
-    /// The section `quorum.device`. The section is ignored if its model is empty.
+    /// The section `quorum.device`, which is ignored if its model is empty.
     pub device: Option<DeviceConfig>,
 }
 
@@ -64,21 +63,17 @@ impl Default for QuorumConfig {
     }
 }
 
-/// The keys that votequorum reads from one section `node` of the node list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct NodelistEntry {
-    /// The value of the node's key `nodeid`.
     pub node: NodeId,
     /// The node's votes. `None` means the default of 1.
     pub quorum_votes: Option<u32>,
 }
 
-/// The keys that votequorum reads from the section `quorum.device`, which configures a quorum
-/// device.
+/// The section `quorum.device`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DeviceConfig {
-    /// The kind of quorum device, normally `net`. An empty model means that no device is
-    /// configured.
+    /// The kind of quorum device, normally `net`.
     pub model: String,
     /// The quorum device's votes. If every node has one vote, the default is the number of nodes
     /// minus one.
@@ -101,20 +96,17 @@ impl Default for DeviceConfig {
     }
 }
 
-/// A summary of the votes in the node list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct NodelistVotes {
     /// The local node's votes.
     pub(crate) local: u32,
     /// The number of nodes in the list.
     pub(crate) count: u32,
-    /// The sum of the votes of all nodes in the list.
     pub(crate) sum: u32,
 }
 
 impl QuorumConfig {
-    /// Returns a configuration that lists these node ids with one vote each, and has defaults for
-    /// everything else.
+    /// Returns a configuration that lists these node ids with one vote each.
     pub fn with_nodes(nodes: impl IntoIterator<Item = u32>) -> Self {
         let nodelist = nodes
             .into_iter()
@@ -129,8 +121,7 @@ impl QuorumConfig {
         }
     }
 
-    /// Sums up the votes of the node list. Returns `None` if the list lacks the local node, because
-    /// votequorum then ignores the list.
+    /// Returns `None` if the list lacks the local node, because votequorum then ignores the list.
     pub(crate) fn nodelist_votes(
         &self,
         local_node: NodeId,
@@ -175,14 +166,12 @@ impl QuorumConfig {
         true
     }
 
-    /// Returns the section `quorum.device`, unless it is missing or has an empty model.
     pub(crate) fn configured_device(&self) -> Option<&DeviceConfig> {
         self.device
             .as_ref()
             .filter(|device| !device.model.is_empty())
     }
 
-    /// Returns `quorum.expected_votes`, unless the key is missing or 0.
     pub(crate) fn explicit_expected_votes(&self) -> Option<u32> {
         self.expected_votes.filter(|&votes| votes > 0)
     }
@@ -192,42 +181,29 @@ impl QuorumConfig {
 /// these mistakes disable the quorum device instead.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 pub enum ConfigError {
-    /// The expected votes are unknown: `expected_votes` is not set, and no node list contains the
-    /// local node.
     #[error("{}: required unless nodelist contains the local node", self.key())]
     NoExpectedVotes,
     /// The local node has the id 0, which is reserved for the quorum device.
     #[error("{}: 0 is reserved; node ids start at 1", self.key())]
     NodeIdZero,
-    /// `two_node` is combined with a quorum device.
     #[error("{}: cannot be combined with quorum.device; remove one of them", self.key())]
     TwoNodeWithDevice,
-    /// `auto_tie_breaker` and `last_man_standing` are combined without `wait_for_all`, and the sum
-    /// of the nodes' votes is odd.
     #[error(
         "{}: cannot be combined with quorum.last_man_standing if the number of votes is odd; set \
          quorum.wait_for_all or remove one of them",
         self.key()
     )]
     OddTieBreakerWithLastManStanding,
-    /// `last_man_standing` is combined with a quorum device.
     #[error("{}: cannot be combined with quorum.device; remove one of them", self.key())]
     LastManStandingWithDevice,
-    /// `auto_tie_breaker` is combined with a quorum device.
     #[error("{}: cannot be combined with quorum.device; remove one of them", self.key())]
     TieBreakerWithDevice,
-    /// `allow_downscale` is combined with a quorum device.
     #[error("{}: cannot be combined with quorum.device; remove one of them", self.key())]
     DownscaleWithDevice,
-    /// `quorum.device.votes` is missing, and has no default because `expected_votes` is set.
     #[error("{}: required because quorum.expected_votes is set", self.key())]
     DeviceVotesWithExpectedVotes,
-    /// `quorum.device.votes` is missing, and has no default because the nodes do not have one vote
-    /// each.
     #[error("{}: required unless every node has one vote", self.key())]
     DeviceVotesWithUnequalVotes,
-    /// The quorum device's votes leave fewer than two of the configured `expected_votes` for the
-    /// nodes.
     #[error("{}: too high; quorum.expected_votes must exceed it by at least 2", self.key())]
     DeviceVotesTooHigh,
 }
@@ -309,32 +285,26 @@ impl ConfigError {
 /// The reason why votequorum ignores an option of an otherwise valid configuration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 pub enum ConfigWarning {
-    /// `auto_tie_breaker_node` is ignored, because `auto_tie_breaker` is off.
     #[error("quorum.auto_tie_breaker_node: ignored because quorum.auto_tie_breaker is off")]
     TieBreakerNodeUnused,
-    /// The tie breaker is disabled, because `auto_tie_breaker_node` has an invalid value.
     #[error(
         "quorum.auto_tie_breaker_node: neither 'lowest', 'highest' nor a list of node ids; the tie breaker is disabled"
     )]
     TieBreakerNodeInvalid,
-    /// `two_node` is disabled, because `auto_tie_breaker` is on too.
     #[error(
         "quorum.two_node: cannot be combined with quorum.auto_tie_breaker; two_node is disabled"
     )]
     TwoNodeOff,
-    /// The tie breaker is disabled, because the sum of votes is odd and `wait_for_all` is off.
     #[error(
         "quorum.auto_tie_breaker: an odd number of votes requires quorum.wait_for_all; the tie breaker is disabled"
     )]
     TieBreakerOff,
-    /// `last_man_standing` is disabled, because a member has announced more than one vote.
+    /// A member has announced more than one vote.
     #[error("quorum.last_man_standing: requires one vote per node; last_man_standing is disabled")]
     LastManStandingOff,
 }
 
 impl ConfigWarning {
-    /// Returns the level at which votequorum logs this warning. A conflict between two options is
-    /// critical.
     #[must_use]
     pub const fn level(&self) -> LogLevel {
         match self {

@@ -10,15 +10,11 @@ use crate::effect::{Effect, KeyValue, LogLevel};
 use crate::engine::Engine;
 use crate::node::NodeFlags;
 
-/// The state of the options `allow_downscale` and `expected_votes_tracking`, with the lower limit
-/// (barrier) that each option puts on expected votes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Downscale {
-    /// Whether `allow_downscale` is on.
     pub(crate) allowed: bool,
-    /// The lower limit that `allow_downscale` puts on the votes from which quorum is calculated
-    /// after a node's clean stop. It is the expected votes that were last configured, or set by an
-    /// administrator.
+    /// The lower limit for the votes from which quorum is calculated after a node's clean stop. It
+    /// is the expected votes that were last configured, or set by an administrator.
     pub(crate) barrier: u32,
     /// Whether `expected_votes_tracking` is on, explicitly or through `allow_downscale`.
     pub(crate) tracking: bool,
@@ -28,8 +24,7 @@ pub(crate) struct Downscale {
 }
 
 impl Downscale {
-    /// Returns `nodes`, a number of members, but with `allow_downscale` at least the configured
-    /// expected votes (`barrier`).
+    /// Returns `nodes`, a number of members, but with `allow_downscale` at least `barrier`.
     ///
     /// Quorum is a majority of the result. So clean stops lower the expected votes, but do not
     /// lower quorum below its configured value (observed on corosync 3.1.7).
@@ -43,15 +38,11 @@ impl Downscale {
 }
 
 impl Engine {
-    /// Records the expected votes that were configured or set by an administrator, as the lower
-    /// limit for `allow_downscale`.
     pub(crate) fn set_barrier(&mut self, expected_votes: u32) {
         self.downscale.barrier = expected_votes;
         self.set_key("ev_barrier", KeyValue::U32(expected_votes));
     }
 
-    /// Records the local node's expected votes for `expected_votes_tracking`, if they are the
-    /// highest so far.
     pub(crate) fn raise_tracking_barrier(&mut self) {
         let expected_votes = self.nodes.local.expected_votes;
         if self.downscale.tracking && expected_votes > self.downscale.tracking_barrier {
@@ -59,9 +50,8 @@ impl Engine {
         }
     }
 
-    /// Records `barrier` as the highest expected votes that `expected_votes_tracking` has seen, and
-    /// asks the caller to save it for the node's next start. With `Compat::lost_tracking`, which
-    /// imitates a bug of corosync, it logs that saving has failed instead.
+    /// Also asks the caller to save the barrier for the node's next start, except with
+    /// `Compat::lost_tracking`.
     pub(crate) fn set_tracking_barrier(&mut self, barrier: u32) {
         self.downscale.tracking_barrier = barrier;
         self.set_key("ev_tracking_barrier", KeyValue::U32(barrier));

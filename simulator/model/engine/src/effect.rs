@@ -12,15 +12,17 @@ use quorate_proto::CsError;
 pub enum Effect {
     /// Send this message to all members of the ring, including the local node, in total order.
     Multicast(Message),
-    /// Queue a notification for a client that has subscribed with `votequorum_trackstart`.
+    /// Queue a notification for a tracker.
     Notify {
         client: ClientId,
-        /// The value that the client has passed to `votequorum_trackstart` as its context.
+        /// The value that the client has passed to `votequorum_trackstart`.
         context: u64,
         notification: Notification,
     },
-    /// Send a client the reply to its request.
-    Reply { client: ClientId, reply: Reply },
+    Reply {
+        client: ClientId,
+        reply: Reply,
+    },
     /// Report the membership and quorum to corosync's quorum service, which notifies the clients of
     /// libquorum. This effect also ends every synchronization, even if nothing has changed.
     QuorumChanged {
@@ -31,63 +33,55 @@ pub enum Effect {
         quorate: bool,
     },
     /// This node has multicast its votes for the new ring, and is ready for
-    /// [`SyncActivate`](crate::Input::SyncActivate), which ends the ring's synchronization.
+    /// [`SyncActivate`](crate::Input::SyncActivate).
     SyncDone,
-    /// Tells the caller to hold up a membership change on this node, because the quorum device has
-    /// yet to report its vote for the new ring. `SyncReleased` follows when the device has done so
-    /// or has timed out.
+    /// Hold up the synchronization on this node, because the quorum device has yet to poll for the
+    /// new ring. `SyncReleased` follows when the wait ends.
     SyncWait,
-    /// Tells the caller that a new ring's synchronization can continue, because the quorum device
-    /// that it waited for has polled, timed out or unregistered. Pass
-    /// [`SyncProcess`](crate::Input::SyncProcess) again.
+    /// The quorum device that the synchronization waited for has polled, timed out or unregistered.
+    /// Pass [`SyncProcess`](crate::Input::SyncProcess) again.
     SyncReleased,
     /// Start a timer, or restart the timer if it is running. When it expires, pass
     /// [`TimerExpired`](crate::Input::TimerExpired).
-    SetTimer { timer: Timer, after_ms: u32 },
-    /// Stop a running timer.
+    SetTimer {
+        timer: Timer,
+        after_ms: u32,
+    },
     CancelTimer(Timer),
-    /// Save this value on the node's disk, and pass it to the node's next
-    /// [`start`](crate::Engine::start). It is the highest number of expected votes seen so far,
-    /// which the option `expected_votes_tracking` uses as a minimum (barrier).
+    /// Save this barrier of `expected_votes_tracking` on the node's disk, and pass it to the node's
+    /// next [`start`](crate::Engine::start).
     PersistBarrier(u32),
     /// Set the cmap key `runtime.votequorum.NAME`.
     SetRuntimeKey {
-        /// The key's name without the prefix `runtime.votequorum.`.
         name: &'static str,
         value: KeyValue,
     },
-    /// Write a line to corosync's log.
     Log(LogLine),
 }
 
-/// The timers that the engine asks its caller to run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Timer {
-    /// Expires `last_man_standing_window` after a loss of nodes. A quorate partition then lowers
-    /// its expected votes.
+    /// Expires `last_man_standing_window` after a loss of nodes.
     LastManStanding,
     /// Expires when the quorum device's next poll is overdue: `device.timeout` after the last poll,
     /// or `device.sync_timeout` after a membership change.
     Qdevice,
 }
 
-/// The value of a cmap key below `runtime.votequorum`, with the type `ICMAP_VALUETYPE_UINT8` or
-/// `ICMAP_VALUETYPE_UINT32` that corosync gives the key.
+/// The value of a cmap key below `runtime.votequorum`, with the type that corosync gives the key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum KeyValue {
     U8(u8),
     U32(u32),
 }
 
-/// A line that votequorum writes to corosync's log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LogLine {
     pub level: LogLevel,
     pub text: String,
 }
 
-/// The severity of a log line, in ascending order. The variants correspond to the syslog(3) levels
-/// from `LOG_INFO` to `LOG_CRIT`.
+/// The syslog(3) levels from `LOG_INFO` to `LOG_CRIT`, in ascending order of severity.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum LogLevel {
     Info,
@@ -97,37 +91,33 @@ pub enum LogLevel {
     Critical,
 }
 
-/// An event that votequorum reports to the clients that have called `votequorum_trackstart`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Notification {
-    /// Reports the members of the ring. At a membership change, this notification is sent while the
-    /// members exchange their votes, before the new quorum is decided.
+    /// At a membership change, this notification is sent while the members exchange their votes,
+    /// before the new quorum is decided.
     NodeList {
         ring: RingId,
         /// The members of the ring in ascending order.
         members: Vec<NodeId>,
     },
-    /// Reports whether the partition is quorate, and the state of every known node.
     Quorum {
         quorate: bool,
-        /// The id and state of every known node. The other nodes come first in ascending order,
-        /// then the local node, and last node 0 if a quorum device is registered on the local node
-        /// (observed on corosync 3.1.7).
+        /// All known nodes. The other nodes come first in ascending order, then the local node, and
+        /// last node 0 if a quorum device is registered on the local node (observed on corosync
+        /// 3.1.7).
         nodes: Vec<NodeEntry>,
     },
     /// Reports the local node's expected votes, after an administrator has set them or the members'
     /// votes have exceeded them.
     ExpectedVotes { expected_votes: u32 },
-    /// Reports the opaque data that a node's quorum device has attached to the node (since
-    /// votequorum 8.1).
+    /// Exists since votequorum 8.1.
     ExtraInfo {
         node: NodeId,
-        /// The node's new extra info, which is empty if the extra info was removed.
+        /// The data is empty if the extra info was removed.
         data: Vec<u8>,
     },
 }
 
-/// The id and state of one node in a [`Notification::Quorum`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct NodeEntry {
     /// The node's id, or 0 for the quorum device.
@@ -135,14 +125,10 @@ pub struct NodeEntry {
     pub state: NodeState,
 }
 
-/// votequorum's answer to a client's [`Request`](crate::Request).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Reply {
-    /// The answer to a request that returns no data: `CS_OK` or an error code.
     Status(CsError),
-    /// The answer to [`GetInfo`](crate::Request::GetInfo).
     Info(Result<NodeInfo, CsError>),
-    /// The answer to [`GetExtraInfo`](crate::Request::GetExtraInfo).
     ExtraInfo(Result<Vec<u8>, CsError>),
 }
 
@@ -150,19 +136,16 @@ pub enum Reply {
 /// node's partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NodeInfo {
-    /// The id of the requested node. If the request named node 0, this is the local node's id.
+    /// If the request named node 0, this is the local node's id.
     pub node: NodeId,
     pub state: NodeState,
-    /// The requested node's own votes.
     pub votes: u32,
-    /// The total of votes that the requested node expects the whole cluster to have.
     pub expected_votes: u32,
     /// The highest expected votes of all members.
     pub highest_expected: u32,
     /// The sum of the members' votes, plus the quorum device's votes if the device votes for the
     /// requested node.
     pub total_votes: u32,
-    /// The number of votes that the partition needs to be quorate.
     pub quorum: u32,
     /// The bits `VOTEQUORUM_INFO_*`. The bits for the quorum device describe the requested node,
     /// and the other bits describe the local node.

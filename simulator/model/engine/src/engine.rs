@@ -25,8 +25,7 @@ use crate::sync::{Membership, SyncState};
 use crate::tie_breaker::{NodeIdRange, TieBreaker};
 use crate::wait_for_all::WaitForAll;
 
-/// The state machine of votequorum, corosync's quorum service, on one node. It turns each [`Input`]
-/// into a list of [`Effect`]s.
+/// The state machine of votequorum on one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Engine {
     pub(crate) compat: Compat,
@@ -42,9 +41,8 @@ pub struct Engine {
     pub(crate) last_man_standing: LastManStanding,
     /// The tie breaker in effect, which is off if it conflicts with other options.
     pub(crate) tie_breaker: TieBreaker,
-    /// The rule from `auto_tie_breaker_node` as it was read at startup, even if a conflict with
-    /// other options has since turned the tie breaker off. Every reload starts from this value,
-    /// because the conflict may be gone.
+    /// The rule from `auto_tie_breaker_node` as it was read at startup. Every reload starts from
+    /// this value, because a conflict that has turned the tie breaker off may be gone.
     pub(crate) configured_tie_breaker: TieBreaker,
     /// The lowest and highest member at the time when this node last had a majority of the votes,
     /// or `None` if the node has never had a majority.
@@ -53,22 +51,17 @@ pub struct Engine {
     pub(crate) qdevice: Qdevice,
     pub(crate) membership: Membership,
     pub(crate) sync: SyncState,
-    /// The clients that have subscribed to notifications, with the newest client first.
+    /// The newest tracker comes first.
     pub(crate) trackers: Vec<Tracker>,
-    /// Whether votequorum's multicasts succeed. `Input::MulticastPossible(false)` clears it to
-    /// simulate a full totem send queue.
     multicast_possible: bool,
-    /// The current values of the cmap keys `runtime.votequorum.NAME`, by NAME.
     runtime_keys: BTreeMap<&'static str, KeyValue>,
     /// The outputs that the current input has caused so far.
     pub(crate) effects: Vec<Effect>,
 }
 
-/// The result of starting votequorum with a configuration with which corosync would not start.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("{error}")]
 pub struct StartError {
-    /// The mistake in the configuration.
     #[source]
     pub error: ConfigError,
     /// The lines that votequorum logged before it found the mistake.
@@ -76,11 +69,10 @@ pub struct StartError {
 }
 
 impl Engine {
-    /// Starts votequorum on a node that has not joined a ring yet, and returns the engine with its
-    /// first effects.
+    /// Starts votequorum on a node that has not joined a ring yet.
     ///
-    /// `restored_barrier` is the highest expected votes that `expected_votes_tracking` has stored:
-    /// the value of the last [`Effect::PersistBarrier`] of an earlier run on this node, or 0.
+    /// `restored_barrier` is the value of the last [`Effect::PersistBarrier`] of an earlier run on
+    /// this node, or 0.
     ///
     /// # Errors
     ///
@@ -91,7 +83,6 @@ impl Engine {
         compat: Compat,
         restored_barrier: u32,
     ) -> Result<(Engine, Vec<Effect>), StartError> {
-        // Begin inquorate, with all options off and only the local node known.
         let mut engine = Engine {
             compat,
             config: QuorumConfig::default(),
@@ -114,14 +105,13 @@ impl Engine {
             effects: Vec::new(),
         };
         engine.set_key("this_node_id", KeyValue::U32(node.0));
-        // Apply the configuration. The id 0 is refused first, because it means the quorum device.
+        // The id 0 is refused first, because it means the quorum device.
         let applied = if node == NodeId::QDEVICE {
             Err(ConfigError::NodeIdZero)
         } else {
             engine.apply_config(&config, ConfigSource::Startup { restored_barrier })
         };
         if let Err(error) = applied {
-            // A failed start keeps only its log lines, and discards all other effects.
             let lines = engine
                 .effects
                 .into_iter()
@@ -135,15 +125,12 @@ impl Engine {
             });
         }
         engine.config = config;
-        // Calculate the first quorum from the local node alone, and queue the message with its
-        // votes.
         engine.recalculate(QuorumChange::RaiseOnly);
         engine.multicast_local_info();
         let effects = std::mem::take(&mut engine.effects);
         Ok((engine, effects))
     }
 
-    /// Handles one input, and returns the effects that the caller must apply in order.
     pub fn handle(&mut self, input: Input) -> Vec<Effect> {
         match input {
             Input::SyncInit { ring, members } => self.sync_init(ring, members),
@@ -165,10 +152,9 @@ impl Engine {
         std::mem::take(&mut self.effects)
     }
 
-    /// Handles a batch of multicast messages, each with its sender, as [`Input::Deliver`] does. It
-    /// stops after the first message that gives the caller something to do, returns those effects,
-    /// and leaves the other messages in the iterator. This saves work in a large ring, where most
-    /// messages have no effect.
+    /// Handles messages, each with its sender, as [`Input::Deliver`] does. Stops after the first
+    /// message that has effects, and leaves the other messages in the iterator. This saves work in
+    /// a large ring, where most messages have no effect.
     pub fn deliver_until_effect<'a>(
         &mut self,
         messages: impl IntoIterator<Item = (NodeId, &'a Message)>,
@@ -182,13 +168,11 @@ impl Engine {
         std::mem::take(&mut self.effects)
     }
 
-    /// Returns the id of the node on which this engine runs.
     #[must_use]
     pub fn node_id(&self) -> NodeId {
         self.nodes.local.id
     }
 
-    /// Returns whether this node considers its partition quorate.
     #[must_use]
     pub fn is_quorate(&self) -> bool {
         self.quorate
@@ -201,27 +185,23 @@ impl Engine {
         self.membership.ring
     }
 
-    /// Returns the members of the newest ring that this node has joined.
     #[must_use]
     pub fn members(&self) -> &[NodeId] {
         &self.membership.members
     }
 
-    /// Returns whether a membership change is being synchronized, which lasts from
-    /// [`Input::SyncInit`] to [`Input::SyncActivate`].
+    /// A synchronization lasts from [`Input::SyncInit`] to [`Input::SyncActivate`].
     #[must_use]
     pub fn is_syncing(&self) -> bool {
         self.sync.in_progress
     }
 
-    /// Returns the votes, state and flags of the node on which this engine runs.
     #[must_use]
     pub fn local_node(&self) -> &Node {
         &self.nodes.local
     }
 
-    /// Returns the records of all known nodes: first the other nodes in the order of their ids, and
-    /// then the local node.
+    /// Returns the other nodes in the order of their ids, and then the local node.
     pub fn nodes(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter()
     }
@@ -232,8 +212,7 @@ impl Engine {
         &self.runtime_keys
     }
 
-    /// Asks the caller to send a message to all members of the ring. Returns false, and drops the
-    /// message, while `Input::MulticastPossible(false)` simulates a full send queue.
+    /// Returns false, and drops the message, while a full send queue is simulated.
     pub(crate) fn multicast(&mut self, message: Message) -> bool {
         if self.multicast_possible {
             self.effects.push(Effect::Multicast(message));

@@ -6,20 +6,17 @@ use crate::effect::Timer;
 use crate::ids::{ClientId, NodeId, RingId};
 use crate::message::Message;
 
-/// An event on one node, which the caller passes to [`Engine::handle`](crate::Engine::handle).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Input {
-    /// A new ring (membership) has formed, and its members begin to synchronize their state. This
-    /// input may interrupt the previous synchronization.
+    /// A new ring has formed. This input may interrupt the previous synchronization.
     SyncInit {
         ring: RingId,
         /// The members of the new ring in ascending order, including the local node.
         members: Vec<NodeId>,
     },
-    /// Makes the node multicast its votes to the members of a new ring, which is the second phase
-    /// of the ring's synchronization. The engine returns [`SyncDone`](crate::Effect::SyncDone), or
-    /// [`SyncWait`](crate::Effect::SyncWait) if it must wait for its quorum device. After
-    /// `SyncWait`, repeat this input when the engine returns
+    /// Makes the node multicast its votes to the new ring. The engine returns
+    /// [`SyncDone`](crate::Effect::SyncDone), or [`SyncWait`](crate::Effect::SyncWait) if it must
+    /// wait for its quorum device. After `SyncWait`, repeat this input when the engine returns
     /// [`SyncReleased`](crate::Effect::SyncReleased).
     SyncProcess,
     /// The last phase of a synchronization, in which the node decides whether it is quorate. Pass
@@ -31,21 +28,26 @@ pub enum Input {
     SyncAbort,
     /// A multicast message has arrived. All members of a ring must receive its messages in the same
     /// order.
-    Deliver { from: NodeId, message: Message },
-    /// A client has made a request. The engine returns one [`Reply`](crate::Effect::Reply). If the
-    /// request registers a quorum device, the reply can come later, when the registration's message
-    /// is delivered.
-    Request { client: ClientId, request: Request },
-    /// A client's connection was closed, which ends the client's notifications.
-    Disconnect { client: ClientId },
-    /// A timer that the engine has set has expired. The input is ignored if the timer is not armed.
+    Deliver {
+        from: NodeId,
+        message: Message,
+    },
+    /// The engine returns one [`Reply`](crate::Effect::Reply). If the request registers a quorum
+    /// device, the reply can come later, when the registration's message is delivered.
+    Request {
+        client: ClientId,
+        request: Request,
+    },
+    Disconnect {
+        client: ClientId,
+    },
+    /// The input is ignored if the timer is not armed.
     TimerExpired(Timer),
     /// The configuration has changed at runtime, because corosync.conf was reloaded or a cmap key
     /// under `quorum.` or `nodelist.` was set. Only `expected_votes`, `votes`, `nodelist`,
     /// `two_node` and `device` are applied.
     Reload(Box<QuorumConfig>),
-    /// An administrator has set the cmap key `quorum.cancel_wait_for_all` to 1, so that the cluster
-    /// stops waiting for absent nodes.
+    /// An administrator has set the cmap key `quorum.cancel_wait_for_all` to 1.
     CancelWaitForAll,
     /// The node is about to stop cleanly. If the engine returns a message to multicast, deliver
     /// that message before the node leaves the ring.
@@ -66,74 +68,60 @@ pub mod track {
     pub const CHANGES_ONLY: u8 = 4;
 }
 
-/// A request of a votequorum client. Each variant corresponds to a function of libvotequorum.
+/// Each variant corresponds to a function of libvotequorum, such as `votequorum_getinfo`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Request {
-    /// Asks for a node's votes and the partition's quorum (`votequorum_getinfo`).
     GetInfo {
-        /// The node to describe. Id 0 means the local node.
+        /// Id 0 means the local node.
         node: NodeId,
     },
-    /// Sets the expected votes of all members (`votequorum_setexpected`).
-    SetExpected { expected_votes: u32 },
-    /// Sets the votes of one node (`votequorum_setvotes`).
+    SetExpected {
+        expected_votes: u32,
+    },
     SetVotes {
-        /// The node whose votes change. Id 0 means the *quorum device* (observed on corosync
-        /// 3.1.7), although the manual page says that it means the local node.
+        /// Id 0 means the *quorum device* (observed on corosync 3.1.7), although the manual page
+        /// says that it means the local node.
         node: NodeId,
         votes: u32,
     },
-    /// Subscribes the client to notifications (`votequorum_trackstart`).
     TrackStart {
-        /// A value of the client's choice, which every notification passes back to the client.
         context: u64,
         /// The flags from [`track`] that select the notifications.
         flags: u8,
     },
-    /// Ends the client's subscription to notifications (`votequorum_trackstop`).
     TrackStop,
-    /// Registers a quorum device on the local node (`votequorum_qdevice_register`).
     QdeviceRegister {
         /// The device's name without a NUL. All nodes must use the same name.
         name: Vec<u8>,
     },
-    /// Removes the local node's quorum device (`votequorum_qdevice_unregister`).
     QdeviceUnregister {
-        /// The name under which the quorum device is registered.
         name: Vec<u8>,
     },
-    /// Renames the quorum device on all nodes (`votequorum_qdevice_update`).
-    QdeviceUpdate { old: Vec<u8>, new: Vec<u8> },
-    /// Reports that the quorum device is alive, and whether it votes (`votequorum_qdevice_poll`).
+    /// Renames the quorum device on all nodes.
+    QdeviceUpdate {
+        old: Vec<u8>,
+        new: Vec<u8>,
+    },
     QdevicePoll {
-        /// The name under which the quorum device is registered.
         name: Vec<u8>,
-        /// Whether the quorum device gives its votes to the local node's partition.
         cast_vote: bool,
-        /// The ring for which the quorum device has made its decision. A poll for any other ring
-        /// than the current ring is refused.
+        /// The ring for which the quorum device has made its decision. The poll is refused unless
+        /// this is the current ring.
         ring: RingId,
     },
-    /// Turns the mode `master_wins` on or off for the local node
-    /// (`votequorum_qdevice_master_wins`).
     QdeviceMasterWins {
-        /// The name under which the quorum device is registered.
         name: Vec<u8>,
-        /// Whether the quorum device's vote alone makes a partition quorate.
         allow: bool,
     },
-    /// Attaches opaque data from the quorum device to the local node, which all nodes can then read
-    /// (`votequorum_set_qdevice_extra_info`, since votequorum 8.1).
+    /// `votequorum_set_qdevice_extra_info`, which exists since votequorum 8.1.
     SetExtraInfo {
         /// The data, of at most [`EXTRA_INFO_MAX`](crate::EXTRA_INFO_MAX) bytes. Empty data removes
         /// the node's extra info.
         data: Vec<u8>,
     },
-    /// Reads the data that a node's quorum device has attached to the node
-    /// (`votequorum_get_qdevice_extra_info`, since votequorum 8.1).
+    /// `votequorum_get_qdevice_extra_info`, which exists since votequorum 8.1.
     GetExtraInfo {
-        /// The node whose extra info is read. Id 0 means the quorum device, which never has extra
-        /// info.
+        /// Id 0 means the quorum device, which never has extra info.
         node: NodeId,
     },
 }

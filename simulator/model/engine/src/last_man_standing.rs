@@ -18,23 +18,19 @@ use crate::engine::Engine;
 use crate::node::Node;
 use crate::quorum::QuorumChange;
 
-/// The state of the option `last_man_standing`, with which a quorate partition stops expecting the
-/// votes of lost nodes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct LastManStanding {
     pub(crate) on: bool,
-    /// The time between a loss of nodes and the lowering of the expected votes.
     pub(crate) window_ms: u32,
     pub(crate) timer_armed: bool,
 }
 
 impl Engine {
-    /// Starts or restarts the timer after which `last_man_standing` stops expecting the votes of
-    /// lost nodes. Called for a new ring of `members` nodes, after the lost nodes have been marked
-    /// as dead.
+    /// Starts or restarts the timer for a new ring of `members` nodes. The lost nodes must already
+    /// be marked as dead.
     ///
-    /// The timer starts if nodes were lost (`nodes_left`) and the rest still reach quorum. It also
-    /// starts if the tie breaker may keep the ring quorate.
+    /// The timer starts if nodes have left and the rest still reach quorum. It also starts if the
+    /// tie breaker may keep the ring quorate.
     pub(crate) fn start_last_man_standing_window(&mut self, members: usize, nodes_left: bool) {
         if !self.last_man_standing.on {
             return;
@@ -59,8 +55,6 @@ impl Engine {
         }
     }
 
-    /// Handles the timer that expires `last_man_standing_window` after a loss of nodes. If the
-    /// partition is still quorate, lowers its expected votes to the number of members.
     pub(crate) fn last_man_standing_expired(&mut self) {
         // `take` disarms the timer, even if the partition is no longer quorate.
         if std::mem::take(&mut self.last_man_standing.timer_armed) && self.quorate {

@@ -1,5 +1,4 @@
-//! The rules of votequorum, the service by which corosync decides whether a partition of a cluster
-//! has enough votes to go on, as a pure state machine.
+//! The rules of votequorum, as a pure state machine.
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
@@ -13,8 +12,8 @@
 //!
 //! # Driving a cluster
 //!
-//! A *ring* is a set of nodes that reach each other and have agreed on their membership. Each new
-//! ring *synchronizes*: its members exchange their votes before they report quorum to clients.
+//! Each new ring *synchronizes*: its members exchange their votes before they report quorum to
+//! clients.
 //!
 //! 1. Call [`Engine::start`] for every node, then form a ring of that node alone.
 //! 2. When a ring forms, pass [`Input::SyncInit`] to each member, then [`Input::SyncProcess`] until

@@ -3,8 +3,8 @@
 use crate::ids::NodeId;
 use crate::node::NodeFlags;
 
-/// A message of votequorum. All members of the sender's ring receive it, including the sender, and
-/// all receive the ring's messages in the same order.
+/// All members of the sender's ring receive a message, including the sender, and all receive the
+/// ring's messages in the same order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Message {
     /// Announces the sender's votes and flags, or the votes of the quorum device. corosync calls
@@ -18,18 +18,21 @@ pub enum Message {
         expected_votes: u32,
         flags: NodeFlags,
     },
-    /// Announces an administrator's change, which every member applies.
     Reconfigure(Reconfigure),
     /// Announces that a quorum device with this name is registering on the sender. Each node that
     /// knows the name repeats the message at every membership change.
-    QdeviceRegister { name: Vec<u8> },
-    /// Announces that the quorum device with this name has unregistered on the sender.
-    QdeviceUnregister { name: Vec<u8> },
-    /// Announces a new name of the quorum device. Only nodes that know the old name apply the
-    /// change.
-    QdeviceRename { old: Vec<u8>, new: Vec<u8> },
-    /// Announces the opaque data that a node's quorum device has attached to the node (since
-    /// votequorum 8.1).
+    QdeviceRegister {
+        name: Vec<u8>,
+    },
+    QdeviceUnregister {
+        name: Vec<u8>,
+    },
+    /// Only nodes that know the old name apply the change.
+    QdeviceRename {
+        old: Vec<u8>,
+        new: Vec<u8>,
+    },
+    /// Exists since votequorum 8.1.
     ExtraInfo {
         node: NodeId,
         /// The data, of at most [`EXTRA_INFO_MAX`](crate::EXTRA_INFO_MAX) bytes. It is empty if the
@@ -38,8 +41,7 @@ pub enum Message {
     },
 }
 
-/// A change that an administrator makes on one node, and that is multicast so that all members
-/// apply it.
+/// A change that an administrator makes on one node, and that all members apply.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reconfigure {
     /// Sets the expected votes of all members, which may lower quorum.

@@ -15,7 +15,6 @@ use quorate_proto::CsError;
 use quorate_proto::votequorum::EXTRA_INFO_MAX;
 
 impl Engine {
-    /// Announces the local node's votes, expected votes and flags to all members.
     pub(crate) fn multicast_local_info(&mut self) {
         let local = &self.nodes.local;
         let message = Message::NodeInfo {
@@ -27,7 +26,6 @@ impl Engine {
         self.multicast(message);
     }
 
-    /// Announces the quorum device's votes to all members, as a `NodeInfo` message about node 0.
     pub(crate) fn multicast_qdevice_votes(&mut self) {
         let message = Message::NodeInfo {
             node: NodeId::QDEVICE,
@@ -47,7 +45,6 @@ impl Engine {
         self.multicast(message);
     }
 
-    /// Handles a message that the node `from` has multicast.
     pub(crate) fn deliver(&mut self, from: NodeId, message: &Message) {
         match *message {
             Message::NodeInfo {
@@ -77,9 +74,8 @@ impl Engine {
         }
     }
 
-    /// Updates how many votes the quorum device has, from a message of the node `from`, and
-    /// recalculates quorum if that changes. An inquorate node adopts the number from a quorate
-    /// sender. Otherwise the higher of the two numbers is kept.
+    /// An inquorate node adopts the quorum device's votes from a quorate sender. Otherwise the
+    /// higher of the two numbers is kept.
     fn on_qdevice_votes(&mut self, from: NodeId, votes: u32) {
         let Some(sender) = self.nodes.get(from) else {
             self.log(
@@ -101,8 +97,6 @@ impl Engine {
         }
     }
 
-    /// Records the votes and flags that a node has announced, and recalculates quorum if they can
-    /// affect it.
     fn on_node_info(&mut self, id: NodeId, votes: u32, expected_votes: u32, flags: NodeFlags) {
         let is_local = id == self.nodes.local.id;
         let is_new = self.nodes.get(id).is_none();
@@ -126,7 +120,6 @@ impl Engine {
             NodeState::Member
         };
         let received = (flags, votes, state, recorded_expected);
-        // Store the announcement in the sender's record, and note whether it differs.
         let changed = self.nodes.update_or_insert(id, |node| {
             let before = (node.flags, node.votes, node.state, node.expected_votes);
             (node.flags, node.votes, node.state, node.expected_votes) = received;
@@ -165,7 +158,6 @@ impl Engine {
         }
     }
 
-    /// Applies a change that an administrator has made on any member, and recalculates quorum.
     fn on_reconfigure(&mut self, change: Reconfigure) {
         match change {
             Reconfigure::ExpectedVotes(expected_votes) => {
@@ -193,12 +185,10 @@ impl Engine {
         }
     }
 
-    /// Handles the message by which the node `from` registers a quorum device. The first name that
-    /// is delivered becomes the device's name. If the registration is the local node's own, it
-    /// succeeds only with that name, and the client that has asked to register gets its reply.
+    /// The first name that is delivered becomes the device's name. The local node's own
+    /// registration succeeds only with that name, and its client gets the reply here.
     fn on_qdevice_register(&mut self, from: NodeId, name: &[u8]) {
         let is_local = from == self.nodes.local.id;
-        // Another node's registration only teaches this node the name, if it knows none yet.
         if !is_local {
             if self.qdevice.name.is_empty() {
                 self.qdevice.name = name.to_vec();
@@ -209,7 +199,6 @@ impl Engine {
         if self.is_qdevice_registered() {
             return;
         }
-        // This is the local node's own registration, whose client is waiting for its reply.
         let Some(client) = self.qdevice.registering.take() else {
             self.log(
                 LogLevel::Warning,
@@ -217,7 +206,6 @@ impl Engine {
             );
             return;
         };
-        // The registration succeeds unless another node's message has set a different name first.
         if self.qdevice.name.is_empty() {
             self.qdevice.name = name.to_vec();
         }
@@ -239,7 +227,6 @@ impl Engine {
         });
     }
 
-    /// Forgets the quorum device's name once no member has a registered device.
     fn on_qdevice_unregister(&mut self) {
         let registered = |node: &Node| node.flags.contains(NodeFlags::QDEVICE_REGISTERED);
         if !self.nodes.members().any(registered) {
@@ -247,8 +234,6 @@ impl Engine {
         }
     }
 
-    /// Stores the data that a node's quorum device has attached to the node, and notifies the
-    /// clients.
     fn on_extra_info(&mut self, id: NodeId, data: &[u8]) {
         if self.compat.no_extra_info {
             return;

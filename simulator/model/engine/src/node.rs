@@ -5,22 +5,17 @@ use crate::ids::NodeId;
 pub use quorate_proto::NodeState;
 use std::ops::BitOr;
 
-/// What votequorum on one node knows about a node of the cluster.
-///
 /// The record of a dead node is kept, with the node's last votes and flags (observed on corosync
 /// 3.1.7).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Node {
     pub id: NodeId,
     pub state: NodeState,
-    /// The votes that the node contributes while it is a member.
     pub votes: u32,
     /// The total of votes that the node is taken to expect in the whole cluster.
     pub expected_votes: u32,
-    /// The node's flags. For another node, these are the flags that the node has last announced.
+    /// For another node, these are the flags that the node has last announced.
     pub flags: NodeFlags,
-    /// The opaque data that the node's quorum device has set with
-    /// `votequorum_set_qdevice_extra_info` (since votequorum 8.1).
     pub extra_info: Vec<u8>,
 }
 
@@ -32,14 +27,11 @@ impl Node {
         }
     }
 
-    /// Returns whether the node is a member of the local partition, so that its votes count.
     #[must_use]
     pub fn is_member(&self) -> bool {
         self.state == NodeState::Member
     }
 
-    /// Returns the data that the quorum device has attached to this node. The result is empty
-    /// unless the node has the flag `QDEVICE_EXTRA_INFO`.
     #[must_use]
     pub fn stored_extra_info(&self) -> &[u8] {
         if self.flags.contains(NodeFlags::QDEVICE_EXTRA_INFO) {
@@ -64,26 +56,21 @@ impl NodeFlags {
     pub const WFA_STATUS: NodeFlags = NodeFlags(4);
     /// The node has not been in a ring with another node since it started.
     pub const FIRST: NodeFlags = NodeFlags(8);
-    /// A quorum device is registered on the node.
     pub const QDEVICE_REGISTERED: NodeFlags = NodeFlags(16);
     /// The node's quorum device has polled, and its next poll is not overdue.
     pub const QDEVICE_ALIVE: NodeFlags = NodeFlags(32);
     /// The node's quorum device gives its votes to the node's partition.
     pub const QDEVICE_CAST_VOTE: NodeFlags = NodeFlags(64);
-    /// The node's quorum device has turned on `master_wins`, with which the device's vote alone
-    /// makes a partition quorate.
+    /// The node's quorum device has turned on `master_wins`.
     pub const QDEVICE_MASTER_WINS: NodeFlags = NodeFlags(128);
-    /// The node's quorum device has attached extra info, which is opaque data, to the node (since
-    /// votequorum 8.1).
+    /// The node has extra info (since votequorum 8.1).
     pub const QDEVICE_EXTRA_INFO: NodeFlags = NodeFlags(256);
 
-    /// Returns whether all flags of `other` are set in `self`.
     #[must_use]
     pub const fn contains(self, other: NodeFlags) -> bool {
         self.0 & other.0 == other.0
     }
 
-    /// Sets the flags of `other` if `on` is true, and otherwise clears them.
     pub(crate) fn assign(&mut self, other: NodeFlags, on: bool) {
         if on {
             self.0 |= other.0;

@@ -11,8 +11,6 @@ use std::ops::Range;
 use crate::ids::NodeId;
 use crate::node::{Node, NodeFlags, NodeState};
 
-/// The records that one node keeps of itself, of the other nodes and of the quorum device, with
-/// running totals of the members' votes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct NodeTable {
     pub(crate) local: Node,
@@ -100,7 +98,6 @@ impl NodeTable {
         }
     }
 
-    /// Applies `change` to a node's record, adjusts the totals, and returns the result of `change`.
     /// Returns `None` if the node is unknown.
     pub(crate) fn update<T>(
         &mut self,
@@ -117,8 +114,7 @@ impl NodeTable {
         }
     }
 
-    /// Applies `change` to a node's record like [`Self::update`], but first creates the record if
-    /// the node is unknown.
+    /// Works like [`Self::update`], but first creates the record if the node is unknown.
     pub(crate) fn update_or_insert<T>(
         &mut self,
         id: NodeId,
@@ -184,9 +180,8 @@ impl NodeTable {
         self.ids.binary_search(&id)
     }
 
-    /// Applies `change` to the node record at `index`, and returns its result. Afterwards adjusts
-    /// the cached totals of the members' votes, and `member_range`. Returns `None` if that node has
-    /// no record yet.
+    /// Keeps the totals and `member_range` up to date. Returns `None` if the node has no record
+    /// yet.
     fn update_at<T>(&mut self, index: usize, change: impl FnOnce(&mut Node) -> T) -> Option<T> {
         let node = self.records[index].as_mut()?;
         let before = Contribution::of(node);
@@ -205,7 +200,6 @@ impl NodeTable {
         Some(result)
     }
 
-    /// Computes the totals of all members except the local node from scratch.
     fn compute_totals(&self) -> MemberTotals {
         let members = self
             .records
@@ -219,8 +213,7 @@ impl NodeTable {
     }
 }
 
-/// What one node adds to the running totals of a partition, [`MemberTotals`]. Comparing it before
-/// and after a change of the node's record shows how to adjust the totals.
+/// What one node adds to [`MemberTotals`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Contribution {
     member: bool,
@@ -238,14 +231,13 @@ impl Contribution {
     }
 }
 
-/// The number of a partition's members, the sum of their votes, and their highest expected votes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct MemberTotals {
     pub(crate) members: u32,
     pub(crate) votes: u64,
     pub(crate) highest_expected: u32,
-    /// How many members have exactly `highest_expected`, the maximum, as their expected votes. When
-    /// this count falls to 0, the maximum is outdated and must be computed again from all members.
+    /// How many members have `highest_expected` as their expected votes. When this count falls to
+    /// 0, the maximum is outdated and must be computed again from all members.
     highest_count: u32,
 }
 
@@ -262,9 +254,8 @@ impl MemberTotals {
         }
     }
 
-    /// Updates the totals of the members' votes for one node whose votes or membership have changed
-    /// from `before` to `after`. Returns `false` if the caller must recompute them from all nodes,
-    /// because the last member with the highest expected votes is gone or has lowered them.
+    /// Returns `false` if the caller must recompute the totals from all nodes, because the last
+    /// member with the highest expected votes is gone or has lowered its expected votes.
     fn replace(&mut self, before: Contribution, after: Contribution) -> bool {
         if before.member {
             self.members -= 1;

@@ -1,5 +1,4 @@
-//! Manages the clients that have subscribed with `votequorum_trackstart`, and builds their
-//! notifications.
+//! Manages the trackers, and builds their notifications.
 
 use crate::effect::{Effect, NodeEntry, Notification};
 use crate::engine::Engine;
@@ -8,17 +7,13 @@ use crate::input::track;
 use crate::node::{Node, NodeFlags};
 use quorate_proto::CsError;
 
-/// A client that has subscribed to changes with `votequorum_trackstart`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Tracker {
     client: ClientId,
-    /// The client's own value, which every notification passes back to the client.
     context: u64,
 }
 
 impl Engine {
-    /// Implements `votequorum_trackstart`. Depending on `flags`, sends the client the current
-    /// state, subscribes the client to changes, or does both.
     pub(crate) fn track_start(&mut self, client: ClientId, context: u64, flags: u8) -> CsError {
         if flags & (track::CURRENT | track::CHANGES) != 0 {
             self.notify_current_state(client, context);
@@ -43,8 +38,6 @@ impl Engine {
         CsError::CS_OK
     }
 
-    /// Stops sending notifications to a client that has closed its connection or called
-    /// `votequorum_trackstop`. Does nothing if the client has not subscribed.
     pub(crate) fn disconnect(&mut self, client: ClientId) {
         self.trackers.retain(|tracker| tracker.client != client);
     }
@@ -53,8 +46,7 @@ impl Engine {
         self.trackers.iter().any(|tracker| tracker.client == client)
     }
 
-    /// Reports whether the partition is quorate, first to corosync's quorum service and then to the
-    /// subscribed clients.
+    /// Notifies corosync's quorum service first, and then the trackers.
     pub(crate) fn notify_quorum(&mut self) {
         self.effects.push(Effect::QuorumChanged {
             ring: self.membership.ring,
@@ -72,8 +64,6 @@ impl Engine {
         self.notify_trackers(&Notification::ExpectedVotes { expected_votes });
     }
 
-    /// Sends one client the ring's members, the quorum state, and the extra info of each node that
-    /// has any.
     fn notify_current_state(&mut self, client: ClientId, context: u64) {
         let mut batch = vec![self.node_list_notification(), self.quorum_notification()];
         if !self.compat.no_extra_info {

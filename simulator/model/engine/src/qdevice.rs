@@ -1,8 +1,10 @@
-//! The requests of the quorum device (qdevice), a local client that casts additional votes for its
-//! node's partition.
+//! The requests of the quorum device, a local client that casts additional votes for its node's
+//! partition.
 //!
 //! A device first registers its name, which must be the same on all nodes. It then polls regularly
-//! to say that it is alive and whether it votes. If a poll is overdue, the vote is withdrawn.
+//! to say that it is alive and whether it votes. If a poll is overdue, the vote is withdrawn. Since
+//! votequorum 8.1, a device can also attach *extra info* to its node, which is opaque data that all
+//! nodes can read.
 //!
 //! A vote for an old membership could make both sides of a split quorate. So each poll names the
 //! ring for which the device has decided, and a membership change waits until the device has polled
@@ -24,17 +26,14 @@ pub(crate) struct Qdevice {
     /// The name under which a quorum device first registered on any node. It is empty if this node
     /// knows of no device.
     pub(crate) name: Vec<u8>,
-    /// How many milliseconds may pass after the quorum device's last `votequorum_qdevice_poll`
-    /// before its vote is withdrawn (`quorum.device.timeout`).
+    /// `quorum.device.timeout`, in milliseconds.
     pub(crate) timeout: u32,
-    /// How many milliseconds a membership change waits for the quorum device to report its vote for
-    /// the new ring (`quorum.device.sync_timeout`).
+    /// `quorum.device.sync_timeout`, in milliseconds.
     pub(crate) sync_timeout: u32,
     /// Whether the configuration permits a quorum device. A reload with conflicting options clears
     /// this flag, and most requests of the device then fail.
     pub(crate) enabled: bool,
-    /// The client that is waiting for the reply to its `votequorum_qdevice_register`, if any. It
-    /// gets the reply when the multicast of that registration comes back to this node.
+    /// The client that is waiting for the reply to its `votequorum_qdevice_register`.
     pub(crate) registering: Option<ClientId>,
     /// Whether the local device has turned on `master_wins`, with which its vote alone makes a
     /// partition quorate.
@@ -69,7 +68,6 @@ impl Engine {
             .contains(NodeFlags::QDEVICE_REGISTERED)
     }
 
-    /// Fails if a reload has disabled the quorum device.
     fn check_enabled(&self) -> Result<(), CsError> {
         if !self.qdevice.enabled {
             return Err(CsError::CS_ERR_ACCESS);
@@ -77,7 +75,6 @@ impl Engine {
         Ok(())
     }
 
-    /// Fails unless a quorum device with this name is registered on the local node.
     fn check_registered(&self, name: &[u8]) -> Result<(), CsError> {
         if !self.is_qdevice_registered() {
             Err(CsError::CS_ERR_NOT_EXIST)
@@ -88,11 +85,9 @@ impl Engine {
         }
     }
 
-    /// Begins to register a quorum device, and returns the status for the client. Returns `None` if
-    /// the registration was multicast: the client then gets its reply when that message is
-    /// delivered.
+    /// Returns `None` if the registration was multicast: the client then gets its reply when that
+    /// message is delivered.
     pub(crate) fn qdevice_register(&mut self, client: ClientId, name: Vec<u8>) -> Option<CsError> {
-        // A reload with conflicting options may have disabled the device.
         if !self.qdevice.enabled {
             self.log(
                 LogLevel::Info,
@@ -115,7 +110,6 @@ impl Engine {
             );
             return Some(CsError::CS_ERR_EXIST);
         }
-        // Only one client at a time can wait for its registration to be delivered.
         if self.qdevice.registering.is_some() {
             self.log(
                 LogLevel::Warning,
@@ -123,8 +117,8 @@ impl Engine {
             );
             return Some(CsError::CS_ERR_TRY_AGAIN);
         }
-        // The order of delivery decides between nodes that register different names, so the client
-        // gets its reply only when this message comes back.
+        // The order of delivery decides between nodes that register different names, so the reply
+        // must wait for this message.
         if !self.multicast(Message::QdeviceRegister { name }) {
             self.log(
                 LogLevel::Warning,
@@ -136,7 +130,6 @@ impl Engine {
         None
     }
 
-    /// Removes the local quorum device with its vote, and tells the other members.
     pub(crate) fn qdevice_unregister(&mut self, name: Vec<u8>) -> Result<(), CsError> {
         self.check_registered(&name)?;
         let was_waiting = self.is_waiting_for_qdevice();
@@ -158,7 +151,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Multicasts a new name for the quorum device. The name changes when the message is delivered.
+    /// The name changes only when the message is delivered.
     pub(crate) fn qdevice_update(&mut self, old: Vec<u8>, new: Vec<u8>) -> Result<(), CsError> {
         self.check_registered(&old)?;
         if new.len() >= NAME_LEN {
@@ -168,9 +161,6 @@ impl Engine {
         Ok(())
     }
 
-    /// Implements `votequorum_qdevice_poll`: records that the quorum device is alive and whether it
-    /// votes, and restarts its timeout. A membership change that waits for this poll then
-    /// continues. Fails if `ring`, for which the device has decided, is not the current ring.
     pub(crate) fn qdevice_poll(
         &mut self,
         name: &[u8],
@@ -178,7 +168,6 @@ impl Engine {
         ring: RingId,
     ) -> Result<(), CsError> {
         self.check_enabled()?;
-        // A decision about another ring says nothing about the current membership.
         if self.is_qdevice_registered() && ring != self.membership.ring {
             return Err(CsError::CS_ERR_MESSAGE_ERROR);
         }
@@ -203,7 +192,6 @@ impl Engine {
         Ok(())
     }
 
-    /// Handles the quorum device's request to attach opaque data to the local node.
     pub(crate) fn set_extra_info(&mut self, data: Vec<u8>) -> Result<(), CsError> {
         if self.compat.no_extra_info {
             return Err(CsError::CS_ERR_INVALID_PARAM);
@@ -219,14 +207,12 @@ impl Engine {
         Ok(())
     }
 
-    /// Replaces the local node's extra info, and multicasts the new data.
     fn store_extra_info(&mut self, data: Vec<u8>) {
         self.assign_local_flags(NodeFlags::QDEVICE_EXTRA_INFO, !data.is_empty());
         self.nodes.local.extra_info = data;
         self.multicast_extra_info();
     }
 
-    /// Handles a request for the data that a node's quorum device has attached to the node.
     pub(crate) fn stored_extra_info(&self, node: NodeId) -> Result<Vec<u8>, CsError> {
         if self.compat.no_extra_info {
             return Err(CsError::CS_ERR_INVALID_PARAM);
@@ -265,17 +251,14 @@ impl Engine {
         self.release_sync(was_waiting);
     }
 
-    /// Tells the engine's caller to resume a membership change that was held up for the quorum
-    /// device's vote, by emitting `Effect::SyncReleased`. It does so only if that wait has just
-    /// ended. `was_waiting` says whether the change was held up before the current input.
+    /// Emits `Effect::SyncReleased` if the wait for the quorum device has just ended. `was_waiting`
+    /// says whether the synchronization was held up before the current input.
     fn release_sync(&mut self, was_waiting: bool) {
         if was_waiting && !self.is_waiting_for_qdevice() {
             self.effects.push(Effect::SyncReleased);
         }
     }
 
-    /// Sets or clears flags of the local node, and multicasts the node's state if a flag has
-    /// changed.
     fn announce_flags(&mut self, flags: &[(NodeFlags, bool)]) {
         let before = self.nodes.local.flags;
         for &(flag, on) in flags {

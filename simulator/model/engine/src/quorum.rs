@@ -32,7 +32,6 @@ impl Compat {
         self.votes_from(u64::from(a) + u64::from(b))
     }
 
-    /// Narrows a sum of votes to 32 bits, by saturating or by wrapping.
     fn votes_from(self, sum: u64) -> u32 {
         if self.wrapping_votes {
             sum as u32
@@ -51,8 +50,6 @@ impl Compat {
         }
     }
 
-    /// Returns `quorum` unchanged, or only its lowest 8 bits if `uint8_quorum` is set. That switch
-    /// imitates a bug of corosync, which truncates the number of votes that a partition needs.
     fn stored_quorum(self, quorum: u32) -> u32 {
         if self.uint8_quorum {
             quorum & 0xff
@@ -62,13 +59,11 @@ impl Compat {
     }
 }
 
-/// The totals of a partition's members from which quorum is calculated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct VoteCount {
     pub(crate) votes: u32,
     /// The number of members, plus one if the quorum device's votes are counted.
     pub(crate) voters: u32,
-    /// The highest expected votes of any member.
     pub(crate) highest_expected: u32,
 }
 
@@ -83,8 +78,6 @@ impl VoteCount {
         }
     }
 
-    /// Returns this count with the quorum device's votes added, and with one more voter. Returns it
-    /// unchanged unless `counted` is set.
     fn with_qdevice_if(self, counted: bool, nodes: &NodeTable, compat: Compat) -> Self {
         if !counted {
             return self;
@@ -97,8 +90,7 @@ impl VoteCount {
     }
 
     /// Counts the most votes that the partition could have: those of its members and of the quorum
-    /// device, even if the device does not cast them. The caller raises the expected votes to at
-    /// least this count.
+    /// device, even if the device does not cast them.
     pub(crate) fn possible(nodes: &NodeTable, compat: Compat) -> Self {
         let has_votes = nodes.qdevice.votes > 0;
         VoteCount::members(nodes, compat).with_qdevice_if(has_votes, nodes, compat)
@@ -112,15 +104,12 @@ impl VoteCount {
     }
 }
 
-/// The settings with which the function `quorum` turns a count of votes into the number of votes
-/// that a partition needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct QuorumRules {
     /// A lower limit for the calculated quorum, which `two_node` overrides. At a membership change
     /// it is the previous quorum, so that losing nodes does not lower quorum.
     pub(crate) minimum: u32,
-    /// The expected votes to use for calculating quorum, which is a majority of them. If `None`,
-    /// the highest expected votes of any member are used.
+    /// If this is `None`, the highest expected votes of any member are used.
     pub(crate) expected_votes: Option<u32>,
     pub(crate) two_node: bool,
 }
@@ -147,15 +136,14 @@ pub(crate) enum QuorumChange {
     /// Quorum may fall, because an administrator has changed votes or this node joins a quorate
     /// partition.
     AllowDecrease,
-    /// Stops expecting the votes of absent nodes: the expected votes become the number of members,
-    /// and quorum may fall. This happens when `last_man_standing_window` has passed after a loss of
-    /// nodes, and when a node stops cleanly with `allow_downscale`.
+    /// The expected votes become the number of members, and quorum may fall. This happens when
+    /// `last_man_standing_window` has passed after a loss of nodes, and when a node stops cleanly
+    /// with `allow_downscale`.
     ExpectMembersOnly,
 }
 
 impl Engine {
-    /// Recalculates the expected votes and quorum from the known nodes' votes, and decides whether
-    /// the partition is quorate. `change` says whether quorum and the expected votes may fall.
+    /// Recalculates the expected votes and quorum, and decides whether the partition is quorate.
     pub(crate) fn recalculate(&mut self, change: QuorumChange) {
         // A cluster has at least the votes that are present, so the expected votes grow with them.
         let possible = VoteCount::possible(&self.nodes, self.compat);
@@ -165,8 +153,6 @@ impl Engine {
         }
         self.raise_tracking_barrier();
 
-        // `members_only` is the new, lower number of expected votes, if absent nodes are no longer
-        // to be expected.
         let lowers_expected = change == QuorumChange::ExpectMembersOnly && possible.voters > 0;
         let members_only = lowers_expected.then_some(possible.voters);
         let cast = VoteCount::cast(&self.nodes, self.compat);
@@ -185,15 +171,13 @@ impl Engine {
         self.update_quorate(cast.votes);
     }
 
-    /// Sets the expected votes of all members. The value 0 is ignored, as in corosync.
+    /// The value 0 is ignored, as in corosync.
     pub(crate) fn set_members_expected_votes(&mut self, expected_votes: u32) {
         if expected_votes > 0 {
             self.nodes.set_members_expected_votes(expected_votes);
         }
     }
 
-    /// Decides whether the partition is quorate with these votes. Notifies the clients of a change,
-    /// unless a synchronization is in progress.
     fn update_quorate(&mut self, votes: u32) {
         if self.wait_for_all.is_waiting() {
             let expected = self.nodes.local.expected_votes;
@@ -223,8 +207,7 @@ impl Engine {
         }
     }
 
-    /// Remembers the lowest and highest member of a partition that has a majority. The tie breaker
-    /// decides a later split by these nodes.
+    /// The tie breaker decides a later split by the nodes that are recorded here.
     fn record_majority(&mut self) {
         let (lowest, highest) = self.nodes.id_range();
         let now = Some(NodeIdRange { lowest, highest });

@@ -1,7 +1,7 @@
 //! Dispatches the requests of votequorum's clients, and implements `votequorum_getinfo`,
 //! `votequorum_setexpected` and `votequorum_setvotes`.
 //!
-//! The requests of the quorum device are implemented in `qdevice`, and subscriptions in
+//! The requests of the quorum device are implemented in `qdevice`, and those of trackers in
 //! `notifications`.
 
 use crate::effect::{Effect, NodeInfo, Reply};
@@ -15,12 +15,9 @@ use quorate_proto::CsError;
 use quorate_proto::votequorum::*;
 
 impl Engine {
-    /// Handles a client's request and replies to it. Only the registration of a quorum device can
-    /// defer its reply.
+    /// Only the registration of a quorum device can defer its reply.
     pub(crate) fn request(&mut self, client: ClientId, request: Request) {
         let status_of = |result: Result<(), CsError>| result.err().unwrap_or(CsError::CS_OK);
-        // Most requests are answered with only a status, at the end. The two that return data reply
-        // at once.
         let status = match request {
             Request::GetInfo { node } => {
                 let info = self.node_info(node).ok_or(CsError::CS_ERR_NOT_EXIST);
@@ -31,7 +28,6 @@ impl Engine {
                 return self.reply(client, Reply::ExtraInfo(data));
             }
             Request::QdeviceRegister { name } => {
-                // Without a status, the reply follows when the registration's message is delivered.
                 let Some(status) = self.qdevice_register(client, name) else {
                     return;
                 };
@@ -60,8 +56,8 @@ impl Engine {
         self.effects.push(Effect::Reply { client, reply });
     }
 
-    /// Implements `votequorum_setexpected`. Refuses a value that is below the present votes, or
-    /// with which a quorate partition would lose quorum.
+    /// Refuses a value that is below the present votes, or with which a quorate partition would
+    /// lose quorum.
     fn set_expected(&mut self, expected_votes: u32) -> CsError {
         // Calculate the new quorum without the barrier of allow_downscale, which would hide a loss
         // of quorum.
@@ -79,8 +75,8 @@ impl Engine {
         self.reconfigure(Reconfigure::ExpectedVotes(expected_votes))
     }
 
-    /// Implements `votequorum_setvotes`. Changes the local record of the node, and undoes the
-    /// change if the resulting quorum is above the present votes or below half of them.
+    /// Changes the local record of the node, and undoes the change if the resulting quorum is above
+    /// the present votes or below half of them.
     fn set_votes(&mut self, id: NodeId, votes: u32) -> CsError {
         let replaced = self
             .nodes
@@ -101,7 +97,6 @@ impl Engine {
         self.reconfigure(Reconfigure::NodeVotes { node: id, votes })
     }
 
-    /// Multicasts an administrator's change to all members, and returns the status for the client.
     pub(crate) fn reconfigure(&mut self, change: Reconfigure) -> CsError {
         if self.multicast(Message::Reconfigure(change)) {
             CsError::CS_OK
@@ -141,12 +136,10 @@ impl Engine {
         })
     }
 
-    /// Returns the `flags` field of a `votequorum_getinfo` reply, made of `VOTEQUORUM_INFO_*` bits.
-    /// The bits for options and quorum describe the local node. Those for the quorum device come
-    /// from `node`, the flags of the node that the client has asked about.
+    /// Returns the bits `VOTEQUORUM_INFO_*`. `node` has the flags of the node that the client has
+    /// asked about.
     fn info_flags(&self, node: NodeFlags) -> u32 {
         let extra_info = NodeFlags::QDEVICE_EXTRA_INFO;
-        // Pair each bit with the condition under which it is set.
         let bits = [
             (self.two_node, VOTEQUORUM_INFO_TWONODE),
             (self.quorate, VOTEQUORUM_INFO_QUORATE),
@@ -175,7 +168,6 @@ impl Engine {
                 VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO,
             ),
         ];
-        // Combine the bits whose condition holds.
         let set = bits.into_iter().filter(|(set, _)| *set);
         set.fold(0, |flags, (_, flag)| flags | flag)
     }

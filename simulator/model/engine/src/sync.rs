@@ -26,21 +26,16 @@ pub(crate) struct Membership {
     pub(crate) previous: Vec<NodeId>,
 }
 
-/// The progress of the synchronization that follows a membership change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct SyncState {
     pub(crate) in_progress: bool,
-    /// Whether this node has already multicast its votes and flags to the members of the new ring.
-    /// It keeps a repeated `Input::SyncProcess` from multicasting them again.
+    /// Whether this node has already multicast its state to the new ring. It keeps a repeated
+    /// `Input::SyncProcess` from multicasting the state again.
     announced: bool,
-    /// Whether a membership change is held up until the node's quorum device reports its vote for
-    /// the new ring with `votequorum_qdevice_poll`.
     pub(crate) awaits_qdevice: bool,
 }
 
 impl Engine {
-    /// Begins the synchronization of a new ring, and starts the timers of `last_man_standing` and
-    /// of the quorum device if they apply.
     pub(crate) fn sync_init(&mut self, ring: RingId, members: Vec<NodeId>) {
         self.sync = SyncState {
             in_progress: true,
@@ -57,8 +52,7 @@ impl Engine {
         self.await_qdevice();
     }
 
-    /// Makes room for the new ring's `members` in the node table, and marks the nodes that have
-    /// left as dead. Returns whether any node has left.
+    /// Returns whether any node has left.
     fn update_node_table(&mut self, members: &[NodeId]) -> bool {
         let mut present = members.to_vec();
         present.sort_unstable();
@@ -69,7 +63,6 @@ impl Engine {
         let mut present = present.into_iter().peekable();
         let mut nodes_left = false;
         for id in before {
-            // Skip the new members that are lower than `id`.
             while present.next_if(|&other| other < id).is_some() {}
             if present.peek() != Some(&id) {
                 nodes_left = true;
@@ -79,9 +72,6 @@ impl Engine {
         nodes_left
     }
 
-    /// Holds up a membership change until the node's quorum device reports its vote for the new
-    /// ring, or until `quorum.device.sync_timeout` expires. Does nothing unless a device is
-    /// registered and alive.
     fn await_qdevice(&mut self) {
         let polled = NodeFlags::QDEVICE_REGISTERED | NodeFlags::QDEVICE_ALIVE;
         if self.nodes.local.flags.contains(polled) {
@@ -94,9 +84,6 @@ impl Engine {
         }
     }
 
-    /// Runs the second phase of a new ring's synchronization. Multicasts the local node's votes and
-    /// flags on the first call, and reports whether the phase is done or must wait for the quorum
-    /// device's poll.
     pub(crate) fn sync_process(&mut self) {
         if !std::mem::replace(&mut self.sync.announced, true) {
             self.announce_local_state();
@@ -109,9 +96,6 @@ impl Engine {
         self.effects.push(result);
     }
 
-    /// Multicasts this node's votes and flags to the members of a new ring, and also its quorum
-    /// device's votes, name and extra info. Then sends the new list of members to the local
-    /// clients.
     fn announce_local_state(&mut self) {
         self.multicast_local_info();
         let flags = self.nodes.local.flags;
@@ -132,8 +116,6 @@ impl Engine {
         self.sync.awaits_qdevice && self.is_qdevice_registered()
     }
 
-    /// Ends a new ring's synchronization, once all members' votes have arrived: recalculates
-    /// quorum, and notifies the clients even if nothing has changed.
     pub(crate) fn sync_activate(&mut self) {
         self.recalculate(QuorumChange::RaiseOnly);
         self.notify_quorum();

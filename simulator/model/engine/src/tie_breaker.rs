@@ -8,7 +8,7 @@
 //! members    votes  deciding node  quorate
 //! 1 2 3 4      4          1        yes, by majority
 //!   2 3 4      3          2        yes, by majority
-//!   2 3        2          2        yes, by the tie breaker; with 3 and 4 left, it would not be
+//!   2 3        2          2        yes, by the tie breaker; 3 and 4 alone would not be
 //! ```
 
 use crate::engine::Engine;
@@ -16,27 +16,20 @@ use crate::ids::NodeId;
 use crate::node::Node;
 use crate::sync::Membership;
 
-/// The rule that selects the node whose half of an even split stays quorate
-/// (`auto_tie_breaker_node`).
+/// The value of `auto_tie_breaker_node`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) enum TieBreaker {
     #[default]
     Off,
-    /// After an even split, the half with the lowest node id stays quorate. The id is the lowest in
-    /// the last partition that had a majority.
     Lowest,
-    /// After an even split, the half with the highest node id stays quorate. The id is the highest
-    /// in the last partition that had a majority.
     Highest,
-    /// After an even split, the half that contains a preferred node stays quorate. The list has the
-    /// preferred nodes, the most preferred first; see [`list_decides`].
+    /// The preferred nodes, the most preferred first; see [`list_decides`].
     List(Vec<NodeId>),
 }
 
 impl TieBreaker {
-    /// Parses the value of `auto_tie_breaker_node`, and returns `None` if it is invalid. As in
-    /// corosync, a list of ids ends at a 0 or at the first character that is neither a digit nor a
-    /// blank. So `1,2` is a list of node 1 alone.
+    /// Returns `None` if the value is invalid. As in corosync, a list of ids ends at a 0 or at the
+    /// first character that is neither a digit nor a blank. So `1,2` is a list of node 1 alone.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         match text {
             "lowest" => return Some(TieBreaker::Lowest),
@@ -77,9 +70,8 @@ impl TieBreaker {
     }
 }
 
-/// The lowest and the highest node id in the partition when it last had a majority of the votes.
-/// After an even split, `auto_tie_breaker` keeps the half quorate that contains the lowest or the
-/// highest node, as configured (observed on corosync 3.1.7).
+/// The lowest and the highest node id in the partition when it last had a majority. These ids
+/// decide an even split (observed on corosync 3.1.7).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct NodeIdRange {
     pub(crate) lowest: NodeId,
@@ -87,9 +79,8 @@ pub(crate) struct NodeIdRange {
 }
 
 impl Engine {
-    /// Returns whether `auto_tie_breaker` makes the local partition quorate with its `votes`. The
-    /// partition must have half of the expected votes, rounded down, and must contain the node that
-    /// `auto_tie_breaker_node` selects.
+    /// The partition must have half of the expected votes, rounded down, and must contain the
+    /// deciding node.
     pub(crate) fn wins_tie_break(&self, votes: u32) -> bool {
         // `lost` is negative if more nodes have joined than left.
         let count = |nodes: &[_]| i64::try_from(nodes.len()).unwrap_or(i64::MAX);
@@ -100,8 +91,6 @@ impl Engine {
             && self.has_tie_breaker_node()
     }
 
-    /// Returns whether the local partition contains the node that `auto_tie_breaker_node` selects,
-    /// and so would stay quorate after an even split. Returns false if the tie breaker is off.
     fn has_tie_breaker_node(&self) -> bool {
         let is_member = |id| self.nodes.get(id).is_some_and(Node::is_member);
         match &self.tie_breaker {
@@ -113,9 +102,8 @@ impl Engine {
     }
 }
 
-/// Returns whether the local partition wins an even split, if `auto_tie_breaker_node` is a `list`
-/// of node ids. It wins if it contains a listed node, and no node before that one in the list was
-/// lost in the latest membership change. Such a lost node may be winning the tie in the other half.
+/// The local partition wins if it contains a listed node, and no earlier node of the list was lost
+/// in the latest membership change. Such a lost node may be winning the tie in the other half.
 fn list_decides(list: &[NodeId], membership: &Membership) -> bool {
     let first = list.iter().position(|id| membership.members.contains(id));
     first.is_some_and(|first| {

@@ -4,24 +4,20 @@
 //! without a connection to that minority could then form a second quorate partition. With
 //! `wait_for_all`, these nodes wait instead.
 //!
-//! The wait begins at startup and again at every loss of quorum. It ends when the present votes
-//! equal the expected votes, when the node meets a quorate node that is not waiting, or when an
-//! administrator cancels the wait.
+//! The wait begins at startup and again at every loss of quorum (observed on corosync 3.1.7). It
+//! ends when the present votes equal the expected votes, when the node meets a quorate node that is
+//! not waiting, or when an administrator cancels the wait.
 
 use crate::effect::KeyValue;
 use crate::engine::Engine;
 use crate::node::NodeFlags;
 
-/// The state of the option `wait_for_all`, which keeps a node inquorate until all nodes are
-/// present.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct WaitForAll {
     pub(crate) on: bool,
     /// Whether `wait_for_all` takes its value from `two_node`, also after a reload. That is so if
     /// corosync.conf has no key `wait_for_all`.
     pub(crate) follows_two_node: bool,
-    /// Whether the node is waiting for absent nodes. Every loss of quorum begins the wait again
-    /// (observed on corosync 3.1.7).
     pub(crate) waiting: bool,
 }
 
@@ -32,9 +28,6 @@ impl WaitForAll {
 }
 
 impl Engine {
-    /// Sets whether `wait_for_all` currently keeps this node inquorate until all nodes are present.
-    /// Also updates the node's flag `WFA_STATUS` and the cmap key
-    /// `runtime.votequorum.wait_for_all_status`.
     pub(crate) fn set_wait_for_all_status(&mut self, waiting: bool) {
         self.wait_for_all.waiting = waiting;
         self.assign_local_flags(NodeFlags::WFA_STATUS, waiting);

@@ -11,7 +11,7 @@
 
 use core::time::Duration;
 
-/// A deterministic pseudorandom number generator (SplitMix64). It is not suitable for cryptography.
+/// The generator is not suitable for cryptography.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rng(u64);
 
@@ -22,8 +22,6 @@ pub trait Limit {
     fn reduce(self, bits: u64) -> Self;
 }
 
-/// Implements [`Limit`] for each listed integer type, so that `Rng::below` can draw numbers of that
-/// type. The number is the remainder of dividing the random bits by the limit.
 macro_rules! limits {
     ($($integer:ty),*) => {$(
         impl Limit for $integer {
@@ -45,13 +43,11 @@ impl Limit for Duration {
 }
 
 impl Rng {
-    /// Creates a generator whose whole sequence is determined by `seed`.
     #[must_use]
     pub const fn new(seed: u64) -> Self {
         Rng(seed)
     }
 
-    /// Returns the next 64 random bits of the sequence.
     pub fn next_u64(&mut self) -> u64 {
         // The increment and the mixing constants are those of the reference implementation.
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -76,7 +72,7 @@ impl Rng {
         self.below(100_usize) < percent
     }
 
-    /// Returns a random element of a slice. Panics if the slice is empty.
+    /// Panics if the slice is empty.
     pub fn pick<T: Copy>(&mut self, from: &[T]) -> T {
         from[self.below(from.len())]
     }

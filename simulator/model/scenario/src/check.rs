@@ -1,5 +1,5 @@
 //! Defines the check: the result of testing one thing in a run of a scenario, such as "node 1 is
-//! quorate". A run's verdict is mainly a list of checks.
+//! quorate".
 
 use std::fmt;
 use std::time::Duration;
@@ -8,9 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{CommandResult, Failure};
 
-/// The result of examining one thing in a test run: an expectation of the scenario, a property (a
-/// shell command that must succeed) or the behaviour of a program. A check has held, has failed, or
-/// was skipped.
+/// A check has held, has failed, or was skipped.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Check {
     /// What was expected, as in `node 1: quorate, votes 2`.
@@ -22,17 +20,15 @@ pub struct Check {
     /// What the run has found in place of the expected result, or `None` if the check has not
     /// failed.
     pub failure: Option<String>,
-    /// The reason for which the check was skipped. A skipped check has neither held nor failed.
+    /// The reason for which the check was skipped.
     pub skipped: Option<String>,
-    /// For a check that was skipped because the simulation cannot model what a program did: where
-    /// or when the program first did that, as in `on node 1, at 5s`. It is `None` for all other
-    /// checks. It is no part of the reason in `skipped`, so that `quorate search` can count equal
-    /// reasons over many runs.
+    /// Where or when a program first did what the simulation cannot model, as in
+    /// `on node 1, at 5s`. It is `None` unless the check was skipped for such a limit. It is no
+    /// part of the reason in `skipped`, so that a search can count equal reasons over many runs.
     pub occasion: Option<String>,
-    /// The exit status and the output, if the check has run a shell command.
     pub command: Option<CommandResult>,
-    /// The kind of failure, such as a timeout or a crashed program, by which the failures of
-    /// different runs are compared. `None` stands for the general kind [`Failure::Check`].
+    /// The kind of failure, by which the failures of different runs are compared. `None` stands for
+    /// the general kind [`Failure::Check`].
     pub cause: Option<Failure>,
     /// Whether this check examines how a program has exited, or reports a signal that has ended the
     /// run. If such a check fails, `quorate` passes that exit status on as its own. All other
@@ -40,12 +36,11 @@ pub struct Check {
     pub is_of_exit: bool,
 }
 
-/// A position in a file, displayed as `FILE:LINE`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Place {
     /// The file's name as given by the user.
     pub file: String,
-    /// The line number, counted from 1. It is `None` if a search has generated the text that ran.
+    /// The line is counted from 1. It is `None` if a search has generated the text that ran.
     pub line: Option<usize>,
 }
 
@@ -59,8 +54,7 @@ impl fmt::Display for Place {
 }
 
 impl Check {
-    /// Creates a check that has failed if `failure` is given, and has held otherwise. The check
-    /// refers to no line of the scenario and to no shell command.
+    /// The check has failed if `failure` is given, and has held otherwise.
     #[must_use]
     pub fn new(name: impl Into<String>, at: Duration, failure: Option<String>) -> Self {
         Self {
@@ -76,7 +70,6 @@ impl Check {
         }
     }
 
-    /// Creates a check that was skipped for `reason`, and so has neither held nor failed.
     #[must_use]
     pub fn skipped(name: impl Into<String>, at: Duration, reason: impl Into<String>) -> Self {
         Self {
@@ -86,8 +79,7 @@ impl Check {
     }
 
     /// Creates a skipped check that warns of a limit of the simulation: a program has done
-    /// something that cannot be modelled, such as reading packet counters. `occasion` says where or
-    /// when it first did so.
+    /// something that cannot be modelled, such as reading packet counters.
     #[must_use]
     pub fn limit(
         name: impl Into<String>,
@@ -101,15 +93,11 @@ impl Check {
         }
     }
 
-    /// Returns the warning that tells the user about a skipped check.
     #[must_use]
     pub fn warning(&self) -> String {
         format!("not examined: {self}")
     }
 
-    /// Returns why this check has failed, as a `Failure`, or `None` if it has not failed. A
-    /// `Failure` omits details such as the time, so comparing two of them shows whether two runs
-    /// have hit the same bug.
     #[must_use]
     pub fn as_failure(&self) -> Option<Failure> {
         let difference = self.failure.clone()?;
@@ -121,8 +109,6 @@ impl Check {
         )
     }
 
-    /// Returns the check's name, preceded by `FILE:LINE: ` if the check comes from a scenario's
-    /// line.
     #[must_use]
     pub fn title(&self) -> String {
         match &self.place {
@@ -132,8 +118,6 @@ impl Check {
     }
 }
 
-/// Writes the check's title and why it has failed or was skipped. The output of a failed command
-/// follows on further lines.
 impl fmt::Display for Check {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.title())?;

@@ -13,16 +13,14 @@ use quorate_ipc::Service;
 use crate::api::{Argument, SERVICES, api};
 use crate::log::Epoch;
 
-/// The value of a scenario's key `service` that selects libncssdk (Novell's Cluster Services SDK),
-/// which scenarios treat as if it were one of corosync's services.
+/// The value of a scenario's key `service` that selects libncssdk, which scenarios treat as one of
+/// corosync's services.
 pub const NCSSDK: &str = "ncssdk";
 
-/// Describes one kind of event that a client program can receive: the name of its callback, such as
-/// `confchg`, and the names of the callback's arguments.
+/// The name of a callback, such as `confchg`, and the names of its arguments.
 type Signature = (&'static str, &'static [&'static str]);
 
-/// The name and the argument names of the only callback of libncssdk (Novell's Cluster Services
-/// SDK). That callback reports a new membership, which the SDK calls an epoch.
+/// The only callback of libncssdk. It reports a new membership, which the SDK calls an epoch.
 const EPOCH: Signature = ("epoch", &["epoch", "members", "failed", "master"]);
 
 /// An event that a service sends to a client, described as the C callback that it causes.
@@ -33,28 +31,24 @@ pub struct ClientEvent {
     /// The callback's name in C without the service, `_notify` and `_fn`: `cpg_deliver_fn` is
     /// `deliver`.
     pub name: &'static str,
-    /// The name and value of each argument of the callback, apart from contexts and process ids.
+    /// The callback's arguments, apart from contexts and process ids.
     pub arguments: Vec<(&'static str, Argument)>,
 }
 
 /// An event that was sent to a client program, and whether the program has read it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Delivered {
-    /// The node on which the receiving program runs.
     pub node: NodeId,
     pub event: ClientEvent,
-    /// The number of the scenario step during which the client has read the event, counted from 1.
-    /// It is 0 before the first step, and `None` while the event is unread.
+    /// The number of the step during which the client has read the event, counted from 1. It is 0
+    /// before the first step, and `None` while the event is unread.
     pub read_in: Option<usize>,
-    /// What the client's library does when it reads the event, such as running a callback or
-    /// dropping the event.
     pub handling: Handling,
 }
 
 /// What a client's library does with an event that it reads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Handling {
-    /// The library runs the program's callback.
     Callback,
     /// The library drops the event, because the program's callback is NULL.
     NullCallback,
@@ -67,51 +61,42 @@ pub enum Handling {
     Unknown,
 }
 
-/// How far the programs on a node use one corosync service, such as cpg: no longer connected,
-/// connected, or subscribed to its events. The variants are ordered from the least use to the most.
-/// A failure message uses this to explain why an expected callback has not run.
+/// How far the programs on a node use a service, ordered from the least use to the most. A failure
+/// message uses this to explain why an expected callback has not run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Usage {
     /// All connections to the service have ended.
     Closed,
-    /// A program is connected to the service, but is not subscribed to its events.
     Connected,
     /// A program has requested a single event with the current state (`CS_TRACK_CURRENT`), and has
     /// not subscribed to later changes.
     AskedOnce,
-    /// A program is subscribed to the service's events.
     Subscribed,
 }
 
-/// A record of every event that corosync has sent to the programs in one run, and of the services
-/// that they have connected to. A scenario's expectations about events are checked against it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClientTrace {
     /// The events, in the order in which they were sent.
     pub events: Vec<Delivered>,
-    /// Whether programs are disconnected, connected or subscribed to events, by node and name of
-    /// the corosync service. A service to which no program on the node has ever connected has no
-    /// entry.
+    /// The usage by node and name of the service. A service to which no program on the node has
+    /// ever connected has no entry.
     pub services: BTreeMap<(NodeId, &'static str), Usage>,
 }
 
-/// Returns each source of events with the events that it can send. The sources are corosync's
-/// services and libncssdk.
+/// Returns corosync's services and libncssdk, each with the events that it can send.
 pub(crate) fn sources() -> impl Iterator<Item = (&'static str, &'static [Signature])> {
     let services = SERVICES.map(|service| (service.name(), api(service).events));
     services.into_iter().chain([(NCSSDK, [EPOCH].as_slice())])
 }
 
-/// Lists the kinds of event that a corosync service such as `cpg` can send to clients, each as its
-/// callback's name and argument names. With `None`, lists those of all services.
+/// With `None`, lists the events of all services.
 fn events(service: Option<&str>) -> impl Iterator<Item = &'static Signature> {
     let chosen = sources().filter(move |(name, _)| service.is_none_or(|service| service == *name));
     chosen.flat_map(|(_, events)| events)
 }
 
-/// Returns the argument names of the callback that scenarios call `event`, such as `confchg`, or
-/// `None` if there is no such event. Without a `service`, the result covers every service that has
-/// an event of this name.
+/// Returns the argument names of `event`, or `None` if there is no such event. Without a `service`,
+/// the result covers every service that has an event of this name.
 pub(crate) fn arguments_of(service: Option<&str>, event: &str) -> Option<Vec<&'static str>> {
     let matching = events(service).filter(|(name, _)| *name == event);
     let arguments = Vec::from_iter(matching.flat_map(|(_, arguments)| *arguments).copied());
@@ -133,8 +118,7 @@ pub fn events_of(service: Option<&str>) -> Vec<&'static str> {
 }
 
 impl ClientEvent {
-    /// Decodes a message that a service sends to a client. Returns `None` if the message is not an
-    /// event.
+    /// Returns `None` if the message is not an event.
     #[must_use]
     pub fn decode(service: Service, bytes: &[u8]) -> Option<Self> {
         let api = api(service);

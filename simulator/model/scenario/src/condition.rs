@@ -8,30 +8,26 @@ use serde::{Deserialize, Serialize};
 
 use crate::event_expectation::comma_separated;
 
-/// How long a scenario step waits for its `connected` or `check` to hold, if the step has no key
-/// `within`.
+/// The default of a step's key `within`.
 pub(super) const WITHIN: Duration = Duration::from_secs(10);
 
-/// How long a step waits, in virtual time, before it first retries the shell command in its key
-/// `check` after that command has failed.
+/// The virtual time after which a step's failed `check` is retried, if anything has happened that
+/// could change its result.
 pub const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The virtual time that one attempt of a property may take. A step's `check` gets at least as
 /// much, and more if the step's `within` lasts longer.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Something that a scenario step waits for: that programs have connected, or that a shell command
-/// succeeds. The run fails if the condition does not come to hold in time.
+/// The run fails if a condition does not come to hold in time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Condition {
-    /// The line of the scenario that states the condition.
     pub line: usize,
     pub kind: ConditionKind,
     /// The virtual time after the step within which the condition must come to hold.
     pub within: Duration,
 }
 
-/// What a step's [`Condition`] waits for.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ConditionKind {
     /// The key `connected`: a program is connected to corosync on each of these nodes.
@@ -40,8 +36,6 @@ pub enum ConditionKind {
     Command(CheckCommand),
 }
 
-/// The shell command in a step's key `check`. It examines what the programs under test have done,
-/// and exits with 0 if all is well.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CheckCommand {
     /// The node on which the command runs, or `None` for the node of the main program.
@@ -57,12 +51,10 @@ pub fn is_empty_command(command: &str) -> bool {
     lines.all(|line| line.is_empty() || line.starts_with('#'))
 }
 
-/// The exit status and the output of a [`CheckCommand`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CommandResult {
     /// The exit status as a shell shows it, which is 128 + N if signal N has killed the command.
     pub status: i32,
-    /// The text that the command has printed.
     pub output: String,
 }
 

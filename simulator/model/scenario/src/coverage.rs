@@ -10,12 +10,10 @@ use serde::{Deserialize, Serialize};
 pub struct Counts(pub BTreeMap<String, u64>);
 
 impl Counts {
-    /// Adds `times` to the counter with this name, which starts at 0.
     pub fn add(&mut self, name: impl Into<String>, times: u64) {
         *self.0.entry(name.into()).or_default() += times;
     }
 
-    /// Adds each counter of `other` to the counter with the same name.
     pub fn merge(&mut self, other: Self) {
         for (name, times) in other.0 {
             self.add(name, times);
@@ -23,14 +21,12 @@ impl Counts {
     }
 }
 
-/// Counts of the operations, calls, errors and events that the programs under test have met in one
-/// run or in many. `quorate search` uses them to report what it has tried.
+/// What the programs have met in one run or in many.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Coverage {
     /// How often steps have run each kind of operation.
     pub operations: Counts,
-    /// Counts the scenario steps that were set off by a program's call (`on_call`) or by an event
-    /// on a node (`on_event`), for each kind of call or event.
+    /// How often each kind of call (`on_call`) or event (`on_event`) has triggered a step.
     pub triggers: Counts,
     /// How often programs have called each function of the C API.
     pub calls: Counts,
@@ -42,14 +38,12 @@ pub struct Coverage {
     /// How often programs were sent each kind of event, such as `cpg deliver`. All events of a
     /// service that a program uses are listed, even with a count of 0.
     pub events: Counts,
-    /// The files in which a simulated power cut has discarded unsynced writes. Each is named by its
-    /// node and its path, like `node1/log`.
+    /// The files in which a power cut has discarded unsynced writes, with names like `node1/log`.
     pub losses: BTreeSet<String>,
 }
 
 impl Coverage {
-    /// Adds another run's counts of operations, calls, errors and events to these, to get totals
-    /// over many runs. `losses`, the set of files that have lost writes, stays unchanged.
+    /// Adds another run's counts. `losses` stays unchanged.
     pub fn merge(&mut self, other: Self) {
         self.operations.merge(other.operations);
         self.triggers.merge(other.triggers);

@@ -2,13 +2,10 @@
 
 use std::fmt;
 
-/// The state of a node's corosync daemon: down, up, shutting down or paused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum DaemonState {
-    /// corosync is not running.
     #[default]
     Down,
-    /// corosync is running.
     Up,
     /// corosync is shutting down cleanly, but its node is still in the membership.
     Leaving,
@@ -17,7 +14,6 @@ pub enum DaemonState {
 }
 
 impl DaemonState {
-    /// Every state that corosync can be in.
     pub const ALL: &[Self] = &[Self::Down, Self::Up, Self::Leaving, Self::Paused];
 
     /// Returns the state's name in scenarios, messages and JSON.
@@ -31,7 +27,6 @@ impl DaemonState {
         }
     }
 
-    /// Returns the state with this [name](Self::name), or `None` if the name is unknown.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|state| state.name() == name)

@@ -25,7 +25,6 @@ pub enum Losses {
     Only(Vec<String>),
 }
 
-/// The error for an entry of `lose_writes` that does not begin with the directory of a node.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "'{0}' is on no node; expected the directory of a node and a path below it, like \"node1/log\""
@@ -40,8 +39,8 @@ impl Losses {
         format!("node{node}/{}", path.display())
     }
 
-    /// Returns whether a simulated power cut may discard the unsynced writes to the file at `path`,
-    /// which is relative to the node's directory.
+    /// Returns whether a power cut may discard the unsynced writes to the file at `path`, which is
+    /// relative to the node's directory.
     #[must_use]
     pub fn include(&self, node: NodeId, path: &Path) -> bool {
         match self {
@@ -53,8 +52,6 @@ impl Losses {
         }
     }
 
-    /// Checks the paths in a scenario's `lose_writes`, the files that a power cut may damage. Each
-    /// must begin with the directory of one of `nodes`, as `node1/log` does.
     pub(crate) fn validate(&self, nodes: &[NodeId]) -> Result<(), FileOnNoNode> {
         let Self::Only(files) = self else {
             return Ok(());
@@ -80,7 +77,6 @@ impl Losses {
 pub struct DiskError {
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The error with which writes and syncs fail.
     pub error: Errno,
     /// How long the disk fails, in virtual time. A new error replaces the node's previous error, so
     /// a time of 0 ends that error.
@@ -136,7 +132,6 @@ impl TryFrom<String> for Errno {
 pub struct ClockStep {
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The amount that is added to the node's date.
     pub by: Offset,
 }
 
@@ -144,13 +139,11 @@ pub struct ClockStep {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(try_from = "crate::toml_values::Word", into = "String")]
 pub struct Offset {
-    /// The duration in microseconds, which is negative for a jump backwards.
     pub micros: i64,
 }
 
 impl Offset {
-    /// The largest permitted offset. It is fifty years, so that a jump backwards from today's date
-    /// cannot end before 1970.
+    /// The limit is fifty years, so that a jump backwards from today's date cannot end before 1970.
     const LONGEST: Duration = Duration::from_secs(50 * 365 * 24 * 3600);
 }
 

@@ -37,8 +37,7 @@ pub enum ScenarioError {
     },
 }
 
-/// Formats the part of an error message that follows the position: `KEY: REASON`, or only `REASON`
-/// if there is no key.
+/// Formats `KEY: REASON`, or only `REASON` if there is no key.
 struct Reason<'a>(&'a Option<Box<str>>, &'a ScenarioErrorKind);
 
 impl fmt::Display for Reason<'_> {
@@ -73,77 +72,55 @@ impl ScenarioError {
     }
 }
 
-/// The reasons for rejecting a scenario.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ScenarioErrorKind {
-    /// A mistake in the scenario that is described by free text. This is for mistakes that only one
-    /// place in the code reports, and that therefore need no variant of their own.
+    /// A mistake that only one place in the code reports, and that therefore needs no variant of
+    /// its own.
     #[error("{0}")]
     Other(String),
-    /// The key `nodes` of `[cluster]` is neither a permitted number of nodes nor a list of unique
-    /// ids.
     #[error("expected a number from 1 to 2000, or a list of unique node ids above 0")]
     Nodes,
-    /// A word in the list `compat`, which selects the defects and version-specific behaviours of
-    /// corosync to simulate, is unknown.
     #[error(
         "unknown behaviour; expected uint8-quorum, lost-tracking, wrapping-votes, no-extra-info, \
          dead-members or corosync-3.1"
     )]
     Compat,
-    /// A mistake in one of the scenario's keys, with a message that names the key, such as "foo:
-    /// unknown key". Unlike other messages, it is not prefixed with `KEY: ` when it is shown.
+    /// A message that names the key itself, such as "foo: unknown key", and so is not prefixed with
+    /// `KEY: `.
     #[error("{0}")]
     Key(String),
-    /// A step has more than one of `at`, `after`, `pace`, `on_call` and `on_event`.
     #[error("only one of at, after, pace, on_call and on_event is permitted")]
     When,
-    /// A value cannot be parsed as a duration.
     #[error("expected a time such as \"500ms\", \"1.5s\" or \"2m\"")]
     Time,
-    /// A step does nothing: it neither changes the cluster, nor expects anything, nor waits for
-    /// `connected` or `check`.
     #[error("does nothing; add an operation, expect, connected or check")]
     Empty,
-    /// A value is neither a node id nor a list of node ids.
     #[error("expected a node id or a list of node ids")]
     Ids,
-    /// A value is not a node id.
     #[error("expected a node id")]
     Id,
-    /// The value of `partition` is not a list of lists of node ids.
     #[error("expected lists of node ids such as [[1], [2, 3]]")]
     Groups,
-    /// A key names a node that is not in the cluster's node list.
     #[error("node {0} is not in the cluster")]
     UnknownNode(NodeId),
-    /// A key names the same node twice.
     #[error("node {0} is listed twice")]
     Twice(NodeId),
     /// An operation is impossible in the state in which the previous steps have left a node, as
     /// when a step starts a running node.
     #[error("node {node} is {state} at this point")]
-    State {
-        /// The node on which the operation is impossible.
-        node: NodeId,
-        /// The state of the node's corosync before the operation.
-        state: DaemonState,
-    },
-    /// A step has `power_on` for a node that is up, because no earlier step has powered it off.
+    State { node: NodeId, state: DaemonState },
+    /// A step has `power_on` for a node that no earlier step has powered off.
     #[error(
         "node {0} is up at this point; if a program fences it, add a step `power_off = {0}` before this one"
     )]
     HasPower(NodeId),
-    /// A key that only permits `true`, such as `heal`, is `false`.
     #[error("expected true; remove the key otherwise")]
     OnlyTrue,
     /// A table in `expect` has no key to check, or its list `received` or `callbacks` is empty.
     #[error("expects nothing; add a condition")]
     NoExpectation,
-    /// The key `service` names neither a service of corosync nor libncssdk.
     #[error("expected \"votequorum\", \"quorum\", \"cmap\", \"cfg\", \"cpg\" or \"ncssdk\"")]
     Service,
-    /// A number that is counted from 1, such as `nth`, is 0.
     #[error("expected a number above 0")]
     Zero,
 }

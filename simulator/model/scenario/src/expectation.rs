@@ -9,22 +9,16 @@ use crate::daemon_state::DaemonState;
 /// The state that a step expects some nodes to be in. A field that is `None` is not checked.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Expectation {
-    /// The line of the scenario that states the expectation.
     pub line: usize,
-    /// The nodes that are checked. An empty list means all nodes that are up.
+    /// An empty list means all nodes that are up.
     pub nodes: Vec<NodeId>,
-    /// Whether each checked node is quorate.
     pub quorate: Option<bool>,
     /// The total votes of the members, as `corosync-quorumtool` shows them.
     pub votes: Option<u32>,
-    /// The value of votequorum's `expected_votes` (the votes of the whole cluster) that each
-    /// checked node must report.
+    /// votequorum's expected votes.
     pub expected: Option<u32>,
-    /// The number of votes that each checked node requires to be quorate.
     pub quorum: Option<u32>,
-    /// The members of each checked node's ring.
     pub members: Option<Vec<NodeId>>,
-    /// The state of each checked node's corosync.
     pub state: Option<DaemonState>,
 }
 

@@ -11,20 +11,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::Allowed;
 
-/// The cause of a failed test run, such as a crashed program or a timeout. It omits details like
-/// the time of the failure, so that the failures of different runs can be compared.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Failure {
     /// The named program has failed. The node is left out, because one bug can strike on any node.
     Program { name: String, end: ProgramEnd },
-    /// The program `name` has used corosync wrongly on the node with the id `node`, for example by
-    /// not reconnecting.
+    /// The named program has used corosync wrongly, for example by not reconnecting.
     Misuse {
         name: String,
         node: u32,
         misuse: Misuse,
     },
-    /// A property, which is a shell command that the scenario requires to succeed, has failed.
     /// `key` is `invariant`, `progress` or `eventually`.
     Property { key: String, command: String },
     /// The main program has not ended with the scenario's `exit_code`.
@@ -34,43 +30,38 @@ pub enum Failure {
     /// The cluster, and not a program, has broken one of its guarantees, as when two partitions are
     /// quorate at once.
     ClusterInvariant,
-    /// Any other failed check, such as a scenario's expectation that a node is quorate. `name` says
-    /// what was expected, and `difference` what was found instead.
+    /// Any other failed check. `name` says what was expected, and `difference` what was found
+    /// instead.
     Check { name: String, difference: String },
 }
 
-/// The way in which a program under test has failed: by its exit status, or by a sanitizer's
-/// report.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum ProgramEnd {
     /// The program's exit status as a shell shows it, and the name of the signal if the status
     /// stands for one.
     Status(i32, Option<String>),
-    /// A sanitizer has reported an error in the program. The text is the report's summary line.
+    /// The summary line of a sanitizer's report.
     Sanitizer(String),
 }
 
 /// A mistake that a program makes as a client of corosync. The string in a variant is the name of
-/// the corosync service concerned, such as `cpg`.
+/// the service concerned.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Misuse {
-    /// No process of the program has ever connected to corosync.
     NeverConnected,
     /// The program has not connected since corosync restarted.
     NotReconnected,
     /// The program has connected again, but has not asked for the service's events again.
     NotResubscribed(String),
-    /// The program has read none of the service's events.
     IgnoresEvents(String),
-    /// The program has stopped reading corosync's events with calls such as `cpg_dispatch`. Unread
-    /// events are waiting on all of its connections.
+    /// Unread events are waiting on every service that has sent the program any.
     StoppedReading,
 }
 
 impl Failure {
     /// Returns whether two runs have failed in the same way, and so probably from the same bug.
-    /// This is equality with two exceptions: a program's misuse of corosync matches on any node,
-    /// and all timeouts match each other.
+    /// This is equality, except that a misuse matches on any node, and all timeouts match each
+    /// other.
     #[must_use]
     pub fn is_like(&self, other: &Self) -> bool {
         match (self, other) {
@@ -100,8 +91,7 @@ impl Misuse {
         }
     }
 
-    /// Returns the name of the check that this mistake fails. The name says what a correct program
-    /// does, such as "reconnects to corosync".
+    /// Returns the name of the check that this mistake fails.
     #[must_use]
     pub fn rule(&self) -> &'static str {
         match self {

@@ -13,14 +13,12 @@ use quorate_proto::{CsError, ncs_report};
 
 use crate::api::{MCAST, SERVICES, api};
 
-/// A C function that a scenario can name in a fault or in `on_call`. It is either a function of
-/// corosync's libraries that contacts the daemon, or a function of Novell's SDK (libncssdk).
+/// A C function that a scenario can name in a fault or in `on_call`: a function of corosync's
+/// libraries that contacts the daemon, or a function of libncssdk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Function {
-    /// The service of corosync that the function talks to, or `None` for a function of Novell's
-    /// SDK.
+    /// The service is `None` for a function of libncssdk.
     pub service: Option<Service>,
-    /// The function's name in C.
     pub name: &'static str,
 }
 
@@ -31,15 +29,12 @@ impl serde::Serialize for Function {
 }
 
 impl Function {
-    /// Returns the function with this name in C, or `None` if the name is unknown or the function
-    /// never contacts the daemon.
+    /// Returns `None` if the name is unknown or the function never contacts the daemon.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::all().find(|function| function.name == name)
     }
 
-    /// Returns all functions of corosync's libraries that connect or send a request, and then the
-    /// functions of Novell's SDK.
     pub fn all() -> impl Iterator<Item = Self> {
         let of_service = |service| {
             let requests = api(service).functions.iter().map(|(name, _)| *name);
@@ -55,8 +50,6 @@ impl Function {
             .chain(Self::of_sdk())
     }
 
-    /// Returns the functions of libncssdk (Novell's Cluster Services SDK) that a scenario can name,
-    /// such as `NCS_Register`.
     pub fn of_sdk() -> impl Iterator<Item = Self> {
         ncs_report::FUNCTIONS.into_iter().map(|name| Function {
             service: None,
@@ -64,16 +57,13 @@ impl Function {
         })
     }
 
-    /// Returns whether the function belongs to Novell's SDK, and not to one of corosync's
-    /// libraries.
     #[must_use]
     pub fn is_of_sdk(self) -> bool {
         self.service.is_none()
     }
 
-    /// Returns whether this function can return `error`, which is the name of an error of libncssdk
-    /// (Novell's Cluster Services SDK) such as `NCS_TIMED_OUT`. A fault may inject only such an
-    /// error. The result is false for all of corosync's functions.
+    /// Returns whether a fault may make this function return `error`, which is the name of an error
+    /// of libncssdk.
     pub(crate) fn can_return(self, error: &str) -> bool {
         match error {
             "NCS_TRYLOCK_HELD" => self.name == "NCS_TryLock",
@@ -105,15 +95,12 @@ impl Function {
         })
     }
 
-    /// Returns whether the function opens a connection to its service, as `cpg_initialize` does.
     #[must_use]
     pub fn connects(self) -> bool {
         self.service.map(Function::connecting) == Some(self)
     }
 
     /// Returns whether a busy corosync can refuse the function's request with `CS_ERR_TRY_AGAIN`.
-    /// The simulation of a full send queue and the faults that `quorate search` generates both use
-    /// this to choose the calls that fail.
     #[must_use]
     pub fn is_refusable(self) -> bool {
         self.service.map(api).is_some_and(|api| {
@@ -122,8 +109,9 @@ impl Function {
         })
     }
 
-    /// Returns whether corosync's flow control refuses the function's request while the send queue
-    /// is full. votequorum is exempt from flow control, and refuses requests by itself.
+    /// Returns whether corosync's flow control refuses the function's request while the node
+    /// synchronizes or its send queue is full. votequorum is exempt from flow control, and refuses
+    /// requests by itself.
     #[must_use]
     pub fn is_flow_controlled(self) -> bool {
         self.is_refusable() && self.service != Some(Service::VoteQuorum)
@@ -141,9 +129,8 @@ impl Function {
         }
     }
 
-    /// Returns whether this C function only reads corosync's current state, as `votequorum_getinfo`
-    /// does. A program may call such a function in a busy loop, so the simulator limits the rate of
-    /// these calls.
+    /// Returns whether the function only reads corosync's state. A program may call such a function
+    /// in a busy loop, so the simulator limits the rate of these calls.
     #[must_use]
     pub fn is_query(self) -> bool {
         ["_get", "_iter_init", "_iteration_initialize", "_trackstart"]
@@ -151,61 +138,52 @@ impl Function {
             .any(|part| self.name.contains(part))
     }
 
-    /// Returns whether the daemon replies to the function's request, which it does for all
-    /// functions but `cpg_mcast_joined`.
     #[must_use]
     pub fn has_reply(self) -> bool {
         self.name != MCAST
     }
 }
 
-/// Returns the corosync service with this name, such as `cpg`.
 #[must_use]
 pub fn service_named(name: &str) -> Option<Service> {
     SERVICES.into_iter().find(|service| service.name() == name)
 }
 
-/// A validated table `[[fault]]`, which selects calls of programs and says what happens to them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Fault {
     /// The name by which `fault_on` and `fault_off` refer to the fault. It is empty if the fault
     /// has no name.
     pub name: String,
-    /// The nodes on which the fault applies. An empty list means all nodes.
+    /// An empty list means all nodes.
     pub nodes: Vec<NodeId>,
-    /// The service whose calls the fault applies to, or `None` for all services.
+    /// `None` means all services.
     pub service: Option<Service>,
-    /// The function whose calls the fault applies to, or `None` for all functions.
+    /// `None` means all functions.
     pub function: Option<Function>,
-    /// Which of the calls with a matching node, service and function are affected.
     pub calls: CallFilter,
-    /// Whether the fault affects calls from the start of the run. If not, it has no effect until a
-    /// step switches it on with `fault_on`.
+    /// Whether the fault applies from the start of the run, and not only after a step's `fault_on`.
     pub on: bool,
-    /// What the fault does to each affected call.
     pub action: Action,
 }
 
-/// Selects the calls that a fault is injected into, such as every third, among the calls that match
-/// the fault's node, service and function. These calls are numbered over all clients, from 1 at the
-/// start of the run or at the step `fault_on` that activates the fault.
+/// Selects among the calls that match a fault's node, service and function. These calls are
+/// numbered over all clients, from 1 at the start of the run or at the `fault_on` that activates
+/// the fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CallFilter {
-    /// Injects the fault from the Nth to the Mth matching call, inclusive. The two values are N and
-    /// M, and calls are counted from 1.
+    /// The numbers of the first and the last affected call.
     Range(u64, u64),
-    /// The fault affects every Nth call, where N is this value.
+    /// The fault affects every Nth call.
     Every(u64),
     /// The fault affects each call at random, with this probability in millionths.
     Probability(u32),
 }
 
-/// What an injected fault does to a program's call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Action {
     /// The call is not executed, and returns this error.
     Error(CsError),
-    /// A call of Novell's SDK is not executed, and returns the error with this name.
+    /// A call of libncssdk is not executed, and returns the error with this name.
     SdkError(&'static str),
     /// The call reaches the daemon only after this virtual time.
     Delay(Duration),
@@ -216,28 +194,23 @@ pub enum Action {
     /// The call is executed, but the daemon withholds its reply until a step ends the fault with
     /// `fault_off`.
     Stall,
-    /// Floods programs with duplicate events, and then executes the call. Every client of the
-    /// called service on the caller's node gets its latest event of each kind again. The value is
-    /// the number of repetitions.
+    /// Before the call is executed, every client of the called service on the caller's node gets
+    /// its latest event of each kind again. The value is the number of repetitions.
     Burst(u32),
-    /// The daemon withholds its events from programs, so that their callbacks do not run, until a
-    /// step ends the fault with `fault_off`. Calls are not affected.
+    /// The daemon withholds its events from programs until a step ends the fault with `fault_off`.
+    /// Calls are not affected.
     HoldEvents,
 }
 
-/// A program's call of a corosync or libncssdk function, reduced to what decides whether an
-/// injected fault or a step's `on_call` applies to it.
+/// A program's call, reduced to what decides whether a fault or a step's `on_call` applies to it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Call {
-    /// The node whose daemon receives the call.
     pub node: NodeId,
     pub function: Function,
 }
 
 impl Fault {
-    /// Returns whether this injected fault is aimed at a corosync service, such as cpg, on the
-    /// given node. A fault that is limited to one function counts as aimed at that function's
-    /// service.
+    /// A fault that is limited to one function concerns that function's service.
     #[must_use]
     pub fn concerns(&self, node: NodeId, service: Service) -> bool {
         let of_function = self.function.and_then(|function| function.service);
@@ -248,9 +221,8 @@ impl Fault {
         self.nodes.is_empty() || self.nodes.contains(&node)
     }
 
-    /// Returns whether the fault could be injected into the call: the node, service and function
-    /// match, and the fault's action is possible for that function. `self.calls` then selects among
-    /// such calls, for example every third.
+    /// Returns whether the node, service and function match, and the fault's action is possible for
+    /// that function. `self.calls` then selects among such calls.
     #[must_use]
     pub fn matches(&self, call: &Call) -> bool {
         let Call { node, function } = *call;

@@ -28,14 +28,8 @@
 //! [`Scenario`]. Each [`Step`] of a scenario can have an [`Operation`], which is applied to a
 //! cluster through the trait [`Nodes`]. The result of a run is a [`Verdict`].
 //!
-//! The modules use these terms:
-//!
-//! * A *run* is one execution of a scenario, and a *step* is one of its tables `[[step]]`.
-//! * A *program* is a client of corosync that is being tested.
-//! * A *property* is a shell command that must succeed: `invariant`, `progress` or `eventually`.
-//! * A *search* is `quorate search`, which generates steps and runs them to find a failure.
-//! * A *served cluster* is one that keeps running in a server, as with `quorate serve`, and that a
-//!   test or a user controls through the control socket.
+//! A *run* is one execution of a scenario, and a *step* is one of its tables `[[step]]`. A
+//! *program* is a client of corosync that is being tested.
 #![forbid(unsafe_code)]
 
 pub mod api;

@@ -12,8 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::ScenarioErrorKind;
 
-/// The choice of client libraries for the programs of a test cluster, as made by `--libraries` or
-/// the key `libraries`.
+/// The value of `--libraries` or of the key `libraries`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Libraries {
     /// A program loads the client libraries that the dynamic linker finds for it anyway, such as
@@ -25,7 +24,6 @@ pub enum Libraries {
 }
 
 impl Libraries {
-    /// Returns the word that selects this choice in scenarios and on the command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -49,15 +47,12 @@ impl FromStr for Libraries {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Vendor {
-    /// corosync's original library.
     Corosync,
-    /// Quorate's drop-in replacement.
     Quorate,
 }
 
 impl Vendor {
-    /// Determines who has built a library file such as `libcpg.so.4`. Only corosync's libraries
-    /// depend on libqb, so this looks for that name in the file.
+    /// Only corosync's libraries depend on libqb, so this looks for that name in the file.
     ///
     /// # Errors
     ///
@@ -96,16 +91,14 @@ impl fmt::Display for Vendor {
 #[derive(Debug)]
 pub struct CorosyncLibraryUsers {
     file: PathBuf,
-    /// The size that `file`, the list of programs that have used corosync's own libraries, had when
-    /// this command began to record. `warnings` reads from this offset on, and so does not repeat
-    /// the programs of earlier `quorate` commands.
+    /// The offset in `file` from which `warnings` reads, so that it does not repeat the programs of
+    /// earlier `quorate` commands.
     start: usize,
 }
 
 impl CorosyncLibraryUsers {
-    /// Returns a handle to the list of all programs that have used corosync's libraries in the test
-    /// cluster whose directory is `cluster`. This does not create the list, and so does not turn
-    /// recording on.
+    /// Returns the whole record in the directory `cluster`. This does not create the file, and so
+    /// does not turn recording on.
     #[must_use]
     pub fn of(cluster: &Path) -> Self {
         Self {
@@ -114,9 +107,8 @@ impl CorosyncLibraryUsers {
         }
     }
 
-    /// Starts to record which programs connect with corosync's original libraries instead of
-    /// Quorate's. Their names go into a file in the directory `cluster`, which is created if it is
-    /// missing. The returned handle ignores the names that the file already has.
+    /// Turns recording on, by creating the file in the directory `cluster` if the file is missing.
+    /// The result ignores the names that the file already has.
     ///
     /// # Errors
     ///
@@ -128,16 +120,12 @@ impl CorosyncLibraryUsers {
         Ok(uses)
     }
 
-    /// Returns whether recording is on, so that `add` notes the programs that connect with
-    /// corosync's original libraries. It is on once the file for their names exists.
     #[must_use]
     pub fn are_recorded(&self) -> bool {
         self.file.exists()
     }
 
-    /// Records that a process has connected with corosync's original libraries, so that the user
-    /// can be warned later. `process` is its directory `/proc/PID`, from which its name is read.
-    /// Does nothing if recording is off, that is, if the file for the names does not exist.
+    /// `process` is a directory `/proc/PID`. Does nothing if recording is off.
     pub fn add(&self, process: &Path) {
         if let Ok(mut file) = File::options().append(true).open(&self.file) {
             let name = std::fs::read(process.join("comm"));
@@ -147,8 +135,6 @@ impl CorosyncLibraryUsers {
         }
     }
 
-    /// Returns one warning for each program that has used corosync's original libraries although
-    /// the user has asked for Quorate's. The warning says how to make the program load Quorate's.
     #[must_use]
     pub fn warnings(&self) -> BTreeSet<String> {
         let bytes = std::fs::read(&self.file).unwrap_or_default();

@@ -1,5 +1,4 @@
-//! Defines the requests and replies on the control socket of a served cluster, which is a test
-//! cluster that keeps running in a server process.
+//! Defines the requests and replies on the control socket of a served cluster.
 //!
 //! `quorate ctl` and the test libraries use this socket to change the cluster, to advance its
 //! virtual time and to read its [`Status`].

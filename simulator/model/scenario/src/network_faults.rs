@@ -13,13 +13,10 @@ use crate::toml_values::{node, nodes};
     expecting = "a table like { from = 3, to = [1, 2] }"
 )]
 pub struct Cut {
-    /// The nodes whose outgoing packets are dropped.
     #[serde(with = "nodes")]
     pub from: Vec<NodeId>,
-    /// The nodes that no longer receive the packets of the nodes in `from`.
     #[serde(with = "nodes")]
     pub to: Vec<NodeId>,
-    /// Whether the packets from `to` to `from` are dropped too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub both_ways: bool,
 }
@@ -33,7 +30,7 @@ pub struct Cut {
 pub struct PacketLoss {
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The percentage of the node's packets that are dropped, from 0 to 100.
+    /// The percentage is from 0 to 100.
     pub percent: u8,
 }
 

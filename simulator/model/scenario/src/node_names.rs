@@ -10,7 +10,6 @@ use crate::message::Status;
 /// The maximum number of nodes in a cluster, and therefore in a range of ids.
 pub(crate) const MAX_NODES: u32 = 2000;
 
-/// The error for a command-line argument that cannot be read as a node or a list of nodes.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum NodeNameError {
     #[error("'{0}': expected the id or the name of a node")]
@@ -21,19 +20,16 @@ pub enum NodeNameError {
     Zero,
 }
 
-/// The ids and names of a cluster's nodes, for resolving the nodes that a command line names.
 #[derive(Debug, Default)]
 pub struct NodeNames(Vec<(u32, String)>);
 
 impl NodeNames {
-    /// Takes the ids and names from the node list of a corosync.conf.
     #[must_use]
     pub fn of_config(config: &ClusterConfig) -> Self {
         let nodes = config.nodes().iter();
         Self(nodes.map(|node| (node.id.0, node.name.clone())).collect())
     }
 
-    /// Takes the ids and names from the status that a served cluster has reported.
     #[must_use]
     pub fn of_status(status: Status) -> Self {
         let nodes = status.nodes.into_iter();
@@ -48,9 +44,9 @@ impl NodeNames {
         id.ok_or_else(|| NodeNameError::Node(word.to_owned()))
     }
 
-    /// Parses the argument that names one side of a network partition, such as `1,2,qnetd`. That is
-    /// a [list](Self::list) of nodes in which the word `qnetd` stands for the server of the quorum
-    /// device, and becomes [`NodeId::QDEVICE`].
+    /// Parses one side of a partition, such as `1,2,qnetd`. That is a [list](Self::list) of nodes
+    /// in which the word `qnetd` stands for the server of the quorum device, and becomes
+    /// [`NodeId::QDEVICE`].
     pub fn group(&self, word: &str) -> Result<Vec<NodeId>, NodeNameError> {
         let mut nodes = Vec::new();
         for item in word.split(',') {
@@ -77,7 +73,7 @@ impl NodeNames {
         Ok(ids)
     }
 
-    /// Parses one id, range or name in a comma-separated list. The error quotes the whole `list`.
+    /// The error quotes the whole `list`.
     fn parse_item(&self, item: &str, list: &str) -> Result<Vec<u32>, NodeNameError> {
         let ids = parse_range(item).or_else(|| self.node(item).ok().map(|id| vec![id]));
         ids.ok_or_else(|| NodeNameError::List(list.to_owned()))
@@ -90,7 +86,6 @@ impl NodeNames {
             Err(_) if word == "all" => return Ok(all.to_vec()),
             list => list?,
         };
-        // `insert` returns false for an id that has occurred before.
         let mut seen = BTreeSet::new();
         ids.retain(|id| seen.insert(*id));
         Ok(ids.into_iter().map(NodeId).collect())

@@ -18,8 +18,6 @@ use crate::scenario::{Scenario, When};
 use crate::validate::Situation;
 use crate::{EventExpectation, ProgramAction, Target};
 
-/// A simulated or real cluster, as the code that plays a scenario sees it: something to query and
-/// to apply operations to.
 pub trait Nodes {
     /// Returns the time since the cluster was created.
     fn now(&self) -> Duration;
@@ -37,10 +35,9 @@ pub trait Nodes {
     /// Returns what a node's votequorum reports, or `None` if corosync does not run there. The
     /// node's id, name and state are not filled in.
     fn votequorum(&self, node: NodeId) -> Option<NodeStatus>;
-    /// Returns a counter that changes whenever any node enters a new membership (ring). A caller
-    /// detects membership changes by comparing two results.
+    /// Returns a counter that changes whenever any node enters a new ring.
     fn rings(&self) -> u64;
-    /// Returns the partitions of the network, each as the list of nodes that can reach each other.
+    /// Returns the partitions of the network.
     fn groups(&self) -> Vec<Vec<NodeId>>;
     /// Returns whether a simulated network fault, such as a partition, separates two nodes. Such a
     /// fault blocks only corosync's traffic, so the caller warns if programs on these nodes still
@@ -49,52 +46,48 @@ pub trait Nodes {
     fn are_cut_apart(&self, _one: NodeId, _other: NodeId) -> bool {
         false
     }
-    /// Returns whether the cluster is idle, which means that nothing changes without a further step
-    /// or call.
     fn is_idle(&self) -> bool;
-    /// Returns a message for each time that the cluster has broken a rule of quorum, as by having
-    /// two quorate partitions.
+    /// Returns a message for each time that the cluster has broken an invariant, as by having two
+    /// quorate partitions.
     fn violations(&self) -> Vec<String>;
-    /// Returns a message for each brief split brain, in which two partitions were quorate at once.
-    /// That happens, for example, while one partition still counts an outdated vote of a quorum
-    /// device. The simulated cluster also reports these cases in `violations`.
+    /// Returns a message for each brief time in which two partitions were quorate at once. In the
+    /// simulation, an overlap is a violation that only a quorum device's outdated vote has caused.
+    /// On real daemons it is any passing split, and is not among the `violations`.
     fn overlaps(&self) -> Vec<String> {
         Vec::new()
     }
-    /// Returns the time and a description of each violation of extended virtual synchrony, which is
-    /// corosync's guarantee about the delivery of messages. Only the simulation can detect these.
+    /// Returns the time and a description of each violation of extended virtual synchrony. Only the
+    /// simulation can detect these.
     fn synchrony_errors(&self) -> Vec<(Duration, String)> {
         Vec::new()
     }
-    /// Removes and returns the log records that have accumulated since the last call.
     fn take_log(&mut self) -> Vec<Record>;
-    /// Takes the queued requests to start, signal or kill the programs under test. Scenario
-    /// operations such as `signal` and `power_off` queue them. The cluster does not control
-    /// processes, so the caller must carry them out.
+    /// Takes the requests to start, signal or kill programs, which operations such as `signal` and
+    /// `power_off` queue. The cluster does not control processes, so the caller must carry them
+    /// out.
     fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)>;
-    /// Removes and returns the applied operations that affect the nodes' disks and dates, such as
-    /// `disk_error`, `clock_step` and power cuts. The cluster models neither disks nor dates, so
-    /// the caller has to carry these out.
+    /// Takes the applied operations that affect the nodes' disks and dates, such as `disk_error`,
+    /// `clock_step` and power cuts. The cluster models neither disks nor dates, so the caller has
+    /// to carry these out.
     fn take_machine_operations(&mut self) -> Vec<Operation> {
         Vec::new()
     }
-    /// Returns a copy of the cluster's configuration and of each node's state (up, down, paused).
-    /// With it, the caller can check whether an operation such as `kill = 3` is possible now.
+    /// Returns what the caller needs to check whether an operation such as `kill = 3` is possible
+    /// now.
     fn situation(&self) -> Situation;
-    /// Applies an operation to the cluster. If the operation is a request to votequorum, the result
-    /// is votequorum's answer.
+    /// If the operation is a request to votequorum, the result is votequorum's answer.
     fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal>;
-    /// Takes a network link down or up (`link_down`, `link_up`), as one of several link changes at
-    /// the same instant. Unlike `apply`, this does not refuse a resulting network that the
-    /// simulation cannot model, because the next change replaces that state at once.
+    /// Applies a `link_down` or `link_up` that another link change follows at the same instant.
+    /// Unlike `apply`, this does not refuse a resulting network that the simulation cannot model,
+    /// because the next change replaces that state at once.
     fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         self.apply(operation)
     }
-    /// Writes a warning about a node to the event log.
     fn warn(&mut self, node: NodeId, text: String);
-    /// Runs a simulated cluster until the virtual time `time`, at which the next scenario step is
-    /// due. Returns false if the step is late, because the clock was already past `time`. A real
-    /// cluster cannot control time, and always returns true.
+    /// Runs a simulated cluster until the virtual time `time`, at which the next step is due.
+    /// Returns false if the step is late, because the clock was already past `time`, unless the
+    /// step had to wait for links to change. A real cluster cannot control time, and always returns
+    /// true.
     fn reach(&mut self, time: Duration) -> bool;
 
     /// Applies an operation only to those of its nodes whose state permits it, and logs a warning
@@ -122,13 +115,12 @@ pub trait Nodes {
     }
 }
 
-/// How long after a link has gone down knet, corosync's network layer, is slow to declare it down
-/// again. knet multiplies the link's timeout by `KNET_LINK_PONG_TIMEOUT_BACKOFF`, which is 10, and
-/// lowers that factor by one each second.
+/// How long after a link has gone down knet is slow to declare it down again. knet multiplies the
+/// link's timeout by `KNET_LINK_PONG_TIMEOUT_BACKOFF`, which is 10, and lowers that factor by one
+/// each second.
 pub const KNET_BACKOFF: Duration = Duration::from_secs(10);
 
 impl Operation {
-    /// Returns whether the operation requires the simulation, and so is refused with `--real`.
     #[must_use]
     pub fn is_simulated_only(&self) -> bool {
         match self {
@@ -144,7 +136,6 @@ impl Operation {
 pub struct SimulatedOnly {
     /// Where the key is: `FILE:LINE` for a key of a step, and otherwise only the scenario's file.
     pub place: String,
-    /// The key that requires the simulation, such as `on_call`.
     pub key: String,
 }
 

@@ -8,32 +8,27 @@ use crate::error_messages::Problem;
 use crate::keys::Keys;
 use crate::machine::{Machine, strerror};
 
-/// The file from which corosync reads the secret key if the configuration names no other file.
 pub(crate) const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
 const MIN_KEY_BYTES: u64 = 128;
 
 const CIPHER: &str = "totem.crypto_cipher";
 const HASH: &str = "totem.crypto_hash";
 
-/// Returns whether `option`, which is [`CIPHER`] or [`HASH`], selects an algorithm. If the option
-/// is not set, `totem.secauth: on` selects the default algorithm.
+/// Returns whether `option`, which is [`CIPHER`] or [`HASH`], selects an algorithm.
 fn is_enabled(keys: &Keys, option: &str) -> bool {
     let default = keys.text("totem.secauth").as_deref() == Some("on");
     keys.text(option).map_or(default, |value| value != "none")
 }
 
-/// Returns whether corosync needs a secret key, because it encrypts or authenticates messages.
 pub(crate) fn needs_key(keys: &Keys) -> bool {
     is_enabled(keys, CIPHER) || is_enabled(keys, HASH)
 }
 
-/// Returns whether corosync both encrypts and authenticates its messages.
 pub(crate) fn is_encrypted(keys: &Keys) -> bool {
     is_enabled(keys, CIPHER) && is_enabled(keys, HASH)
 }
 
 impl Totem {
-    /// Rejects a cipher without a hash, which would encrypt messages without authenticating them.
     pub(super) fn check_crypto(&mut self, keys: &mut Keys, _: &Machine) -> Result<(), Rejection> {
         if is_enabled(keys, CIPHER) && !is_enabled(keys, HASH) {
             return Err(rejection(Problem::CipherWithoutHash, CIPHER, []));
@@ -41,8 +36,8 @@ impl Totem {
         Ok(())
     }
 
-    /// Checks that the secret key exists and is long enough, if corosync needs a key. corosync
-    /// takes the key from `totem.keyfile`, else from `totem.key`, else from the default file.
+    /// corosync takes the key from `totem.keyfile`, else from `totem.key`, else from the default
+    /// file.
     pub(super) fn check_key(
         &mut self,
         keys: &mut Keys,
@@ -62,7 +57,6 @@ impl Totem {
             let length = bytes.len() - 1;
             return Err(rejection(Problem::KeyShort, "totem.key", [&length]));
         }
-        // A key file on another machine can't be checked here.
         if machine.is_other() {
             return Ok(());
         }
@@ -75,8 +69,7 @@ impl Totem {
     }
 }
 
-/// Checks that the file with the secret key exists on this machine and is long enough. An error
-/// points at `setting`, the cmap key because of which corosync reads the file.
+/// An error points at `setting`, the cmap key because of which corosync reads the file.
 fn check_key_file(file: &str, setting: &str) -> Result<(), Rejection> {
     let (problem, detail) = match std::fs::metadata(file) {
         Ok(metadata) if metadata.is_dir() => (Problem::KeyFileUnreadable, strerror(libc::EISDIR)),

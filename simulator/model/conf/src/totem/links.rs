@@ -1,4 +1,4 @@
-//! Reads a cluster's links (networks) and the nodes' addresses on them, as corosync 3.1.7 does.
+//! Reads a cluster's links and the nodes' addresses on them, as corosync 3.1.7 does.
 //!
 //! A link is described in two places. An optional section `totem.interface` has the link's port and
 //! other options, and each node of the node list has its address on link N in `ringN_addr`.
@@ -25,8 +25,6 @@ impl Totem {
         keys: &mut Keys,
         machine: &Machine,
     ) -> Result<(), Rejection> {
-        // Choose the local node, on which corosync is assumed to start: the first node if corosync
-        // can identify it, and otherwise the last in key order.
         let address = keys.text(&node_key(0, "ring0_addr"));
         let resolves = |name: &String| machine.resolve(name, IpVersion::default()).is_some();
         self.has_local_node =
@@ -55,8 +53,6 @@ impl Totem {
         Ok(())
     }
 
-    /// Adds the keys `mcastaddr` and `mcastport` of each link that lacks them, with the defaults
-    /// that corosync has chosen.
     fn publish_multicast_defaults(&self, keys: &mut Keys) {
         for (number, link) in self.configured() {
             // These names are valid, so `set` can't fail.
@@ -85,8 +81,8 @@ impl Totem {
         Ok(())
     }
 
-    /// Reads each section `totem.interface.N` into link N. `at_start` is false at a reload, where
-    /// corosync does not read the bind and multicast addresses.
+    /// `at_start` is false at a reload, where corosync does not read the bind and multicast
+    /// addresses.
     fn read_sections(
         &mut self,
         keys: &Keys,
@@ -122,8 +118,7 @@ impl Totem {
         Ok(())
     }
 
-    /// Reads `bindnetaddr`, `mcastaddr` and `broadcast` of the link with this number. With the
-    /// transport udp, a missing multicast address is derived from the cluster's name.
+    /// With the transport udp, a missing multicast address is derived from the cluster's name.
     fn read_bind_and_multicast(&mut self, keys: &Keys, machine: &Machine, number: usize) {
         let key = |name: &str| format!("totem.interface.{number}.{name}");
         let version = self.ip_version;
@@ -154,15 +149,12 @@ impl Totem {
         self.broadcast |= keys.text(&key("broadcast")).as_deref() == Some("yes");
     }
 
-    /// Returns a resolved address. Otherwise records the error, and the address counts as unset.
     fn record_if_unresolved(&mut self, resolved: Result<IpAddr, Rejection>) -> Option<IpAddr> {
         let address = resolved.as_ref().ok().copied();
         self.rejections.extend(resolved.err());
         address
     }
 
-    /// Reads the port, the TTL and the knet options of the link with this number, and marks the
-    /// link as configured.
     fn read_link_options(&mut self, keys: &Keys, number: usize) {
         let key = |name: &str| format!("totem.interface.{number}.{name}");
         let transport = keys
@@ -183,7 +175,6 @@ impl Totem {
         link.ttl = keys.u8(&key("ttl")).unwrap_or(1);
         link.priority = keys.u8(&key("knet_link_priority")).unwrap_or(1);
         link.transport = transport;
-        // A ping timer of 0 is derived from the token timeout later.
         link.ping_interval = keys.u32(&key("knet_ping_interval")).unwrap_or(0);
         link.ping_timeout = keys.u32(&key("knet_ping_timeout")).unwrap_or(0);
         let pong_count = keys.u32(&key("knet_pong_count"));
@@ -206,15 +197,13 @@ impl Totem {
                 let key = format!("{prefix}{rest}");
                 unresolved(Problem::NodeAddress, &key, &text, self.ip_version)
             })?;
-            // This section has no node ids.
             self.links[number].members.push(Member { id: 0, address });
         }
         Ok(())
     }
 
-    /// Checks that the node on which validation assumes corosync to start has an id. The transport
-    /// knet requires an explicit `nodeid`. With other transports, an IPv4 address is enough,
-    /// because corosync derives an id from it.
+    /// Checks that the local node has an id. knet requires an explicit `nodeid`. With other
+    /// transports, an IPv4 address is enough, because corosync derives an id from it.
     pub(super) fn read_local_node(
         &mut self,
         keys: &mut Keys,
@@ -240,9 +229,9 @@ impl Totem {
         }
     }
 
-    /// Fills each network link's list of nodes from the addresses `ringN_addr` in the node list.
-    /// These replace any addresses from the old section `totem.interface.member`. Node ids that
-    /// corosync derives from addresses are added to `keys`.
+    /// Fills each link's members from the addresses `ringN_addr` in the node list. These replace
+    /// any addresses from the old section `totem.interface.member`. Node ids that corosync derives
+    /// from addresses are added to `keys`.
     pub(super) fn read_members(
         &mut self,
         keys: &mut Keys,
@@ -277,9 +266,7 @@ impl Totem {
         Ok(())
     }
 
-    /// Resolves one address `ringN_addr` of the node at `position` in the node list, and adds the
-    /// node to link N. A node without a `nodeid` is an error with the transport knet. With other
-    /// transports, it gets an id derived from its `ring0_addr`.
+    /// Resolves one `ringN_addr` of the node at `position`, and adds the node to link N.
     fn read_member(
         &mut self,
         keys: &mut Keys,
@@ -290,8 +277,7 @@ impl Totem {
         if *link >= MAX_LINKS {
             return Err(rejection(Problem::LinkNumber, key, [link]));
         }
-        // Determine the node's id, for which 0 means that the file gives none. knet requires an
-        // explicit id of 16 bits. The other transports can derive one from an IPv4 address.
+        // The id 0 means that the file gives none.
         let id_key = node_key(position, "nodeid");
         let mut id = keys.u32(&id_key).unwrap_or(0);
         let ring0 = keys.text(&node_key(position, "ring0_addr"));
@@ -310,8 +296,8 @@ impl Totem {
             }
             _ => {}
         }
-        // Resolve the address. One that was invented for an unknown host name is remembered, so
-        // that later checks draw no conclusions from it.
+        // An address that was made up for an unknown host name is remembered, so that later checks
+        // draw no conclusions from it.
         let resolved = machine.resolve(text, self.ip_version);
         let address =
             resolved.ok_or_else(|| unresolved(Problem::NodeAddress, key, text, self.ip_version))?;
@@ -325,9 +311,9 @@ impl Totem {
     }
 }
 
-/// Builds the error for an address in corosync.conf that cannot be resolved. `text` is the value of
-/// the setting `key`. The message suggests a remedy that suits the cause: an unknown host name, the
-/// wrong IP version, or a link-local address on an unknown interface.
+/// Builds the error for an address that cannot be resolved. `text` is the value of the setting
+/// `key`. The message suggests a remedy that suits the cause: an unknown host name, the wrong IP
+/// version, or a link-local address on an unknown interface.
 fn unresolved(problem: Problem, key: &str, text: &str, version: IpVersion) -> Rejection {
     let (expected, remedy) = if is_host_name(text) {
         (
@@ -362,7 +348,7 @@ pub(crate) fn bind_addresses(keys: &Keys, position: usize) -> Vec<(String, Value
     addresses.filter_map(bind).collect()
 }
 
-/// A setting `ringN_addr` of the node list: a node's address on link N, before it is resolved.
+/// A setting `ringN_addr` of the node list, before it is resolved.
 struct RingAddress {
     /// The full cmap key, such as `nodelist.node.0.ring1_addr`.
     key: String,
@@ -371,7 +357,6 @@ struct RingAddress {
     text: String,
 }
 
-/// Returns the settings `ringN_addr` of the node at this position of the node list.
 fn ring_addresses(keys: &Keys, position: usize) -> Vec<RingAddress> {
     let prefix = format!("nodelist.node.{position}.");
     let parse = |(name, value): (&str, &Value)| {

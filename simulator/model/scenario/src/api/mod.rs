@@ -16,7 +16,6 @@ pub(crate) use cpg::MCAST;
 use table::Api;
 pub use table::Argument;
 
-/// All services of corosync that client programs connect to.
 pub const SERVICES: [Service; 5] = [
     Service::VoteQuorum,
     Service::Quorum,
@@ -25,7 +24,6 @@ pub const SERVICES: [Service; 5] = [
     Service::Cpg,
 ];
 
-/// Returns the table of a service's functions and callbacks.
 pub(crate) const fn api(service: Service) -> &'static Api {
     match service {
         Service::VoteQuorum => &votequorum::API,

@@ -6,8 +6,6 @@ use quorate_proto::votequorum::RingId;
 
 use crate::log::Spaced;
 
-/// A table of the C API of one corosync service, such as cpg. It maps the functions to the ids of
-/// their IPC requests, and the daemon's event messages to callbacks.
 pub(crate) struct Api {
     /// The name of the C function that connects to the service, such as `cpg_initialize`.
     pub(crate) initialize: &'static str,
@@ -20,16 +18,14 @@ pub(crate) struct Api {
     /// C without the service, `_notify` and `_fn`: `cpg_deliver_fn` is `deliver`. Contexts and
     /// process ids are left out of the arguments.
     pub(crate) events: &'static [(&'static str, &'static [&'static str])],
-    /// Decodes a message from the daemon into a callback and its arguments. Returns `None` if the
-    /// message is not an event.
+    /// Returns `None` if the daemon's message is malformed or is not an event.
     pub(crate) decode_event: fn(&[u8]) -> Option<EventParts>,
 }
 
 /// The name of a callback, and the values of its arguments in the order of [`Api::events`].
 pub(crate) type EventParts = (&'static str, Vec<Argument>);
 
-/// The value of one argument of a corosync callback, such as `quorate` or `members`, either as a
-/// program receives it or as a scenario expects it.
+/// The value of a callback's argument, as a program receives it or as a scenario expects it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Argument {
     Flag(bool),
@@ -38,7 +34,6 @@ pub enum Argument {
     Text(String),
     /// The payload of a cpg message, decoded as UTF-8, and the payload's size in bytes.
     Message(String, usize),
-    /// A list of node ids.
     Nodes(Vec<u32>),
 }
 
@@ -56,8 +51,6 @@ impl Argument {
         Argument::Text(format!("{:x}.{:x}", ring.nodeid, ring.seq))
     }
 
-    /// Creates a text argument from a C string, such as a cmap key's name. A terminating NUL is
-    /// dropped.
     pub(crate) fn text(bytes: &[u8]) -> Self {
         Argument::Text(text(bytes))
     }
@@ -66,8 +59,7 @@ impl Argument {
         Argument::Message(text(bytes), bytes.len())
     }
 
-    /// Compares an argument that a program's callback has received (`self`) with the value that a
-    /// scenario expects, and returns whether they match. The order in a list of nodes does not
+    /// `self` is the argument that a program has received. The order in a list of nodes does not
     /// matter, and a cpg message matches a string with the same text.
     pub(crate) fn satisfies(&self, expected: &Self) -> bool {
         match (self, expected) {
@@ -84,7 +76,6 @@ fn sorted(ids: &[u32]) -> Vec<u32> {
     ids
 }
 
-/// Decodes bytes as UTF-8, without a final NUL. Invalid sequences become U+FFFD.
 fn text(bytes: &[u8]) -> String {
     let bytes = bytes.strip_suffix(&[0]).unwrap_or(bytes);
     String::from_utf8_lossy(bytes).into_owned()

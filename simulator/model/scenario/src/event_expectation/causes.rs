@@ -13,14 +13,11 @@
 use super::{Comparison, EventListing, ExpectedEvent, comma_separated};
 use crate::client_event::{Delivered, Handling, NCSSDK, Usage, sources};
 
-/// The failure message of a scenario's key `callbacks` when the run cannot tell whether a callback
-/// has run, because the program's client library does not report which callbacks are set.
 pub(super) const UNKNOWN_LIBRARY: &str = "the key callbacks cannot be checked, because the program \
     does not use the C libraries of this Quorate, which alone report their callbacks; pass \
     --libraries quorate, or use the key received";
 
 impl Comparison<'_> {
-    /// Returns the likely reason why the callback for an expected event has not run.
     pub(super) fn cause(&self, expected: &ExpectedEvent) -> String {
         // An event that was read before the step began cannot explain anything.
         let is_recent = |event: &&Delivered| event.read_in.is_none() || self.window.is_new(event);
@@ -36,7 +33,6 @@ impl Comparison<'_> {
                 )
             });
         }
-        // Otherwise, events for the same callback may have come with other arguments.
         let is_of_kind = |event: &&Delivered| event.event.name == expected.event;
         let of_kind = Vec::from_iter(recent.into_iter().filter(is_of_kind));
         if !of_kind.is_empty() {
@@ -45,14 +41,12 @@ impl Comparison<'_> {
                 EventListing(&of_kind)
             );
         }
-        // corosync has sent nothing of the kind, so look at the connections and subscriptions.
         self.missing_program(expected)
             .unwrap_or_else(|| self.cause_in_subscription(expected))
     }
 
-    /// Lists the corosync services, such as `cpg`, that programs have used on the nodes that should
-    /// have received `expected`. Each name comes with its state of use, such as connected or
-    /// subscribed. This helps to explain why the event is missing.
+    /// Returns the services that programs have used on the nodes that should have received
+    /// `expected`.
     fn used_services(&self, expected: &ExpectedEvent) -> Vec<(Usage, &'static str)> {
         let here = self.trace.services.iter().filter(|((node, _), _)| {
             expected
@@ -63,9 +57,7 @@ impl Comparison<'_> {
             .collect()
     }
 
-    /// Checks whether an expected event is missing simply because no program has ever connected to
-    /// corosync on the nodes concerned. If so, returns a message like "no program connected to node
-    /// 2".
+    /// Returns a message if no program has ever connected to corosync on the nodes concerned.
     pub(super) fn missing_program(&self, expected: &ExpectedEvent) -> Option<String> {
         if !self.used_services(expected).is_empty() {
             return None;
@@ -77,9 +69,7 @@ impl Comparison<'_> {
         })
     }
 
-    /// Returns a message that explains why corosync has sent no event of the expected kind: for
-    /// example, no program has connected to the service, has subscribed to its events, or is still
-    /// connected.
+    /// Explains why corosync has sent no event of the expected kind.
     fn cause_in_subscription(&self, expected: &ExpectedEvent) -> String {
         let senders = sources().filter(|(service, events)| {
             expected.service.is_none_or(|own| own == *service)
@@ -153,7 +143,6 @@ fn function_prefix(service: &str) -> &str {
     }
 }
 
-/// Returns the name of the C function with which a program subscribes to a service's events.
 fn subscribing_call(service: &str) -> String {
     match service {
         "cmap" => "cmap_track_add".to_owned(),

@@ -28,24 +28,16 @@ use crate::Check;
 use crate::api::Argument;
 use crate::client_event::{ClientTrace, Delivered, Handling};
 
-/// The maximum number of received events that a failure message lists.
 const MAX_LISTED: usize = 20;
 
-/// The way in which a scenario's list of expected corosync events is checked. Each variant is one
-/// of the keys `received`, `received_exactly` and `callbacks`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum EventKey {
-    /// `received`: programs have read the listed events, and possibly others in between.
     Received,
-    /// `received_exactly`: programs have read the listed events, and no others.
     ReceivedExactly,
-    /// The key `callbacks`: for each listed corosync event, a program's callback function must have
-    /// been called since the scenario step began.
     Callbacks,
 }
 
 impl EventKey {
-    /// Returns the key as it is written in a scenario.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -56,53 +48,44 @@ impl EventKey {
     }
 }
 
-/// Marks how far back a scenario step may look for the corosync events that it expects programs to
-/// have had. This keeps a step from passing because of old events. The default value permits all
-/// events of the run.
+/// Marks how far back a step may look for the events that it expects, so that it does not pass
+/// because of old events. The default value permits all events of the run.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct EventWindow {
-    /// How many of the run's corosync events, from the oldest on, are used up. An earlier scenario
-    /// step has compared them with its list `received` or `received_exactly`. Later lists of these
-    /// two kinds skip them, so that one event cannot satisfy two steps.
+    /// How many of the run's events, from the oldest on, an earlier step has used up with
+    /// `received` or `received_exactly`. Later lists of these two kinds skip them, so that one
+    /// event cannot satisfy two steps.
     pub checked: usize,
-    /// The earliest scenario step, counted from 1, whose corosync events can satisfy the key
-    /// `callbacks`. Events that programs have read before that step are ignored. With 0, none are.
+    /// The earliest step, counted from 1, in which a program must have read an event for it to
+    /// satisfy `callbacks`. With 0, no event is too old.
     pub step: usize,
 }
 
 impl EventWindow {
-    /// Returns whether a corosync event is recent enough to count: a program has read it in the
-    /// scenario step `self.step` or later. An unread event does not count.
     fn is_new(self, event: &Delivered) -> bool {
         // An unread event has `None`, which is less than any `Some`.
         event.read_in >= Some(self.step)
     }
 }
 
-/// A list of events that programs are expected to receive, or to run callbacks for, in this order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct EventExpectation {
-    /// The line of the scenario that states the expectation.
     pub line: usize,
     /// The nodes whose programs' events count. An empty list means all nodes.
     pub nodes: Vec<NodeId>,
-    /// The scenario key that lists the events. It decides whether programs only have to read them
-    /// (`received`, `received_exactly`), or have to run callbacks for them (`callbacks`).
     pub key: EventKey,
     /// The expected events, in the order in which corosync sends them.
     pub events: Vec<ExpectedEvent>,
 }
 
-/// A pattern for one event that a scenario expects. Only the fields that are given are compared.
+/// A pattern for one event. Only the fields that are given are compared.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ExpectedEvent {
-    /// The node of the program that receives the event, or `None` for any node.
+    /// The node of the program that receives the event.
     pub node: Option<NodeId>,
-    /// The name of the service that sends the event, or `None` for any service.
     pub service: Option<&'static str>,
     /// The name of the event's callback, such as `confchg`.
     pub event: String,
-    /// The name and the expected value of each callback argument that is to be compared.
     pub arguments: Vec<(String, Argument)>,
 }
 
@@ -122,12 +105,10 @@ impl ExpectedEvent {
 }
 
 impl EventExpectation {
-    /// Compares this list of expected corosync events with those that programs have really had.
-    /// `trace` has the run's events, and `window` says which of them are recent enough. Returns one
-    /// passed or failed `Check` with the time `at`.
+    /// Returns one check that has held or failed.
     ///
-    /// A second, skipped `Check` follows as a warning if `received` or `received_exactly` has
-    /// passed only thanks to an event that is older than the step, or that has run no callback.
+    /// A second, skipped check follows as a warning if `received` or `received_exactly` has held
+    /// only because of an event that is older than the step, or that has run no callback.
     #[must_use]
     pub fn check(&self, trace: &ClientTrace, window: EventWindow, at: Duration) -> Vec<Check> {
         let comparison = Comparison::new(self, trace, window);
@@ -143,22 +124,18 @@ impl EventExpectation {
         checks
     }
 
-    /// Returns whether the events of programs on this node count for the expectation.
     fn concerns(&self, node: NodeId) -> bool {
         self.nodes.is_empty() || self.nodes.contains(&node)
     }
 }
 
-/// One list of expected events, together with the events that programs were really sent. Its
-/// methods decide whether the list holds, and word the failure.
+/// The methods of a comparison decide whether an expectation holds, and word the failure.
 struct Comparison<'a> {
     expectation: &'a EventExpectation,
     trace: &'a ClientTrace,
     window: EventWindow,
-    /// The corosync events that were really sent to programs on the nodes being checked. The
-    /// expected events are searched for in this list. For the keys `received` and
-    /// `received_exactly`, it omits the events that an earlier step has already checked with either
-    /// key.
+    /// The events that were sent to programs on the nodes concerned. For `received` and
+    /// `received_exactly`, the events that are used up are left out.
     events: Vec<&'a Delivered>,
 }
 
@@ -180,9 +157,8 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Returns the index of the first expected corosync event that programs were not sent in the
-    /// expected order, or `None` if all were sent. Sent events for which `counts` returns false are
-    /// ignored.
+    /// Returns the index of the first expected event that was not sent in the expected order. Sent
+    /// events for which `counts` returns false are ignored.
     fn first_missing(&self, counts: impl Fn(&Delivered) -> bool) -> Option<usize> {
         // All expected events share this iterator, so each search continues after the previous
         // match.
@@ -196,10 +172,8 @@ impl<'a> Comparison<'a> {
         })
     }
 
-    /// Returns the start of the message about a missing corosync event, such as
-    /// `[quorum quorate true] was not received after [quorum quorate false]`. `missing` is the
-    /// event's index in the expected list, and `verb` is a phrase like "was not received". The part
-    /// from "after" on names the preceding expected event, if there is one.
+    /// Returns the start of the message about the expected event with the index `missing`, such as
+    /// `[quorum quorate true] was not received after [quorum quorate false]`.
     fn describe(&self, missing: usize, verb: &str) -> String {
         let expected = &self.expectation.events;
         match expected[..missing].last() {
@@ -208,9 +182,7 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Compares the events that programs have read with the list in the scenario's key `received`
-    /// or `received_exactly`. Returns a message about the first mismatch, or `None` if there is
-    /// none.
+    /// Returns the failure of `received` or `received_exactly`, or `None` if the key holds.
     fn difference(&self) -> Option<String> {
         let is_read = |event: &Delivered| event.read_in.is_some();
         let is_exact = self.expectation.key == EventKey::ReceivedExactly;
@@ -239,19 +211,15 @@ impl<'a> Comparison<'a> {
         self.window.is_new(event) && event.handling == Handling::Callback
     }
 
-    /// Returns whether a corosync event counts as having run a program's callback in the current
-    /// scenario step. A client library that does not report its callbacks gets the benefit of the
-    /// doubt: it is enough that the program has read the event in this step.
+    /// A client library that does not report its callbacks gets the benefit of the doubt: it is
+    /// enough that the program has read the event in this step.
     fn may_have_run_callback(&self, event: &Delivered) -> bool {
         self.window.is_new(event)
             && matches!(event.handling, Handling::Callback | Handling::Unknown)
     }
 
-    /// Checks that programs have run a callback for each event in the scenario's key `callbacks`.
-    /// Returns `None` if so, and otherwise a message about the first missing callback and its
-    /// likely cause, or that the program's library does not let the run tell.
+    /// Returns the failure of `callbacks`, or `None` if the key holds.
     fn missing_callback(&self) -> Option<String> {
-        // The `?` returns `None`, which means success, if no expected callback is missing.
         self.first_missing(|event| self.has_run_callback(event))?;
         // If the expectation holds once the uncertain events count too, then its result is unknown.
         let Some(missing) = self.first_missing(|event| self.may_have_run_callback(event)) else {
@@ -264,10 +232,8 @@ impl<'a> Comparison<'a> {
         ))
     }
 
-    /// Returns a warning, in the form of a skipped `Check`, if a passed expectation proves less
-    /// than the user may think. The keys `received` and `received_exactly` also pass if the
-    /// corosync event is old or has run no callback. The warning then suggests the stricter key
-    /// `callbacks`.
+    /// Warns if `received` or `received_exactly` proves less than the user may think, because an
+    /// event is old or has run no callback.
     fn weak_match_warning(&self, at: Duration) -> Option<Check> {
         let counts = |event: &Delivered| self.may_have_run_callback(event);
         let expected = match self.expectation.key {
@@ -301,14 +267,12 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// Formats node ids like `1, 2, 3`.
 pub(crate) fn comma_separated(nodes: &[NodeId]) -> String {
     let nodes: Vec<_> = nodes.iter().map(ToString::to_string).collect();
     nodes.join(", ")
 }
 
-/// Displays the corosync events that programs were sent, for the message of a failed expectation.
-/// It shows only the last `MAX_LISTED` events, and marks those that no program has read.
+/// Lists the last `MAX_LISTED` events for a failure message.
 struct EventListing<'a>(&'a [&'a Delivered]);
 
 impl fmt::Display for EventListing<'_> {

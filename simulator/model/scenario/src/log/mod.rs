@@ -32,19 +32,17 @@ pub use view::{NodeView, OWN_FLAGS, View};
 /// New events and fields do not change the version, but a new meaning of existing ones does.
 pub const LOG_VERSION: u32 = 1;
 
-/// One line of an event log: an event with its time and node. The event comes from a simulated
-/// cluster, or from a real node as its clients saw it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Record {
-    /// The virtual time since the cluster was created. In a recording of a real node, it is the
-    /// time since the recording began.
+    /// The virtual time since the cluster was created. In a recording, it is the time since the
+    /// recording began.
     #[serde(
         rename = "time_us",
         serialize_with = "micros",
         deserialize_with = "from_micros"
     )]
     pub at: Duration,
-    /// The node on which the event has happened, or `None` if it concerns the whole cluster.
+    /// The node is `None` if the event concerns the whole cluster.
     #[serde(
         default,
         serialize_with = "node",
@@ -56,32 +54,25 @@ pub struct Record {
     pub event: LogEvent,
 }
 
-/// Something that has happened in a cluster, as the event log reports it. The serde aliases are the
-/// names that logs of earlier releases use.
+/// A field `client` has the number that identifies a connection in the log. The serde aliases are
+/// the names that logs of earlier releases use.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum LogEvent {
     /// corosync started on the node.
     Started,
-    /// corosync did not start on the node.
     #[serde(alias = "refused")]
     StartFailed {
-        /// Why corosync has refused to start.
         reason: String,
     },
     /// corosync was killed.
     Killed,
     /// corosync is shutting down cleanly.
     Leaving,
-    /// corosync has stopped.
     Stopped,
-    /// The node's corosync was paused (SIGSTOP).
     Paused,
-    /// The node's corosync was resumed (SIGCONT).
     Resumed,
-    /// The node's machine has lost its power.
     PoweredOff,
-    /// The node's machine has power again.
     PoweredOn,
     /// A power cut has changed a file, by losing writes that were not synced.
     WritesLost {
@@ -90,15 +81,15 @@ pub enum LogEvent {
         /// What has happened to the file, as in `is missing` or `has lost the last 8 of 24 bytes`.
         text: String,
     },
-    /// A program was started on the node.
-    ProgramStarted { program: String },
+    ProgramStarted {
+        program: String,
+    },
     /// A step has sent a signal to a program.
     ProgramSignalled {
         program: String,
         /// The signal's name, such as `SIGKILL`.
         signal: String,
     },
-    /// A program on the node has exited or was killed.
     ProgramEnded {
         program: String,
         /// The exit status as a shell shows it, which is 128 + N if signal N has killed the
@@ -106,46 +97,33 @@ pub enum LogEvent {
         status: i32,
         /// How the program has ended, as in `exited with 3` or `was killed by SIGKILL`.
         text: String,
-        /// Whether the program under test has ended in a way that counts as a failure of the test
-        /// run.
+        /// Whether this end counts as a failure of the run.
         failed: bool,
     },
-    /// A program has printed a line.
     Output {
         program: String,
-        /// The line that the program has printed, without the newline.
         text: String,
     },
-    /// The network was partitioned.
     Partitioned {
-        /// The node ids in each partition. The nodes of one partition can reach each other.
         groups: Vec<Vec<u32>>,
     },
-    /// The network's partition has ended.
     Healed,
-    /// One of the node's network links was cut.
     LinkDown {
         /// The link's number in corosync.conf.
         link: u8,
     },
-    /// One of the node's network links works again.
     LinkUp {
-        /// The link's number in corosync.conf.
         link: u8,
     },
-    /// A new ring (corosync's term for a membership) has formed.
     Ring {
         /// The ring's id as corosync prints it, such as `1.10`.
         ring: String,
-        /// The ids of the nodes in the ring.
         members: Vec<u32>,
     },
-    /// The node cannot finish synchronizing with a new ring (membership) until its quorum device
-    /// has called `votequorum_qdevice_poll`.
+    /// The node cannot finish synchronizing until its quorum device has polled.
     #[serde(alias = "waits_for_device")]
     SyncWaitsForQdevice,
-    /// Reports a node's quorum state and votes. It is logged when the node gains or loses quorum,
-    /// and when it has finished joining a new membership (ring).
+    /// The node has gained or lost quorum, or has finished synchronizing with a new ring.
     Quorum {
         /// Whether the node considers its partition quorate.
         quorate: bool,
@@ -153,48 +131,35 @@ pub enum LogEvent {
         members: usize,
         /// The sum of the votes that are present in the node's partition.
         votes: u32,
-        /// The number of votes that the whole cluster is expected to have.
         expected: u32,
         /// The number of votes that a partition requires to be quorate.
         quorum: u32,
     },
-    /// The node's corosync multicasts a message to its ring.
+    /// The node's votequorum multicasts a message to its ring.
     #[serde(alias = "sends")]
     Multicast {
-        /// A short description of the votequorum message that the node has multicast to the other
-        /// nodes.
         message: String,
     },
-    /// A client sent a request to the node's corosync.
     Request {
-        /// The number that identifies the client's connection in the log.
         client: u64,
-        /// A summary of the request.
         request: String,
     },
-    /// A client received corosync's reply to its request.
     Reply {
-        /// The number that identifies the client's connection in the log.
         client: u64,
-        /// A summary of the reply.
         #[serde(deserialize_with = "from_reply")]
         reply: String,
     },
-    /// A program's call of a corosync function has returned an error, as when an attempt to connect
-    /// is refused. This is logged only for calls that have no `Request` or `Reply` record.
+    /// A program's call has returned an error, as when an attempt to connect is refused. This is
+    /// logged only for calls that have no `Request` or `Reply` record.
     CallRefused {
-        /// The name of the function that has failed, such as `cpg_initialize`.
         function: String,
-        /// The name of the error that the call has returned, such as `CS_ERR_TRY_AGAIN`.
+        /// The error's name, such as `CS_ERR_TRY_AGAIN`.
         error: String,
     },
     /// A client received an event from one of corosync's services.
     #[serde(alias = "notified")]
     Notification {
-        /// The number that identifies the client's connection in the log.
         client: u64,
-        /// A short description of the event, such as a change of quorum, that corosync has sent to
-        /// a client program.
         notification: String,
     },
     /// The node's corosync has accepted a program's cpg message, or a fragment of one.
@@ -203,15 +168,12 @@ pub enum LogEvent {
         /// rise, with gaps.
         number: u64,
     },
-    /// The node's corosync has queued a cpg (closed process group) multicast for delivery to a
-    /// local client. The message itself is logged in a later `Notification` record.
+    /// The node's corosync has queued a cpg message for a local client. The message itself is
+    /// logged in a later `Notification` record.
     CpgDelivered {
-        /// The number that identifies the receiving client's connection in the log.
         client: u64,
-        /// The node that has sent the message.
         from: u32,
-        /// The sender's sequence number for this cpg message. The sender's `CpgSent` record has the
-        /// same number, which links the delivery to the sending.
+        /// The number in the sender's `CpgSent` record.
         number: u64,
     },
     /// A process of the node has ended, but remains a member of its cpg group. This reproduces a
@@ -219,70 +181,52 @@ pub enum LogEvent {
     DeadMember {
         /// The name of the cpg group, escaped to printable ASCII.
         group: String,
-        /// How long corosync wrongly keeps the dead process in the member list of its cpg group:
-        /// until the next membership forms, or until corosync ends on the process's node.
         until: KeptUntil,
     },
-    /// A client connected to a service of the node's corosync.
     ClientConnected {
-        /// The number that identifies the new connection in later records.
         client: u64,
         /// The name of the service, such as `cpg`.
         service: Cow<'static, str>,
-        /// Whether the client has used corosync's library or Quorate's, if that is known.
+        /// The library that the client has used, if that is known.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         library: Option<Vendor>,
-        /// Whether libncssdk (Novell's Cluster Services SDK) has opened the connection internally,
-        /// to implement its own functions. It is false if the program itself has connected.
+        /// Whether libncssdk has opened the connection internally, and not the program itself.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         ncssdk: bool,
     },
-    /// A program has called a function of libncssdk.
     NcsCall(NcsCall),
-    /// A call of libncssdk has returned.
     NcsReturn {
-        /// The call that has returned.
         #[serde(flatten)]
         call: NcsCall,
         /// The name of the call's result, such as `NCS_SUCCESS`.
         result: String,
     },
-    /// libncssdk has called a program's epoch callback, which reports a new membership.
+    /// libncssdk has called a program's epoch callback.
     Epoch(Epoch),
-    /// A client's connection to the node's corosync has ended.
     #[serde(alias = "client_gone")]
     ClientDisconnected {
-        /// The number that identifies the client's connection in the log.
         client: u64,
     },
-    /// The simulator has injected a fault, such as an error or a delay in a program's call.
+    /// The simulator has injected a fault.
     Fault {
-        /// The client connection that the injected fault has hit, by its number in the log. It is
-        /// `None` if the fault is not limited to one connection.
+        /// The client is `None` if the fault is not limited to one connection.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         client: Option<u64>,
-        /// A summary of what the fault has done.
         text: String,
     },
     /// A timer of votequorum expired.
     Timer {
-        /// The name of the timer that has expired.
         timer: Cow<'static, str>,
     },
-    /// The node's simulated quorum device has done something, such as changing its vote.
     #[serde(alias = "device")]
     Qdevice {
-        /// A description of what the quorum device has done.
         action: String,
     },
-    /// A cmap key was set or removed.
     Key {
-        /// The name of the cmap key.
         key: String,
-        /// The key's new value as text, or `None` if the key was removed.
+        /// The value is `None` if the cmap key was removed.
         value: Option<String>,
     },
-    /// The node's corosync reloads corosync.conf.
     Reload,
     /// The node's corosync has logged a message, or the simulator warns about the node.
     Log {
@@ -290,12 +234,10 @@ pub enum LogEvent {
         level: Cow<'static, str>,
         text: String,
     },
-    /// The result of a check in a test run. Only checks that have failed or have run a shell
-    /// command are logged.
+    /// Only checks that have failed or have run a shell command are logged.
     Check {
-        /// The name of the check, which says what was expected.
         check: String,
-        /// What was found in place of the expected result, or `None` if the expectation held.
+        /// What was found in place of the expected result, or `None` if the check has held.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         failure: Option<String>,
         /// What the command of a failed check printed.
@@ -304,61 +246,46 @@ pub enum LogEvent {
     },
     /// The cluster itself has violated an invariant, as by having two quorate partitions.
     Violation {
-        /// A description of the violation.
         text: String,
     },
-    /// The first record of a recording, which is a log that was captured on a real node.
+    /// The first record of a recording.
     Recording {
         /// The [`LOG_VERSION`] of the release that has written the recording.
         version: u32,
         /// The date and time at which the recording's `time_us` is 0, in RFC 3339 format and UTC.
         began: String,
     },
-    /// The tool that records a real node's events has connected to that node's corosync.
+    /// The recorder has connected to corosync.
     Connected,
-    /// The recorder, which watches a real node, can't connect to corosync or has lost its
-    /// connection.
+    /// The recorder can't connect to corosync, or has lost its connection.
     Disconnected {
-        /// Why the tool that records a real node's events cannot connect to corosync, or has lost
-        /// its connection.
         reason: String,
     },
-    /// The configuration that a real node had when the tool that records its events connected to
-    /// it.
+    /// The configuration that the node had when the recorder connected.
     Configured {
         /// The cmap keys `totem.*`, `quorum.*` and `nodelist.*`, with their values as text.
         keys: BTreeMap<String, String>,
     },
-    /// An event from a corosync service other than votequorum, such as `quorum`. It was received by
-    /// the tool that records a real node's events.
+    /// The recorder has received an event from a service other than votequorum.
     #[serde(alias = "told")]
     ServiceEvent {
-        /// The name of the service that has sent the event.
         service: String,
-        /// A short description of the event that a real node's corosync has sent to the tool that
-        /// records its events.
         notification: String,
     },
-    /// A snapshot of what the node's votequorum reports about the cluster.
     View(View),
 }
 
-/// How long a dead process stays in the member list of its cpg group, when the simulator reproduces
-/// the defect of corosync that leaves it there.
+/// How long a dead process stays in its cpg group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum KeptUntil {
-    /// A dead process wrongly stays in its cpg group, as the other nodes see it, until the cluster
-    /// forms its next membership (ring).
+    /// The other nodes keep the process until the next ring forms.
     NextRing,
-    /// A dead process wrongly stays in its cpg group, as all nodes see it, until corosync ends on
-    /// the node on which the process ran.
+    /// All nodes keep the process until corosync ends on the node on which the process ran.
     Restart,
 }
 
 impl LogEvent {
-    /// Creates the log event [`Self::CallRefused`], which says that a program's call of the C
-    /// function `function` has failed with `error`.
     #[must_use]
     pub fn refusal(function: &str, error: CsError) -> Self {
         Self::CallRefused {
@@ -367,8 +294,8 @@ impl LogEvent {
         }
     }
 
-    /// Returns whether the event is a detail, such as a single request or reply, which
-    /// `quorate run` writes to its log file but does not print.
+    /// Returns whether the event is a detail, which `quorate run` writes to its log file but does
+    /// not print.
     #[must_use]
     pub fn is_detail(&self) -> bool {
         match self {
@@ -409,8 +336,8 @@ fn from_node<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<NodeId
     u32::deserialize(deserializer).map(|node| Some(NodeId(node)))
 }
 
-/// Deserializes the summary of a reply. Some old logs have the number of a `cs_error_t` there,
-/// which is replaced by the error's name.
+/// Some old logs have the number of a `cs_error_t` as the reply, which is replaced by the error's
+/// name.
 fn from_reply<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     let reply = String::deserialize(deserializer)?;
     let error = reply.parse().ok().and_then(CsError::from_number);
@@ -418,14 +345,14 @@ fn from_reply<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::E
 }
 
 impl Record {
-    /// Returns the record as one line of JSON, without the newline.
+    /// Returns one line, without the newline.
     #[must_use]
     pub fn to_json(&self) -> String {
         json_line(self)
     }
 
-    /// Returns the record as the first line of a simulated cluster's log. That line is
-    /// [`Self::to_json`] with an additional field for the format's version.
+    /// Returns the first line of a simulated cluster's log, which is [`Self::to_json`] with an
+    /// additional field for the format's version.
     #[must_use]
     pub fn to_first_json(&self) -> String {
         #[derive(Serialize)]
@@ -449,8 +376,6 @@ fn json_line(value: &impl Serialize) -> String {
     escape(&json).into_owned()
 }
 
-/// Formats a record as a line of the text log, with columns for the time in seconds, the node and
-/// the event.
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (seconds, micros) = (self.at.as_secs(), self.at.subsec_micros());

@@ -1,4 +1,4 @@
-//! Defines how the event log describes the calls and the callback of Novell's SDK (libncssdk).
+//! Defines how the event log describes the calls and the callback of libncssdk.
 
 use std::fmt;
 
@@ -6,10 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Spaced;
 
-/// A program's call of a function of libncssdk, as the event log describes it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NcsCall {
-    /// The name of the called function, such as `NCS_Lock`.
     pub function: String,
     /// The key of the lock that the call concerns, with escapes for bytes that are not printable
     /// ASCII. It is empty if the call concerns no lock.
@@ -21,17 +19,13 @@ pub struct NcsCall {
 /// by their ids, whereas the C callback receives bit masks.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Epoch {
-    /// The number of the membership, which rises by one for each node that joins or leaves. It is
-    /// the argument `GroupEpoch` of libncssdk's membership callback.
+    /// `GroupEpoch`, which rises by one for each node that joins or leaves.
     pub epoch: u32,
-    /// The ids of the nodes in the cluster, from the argument `Members` of libncssdk's membership
-    /// callback. The list is empty if the program's node has left the cluster.
+    /// `Members`, which is empty if the program's node has left the cluster.
     pub members: Vec<u32>,
-    /// The ids of the nodes that have failed since the previous membership, from the argument
-    /// `FailedMask` of libncssdk's membership callback.
+    /// `FailedMask`: the nodes that have failed since the previous epoch.
     pub failed: Vec<u32>,
-    /// The id of the cluster's master node, or 0 if there is no master. It comes from the argument
-    /// `MasterMask` of libncssdk's membership callback.
+    /// The node in `MasterMask`, or 0 if there is no master.
     pub master: u32,
 }
 

@@ -13,7 +13,6 @@ use thiserror::Error;
 use super::{LOG_VERSION, LogEvent, Record};
 use quorate_conf::input::MAX_SIZE;
 
-/// A record of an event log, with the number of the line that it was read from.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LogLine {
     /// The line number, counted from 1.
@@ -27,14 +26,12 @@ pub struct LogLine {
 pub struct LogError {
     /// The file's name, as given by the user.
     pub file: String,
-    /// The number of the offending line, counted from 1.
+    /// The line number, counted from 1.
     pub line: usize,
-    /// What is wrong with the line.
     pub reason: String,
 }
 
 impl LogError {
-    /// Creates an error about a line of the named log file.
     pub fn new(file: &str, line: usize, reason: impl Into<String>) -> Self {
         let file = file.to_owned();
         let reason = reason.into();
@@ -42,7 +39,6 @@ impl LogError {
     }
 }
 
-/// What is wrong with one line of a log.
 #[derive(Debug, Error)]
 enum LineError {
     #[error(transparent)]
@@ -78,13 +74,12 @@ pub fn read_log(file: &str, text: &str) -> Result<Vec<LogLine>, LogError> {
     LogReader::new(file, text.as_bytes()).collect()
 }
 
-/// An iterator over the records of an event log, which has one [`Record::to_json`] in each line. It
-/// holds only the current line in memory, and skips empty lines.
+/// An iterator over the records of a log. It holds only the current line in memory, and skips empty
+/// lines.
 ///
 /// The iterator ends with an error if the log has no records, or if a line is invalid, too long,
-/// earlier than the previous line or of an unsupported format version. A node that was killed or
-/// fenced leaves an incomplete last line or NUL bytes. Such a log is read up to there, with a
-/// [warning](Self::warning).
+/// earlier than the previous line or of an unsupported format version. A log that a crash has cut
+/// off is read up to there, with a [warning](Self::warning).
 #[derive(Debug)]
 pub struct LogReader<'a, R> {
     file: &'a str,
@@ -93,21 +88,16 @@ pub struct LogReader<'a, R> {
     bytes: Vec<u8>,
     /// The number of the current line, counted from 1.
     number: usize,
-    /// The number of bytes that have been read from `input`.
     size: u64,
     /// The time of the previous record, or `None` until a record has been read.
     last_time: Option<Duration>,
-    /// A warning that the log's last line is incomplete, as after a crash, or is invalid and was
-    /// skipped.
     warning: Option<LogError>,
-    /// The warning about the first event that was skipped because its name is unknown.
     unknown_event: Option<LogError>,
-    /// Whether the iterator has reached the end of the log or an error, and yields nothing more.
     has_ended: bool,
 }
 
 impl<'a, R: BufRead> LogReader<'a, R> {
-    /// Creates a reader for the log in `input`. `file` is the name that errors use for the log.
+    /// `file` is the name that errors use for the log.
     pub fn new(file: &'a str, input: R) -> Self {
         Self {
             file,
@@ -122,7 +112,7 @@ impl<'a, R: BufRead> LogReader<'a, R> {
         }
     }
 
-    /// Returns the number of bytes of the log that have been read so far.
+    /// Returns the number of bytes that have been read so far.
     pub fn size(&self) -> u64 {
         self.size
     }
@@ -179,9 +169,8 @@ impl<'a, R: BufRead> LogReader<'a, R> {
         }
     }
 
-    /// Parses the line in `self.bytes` as a record. Fails if its format version is unsupported, or
-    /// if its time is earlier than the previous record's. An invalid last line without a newline is
-    /// no error if valid records precede it: the result is then `None`, and `self.warning` is set.
+    /// An invalid last line without a newline is no error if valid records precede it: the result
+    /// is then `None`, and `self.warning` is set.
     fn parse_line(&mut self) -> Result<Option<Record>, LineError> {
         let bytes = &self.bytes;
         let line = || String::from_utf8_lossy(bytes);
@@ -191,7 +180,7 @@ impl<'a, R: BufRead> LogReader<'a, R> {
         if self.last_time.is_none() {
             validate_version(&line())?;
         }
-        // A crash may have left NUL bytes after the last line, so the line is parsed without them.
+        // A crash may have left NUL bytes after the last line.
         let end = bytes.iter().rposition(|byte| *byte != 0);
         let content = &bytes[..end.map_or(0, |last| last + 1)];
         let parsed = serde_json::from_slice::<Record>(content);

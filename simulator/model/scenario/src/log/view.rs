@@ -23,13 +23,10 @@ pub struct View {
     pub votes: u32,
     /// The number of votes that the node expects the whole cluster to have.
     pub expected: u32,
-    /// The highest `expected_votes` (total votes of the whole cluster) that any node of the current
-    /// membership has.
     pub highest_expected: u32,
     /// The number of votes that a partition requires to be quorate.
     pub quorum: u32,
-    /// The bits of `votequorum_info.flags` that describe the node itself, such as
-    /// `VOTEQUORUM_INFO_QUORATE`, and not its quorum device; see [`OWN_FLAGS`].
+    /// The bits of `votequorum_info.flags` that are in [`OWN_FLAGS`].
     pub flags: u32,
     /// All nodes that votequorum knows, in ascending order of ids.
     pub nodes: Vec<NodeView>,
@@ -42,7 +39,6 @@ pub struct NodeView {
     /// The node's `votequorum_info.node_state`: 1 for a member, 2 if it is dead, 3 if it is
     /// leaving.
     pub state: u32,
-    /// The number of votes that the node has.
     pub votes: u32,
     /// The number of votes that the node expects the whole cluster to have.
     pub expected: u32,
@@ -63,7 +59,6 @@ fn is_zero(flags: &u32) -> bool {
 }
 
 impl View {
-    /// Takes a snapshot of a simulated node's votequorum.
     #[must_use]
     pub fn of(engine: &Engine) -> Self {
         // As in `votequorum_getinfo`, the id 0 stands for the local node here.
