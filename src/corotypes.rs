@@ -1,8 +1,7 @@
 //! Types and functions that all of corosync's client libraries share; the source of
 //! `corosync/corotypes.h`.
 //!
-//! cbindgen generates that header from the public items and their doc comments. The functions
-//! convert and name error codes, including those of libqb, the IPC library that corosync uses.
+//! cbindgen generates that header from the public items and their doc comments.
 
 use crate::arguments::ErrorNumber;
 use libc::{c_char, c_int, c_uchar};
@@ -57,7 +56,7 @@ pub type cs_dispatch_flags_t = cs_dispatch_flags;
 /// See enum cs_error.
 pub type cs_error_t = CsError;
 
-// These checks pin sizes and offsets that compiled C programs rely on.
+// Compiled C programs rely on these sizes and offsets.
 const _: () = {
     assert!(size_of::<cs_name>() == 258 && std::mem::offset_of!(cs_name, value) == 2);
     assert!(size_of::<cs_version>() == 3);

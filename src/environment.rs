@@ -3,8 +3,7 @@
 //! * `QUORATE_RUN_DIR` selects a simulated node in place of the system's corosync.
 //! * `QUORATE_TIMEOUT_MS` limits how long a call waits for corosync.
 //! * `QUORATE_BUSY_POLL=0` makes a thread block at once when it waits for a reply.
-//! * `QUORATE_BLOCK_SIGNALS=0` keeps the guard, inside which each call works, from blocking
-//!   signals.
+//! * `QUORATE_BLOCK_SIGNALS=0` keeps the guard from blocking signals.
 //!
 //! The first three make up the `Options` of a connection. The file calls `getenv` itself, because
 //! `std::env` would abort the program if allocation fails.
@@ -17,8 +16,7 @@ use std::borrow::Cow;
 use std::ffi::{CStr, OsString};
 use std::os::unix::ffi::OsStringExt;
 
-/// The options that the process's first connection has read from the environment, kept for later
-/// connections. This is no `OnceBox`, which would abort if allocation fails.
+/// The options of the process's first connection. A `OnceBox` would abort if allocation fails.
 static CACHED_OPTIONS: OnceRef<'static, Options> = OnceRef::new();
 
 /// Returns the options for a new connection.
@@ -28,7 +26,6 @@ static CACHED_OPTIONS: OnceRef<'static, Options> = OnceRef::new();
 /// node: each of its connections reads the environment, so that a test can switch to another node.
 pub(crate) fn options() -> Result<Cow<'static, Options>, Failure> {
     match CACHED_OPTIONS.get() {
-        // `RunDir` means that the first connection was to a simulated node.
         Some(old) if matches!(old.endpoint, Endpoint::RunDir(_)) => Ok(Cow::Owned(read()?)),
         Some(cached) => Ok(Cow::Borrowed(cached)),
         None => {
@@ -39,16 +36,13 @@ pub(crate) fn options() -> Result<Cow<'static, Options>, Failure> {
     }
 }
 
-/// Sets whether the library blocks signals while it works on a call. It does so unless the
-/// environment variable `QUORATE_BLOCK_SIGNALS` is 0.
 pub(crate) fn configure_guard() {
     let is_zero = with_variable(c"QUORATE_BLOCK_SIGNALS", |value| value == Some(b"0"));
     // SAFETY: the variable is documented as the program's promise that meets this contract.
     unsafe { quorate_ffi::set_blocks_signals(!is_zero) };
 }
 
-/// Reads a connection's options from the environment. Also applies `QUORATE_BLOCK_SIGNALS` to the
-/// whole process.
+/// Also applies `QUORATE_BLOCK_SIGNALS`, which affects the whole process.
 fn read() -> Result<Options, Failure> {
     configure_guard();
     let run_dir = variable(c"QUORATE_RUN_DIR")?;

@@ -1,26 +1,19 @@
-//! Defines `Failure`, this crate's internal error, and converts it to `cs_error_t`, the code that
-//! corosync's C functions return.
+//! This crate's internal error, and its conversion to `cs_error_t`.
 
 use crate::corotypes::CsError;
 use quorate_client::{Error, IpcError, OptionsError};
 
-/// Why a function of the C API failed.
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// The program has passed a handle that was never issued, or that is already finalized.
     BadHandle,
     NoMemory,
-    /// An environment variable that configures the library, such as `QUORATE_TIMEOUT_MS`, has an
-    /// invalid value.
+    /// A variable such as `QUORATE_TIMEOUT_MS` has an invalid value.
     Environment,
-    /// An error of the connection or of a request, from `quorate-client`. This includes
-    /// `IpcError::Pending`, which only means that the caller must wait and try again.
+    /// This includes `IpcError::Pending`, which only means that the caller must wait and try again.
     Session(Error),
 }
 
 impl Failure {
-    /// Returns whether this is no real failure, but means that a non-blocking attempt must be
-    /// repeated after a wait.
     pub(crate) fn is_pending(&self) -> bool {
         matches!(self, Self::Session(Error::Ipc(IpcError::Pending(_))))
     }

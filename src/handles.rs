@@ -24,9 +24,8 @@
 //! 0000_0000    0            FREE
 //! ```
 //!
-//! Slots never move and are never freed, so their atomic fields can be read without a reference.
-//! Such a read needs no guard (see `guard.rs`), which blocks signals and cancellation so that a
-//! thread cannot vanish while it holds a reference.
+//! Slots never move and are never freed, so their atomic fields can be read without a reference,
+//! and hence without the guard (see `guard.rs`).
 //!
 //! The table is lock-free, because a forked child goes on using the table. A lock that another
 //! thread held during the fork would never be released in the child.
@@ -39,49 +38,39 @@ use std::ffi::c_void;
 use std::ops::Deref;
 use std::ptr;
 
-/// The number of slots that the table of handles has before it allocates memory. The table grows by
-/// arrays of slots (segments), each twice as long as the previous one.
+/// The table grows by *segments*: arrays of slots, each twice as long as the previous one.
 const FIRST_SEGMENT_LEN: usize = if cfg!(loom) { 1 } else { 64 };
-/// The most arrays of slots (segments) that the table of handles allocates as it grows. They hold
-/// about 2³² slots, which is as many as a handle's 32-bit index can select.
+/// This many segments hold about 2³² slots, which is as many as a handle's index can select.
 const HEAP_SEGMENTS: usize = 25;
 
-/// A lock-free table that maps the 64-bit handles of a C library to reference-counted values, such
-/// as sessions.
 pub(crate) struct Handles<T: 'static> {
-    /// The first slots, stored inline so that a table with few handles allocates no slots.
+    /// The first segment is stored inline, so that a table with few handles allocates no slots.
     first: [Slot<T>; FIRST_SEGMENT_LEN],
-    /// The arrays of slots by which the table grows when `first` is full. They are allocated on
-    /// demand, and never freed.
+    /// The further segments, which are allocated on demand.
     segments: [AtomicPtr<Slot<T>>; HEAP_SEGMENTS],
 }
 
-/// The table's entry for one handle: its state, its value, and the few fields of a session that a
-/// call reads without taking a reference to the value.
+/// Besides its state and value, a slot holds the few fields of a session that a call reads without
+/// a reference.
 struct Slot<T> {
-    /// The slot's state and reference count, in one atomic. The upper 32 bits are the random check
-    /// number that a valid handle must contain, or [`FREE`], [`RESERVED`] or [`CLOSING`]. The lower
-    /// 32 bits count the [`HandleRef`]s.
+    /// The upper half is the handle's check, or [`FREE`], [`RESERVED`] or [`CLOSING`]. The lower
+    /// half counts the [`HandleRef`]s.
     word: AtomicU64,
     value: AtomicPtr<T>,
-    /// The pointer that the program has attached to the handle, as by `cpg_context_set`. Callbacks
-    /// often ask for the pointer, so it is stored here, where it can be read without blocking
-    /// signals and cancellation.
+    /// The program's pointer, as from `cpg_context_set`. Callbacks often ask for it, so it is
+    /// stored where they need no guard.
     context: AtomicPtr<c_void>,
-    /// The two descriptors that a `*_dispatch` call polls for this handle's events, packed into one
-    /// number by `EventWait::to_bits`.
+    /// The two descriptors that a dispatch polls, packed by `EventWait::to_bits`.
     event_fds: AtomicU64,
-    /// Whether the last `*_dispatch` attempt to take an event for this handle has found none. The
-    /// next dispatch that does not block can then get by with one `poll`.
+    /// Whether the last attempt to take an event has found none. The next dispatch that does not
+    /// block can then get by with one `poll`.
     is_idle: AtomicBool,
 }
 
-/// The state of a table slot that holds no value, and is available for a new handle.
 const FREE: u64 = 0;
-/// The state of a table slot to which one thread has exclusive access, to insert or drop a value.
+/// One thread has exclusive access to the slot, to insert or drop a value.
 const RESERVED: u64 = 1 << 63;
-/// The state of a table slot whose handle has been removed, but whose value may still be in use.
-/// The last [`HandleRef`] will drop the value.
+/// The handle has been removed, but its value may still be in use.
 const CLOSING: u64 = RESERVED | 1 << 62;
 
 /// A counted reference, which keeps the value of a handle alive.
@@ -101,8 +90,6 @@ impl<T> Handles<T> {
         }
     }
 
-    /// Stores a value in the lowest free slot of the table, and returns the new handle by which the
-    /// C program refers to it.
     pub(crate) fn insert(&'static self, value: Box<T>) -> Result<u64, Failure> {
         let (index, slot) = self.reserve()?;
         let check = random_check();
@@ -114,46 +101,32 @@ impl<T> Handles<T> {
         Ok(u64::from(check) << 32 | u64::from(index))
     }
 
-    /// Returns a counted reference to the value of a handle, or fails if the handle was never
-    /// issued or has been removed.
     #[inline(always)]
     pub(crate) fn get(&'static self, handle: u64) -> Result<HandleRef<T>, Failure> {
         self.add_ref(handle, |word| word + 1)
     }
 
-    /// Makes a handle invalid, and returns a reference to its value. The value is dropped with its
-    /// last reference, which may be the returned one.
     pub(crate) fn remove(&'static self, handle: u64) -> Result<HandleRef<T>, Failure> {
-        // One atomic update replaces the check with `CLOSING` and adds 1 to the reference count.
         self.add_ref(handle, |word| CLOSING | (word as u32 + 1) as u64)
     }
 
-    /// Returns whether the handle is open: it was issued by `insert` and has not been removed.
     pub(crate) fn contains(&'static self, handle: u64) -> bool {
         self.read_slot(handle, |_| ()).is_some()
     }
 
-    /// Returns the pointer that the program has attached to the handle, as by `cpg_context_set`, or
-    /// `None` if the handle is not open.
     pub(crate) fn context(&'static self, handle: u64) -> Option<*mut c_void> {
         self.read_slot(handle, |slot| slot.context.load(Acquire))
     }
 
-    /// Returns the two descriptors to poll for the handle's events, packed by `EventWait::to_bits`,
-    /// or `None` if the handle is not open.
     pub(crate) fn event_fds(&'static self, handle: u64) -> Option<u64> {
         self.read_slot(handle, |slot| slot.event_fds.load(Acquire))
     }
 
-    /// Returns whether the handle is open, and the last attempt to take an event for it has found
-    /// none.
     pub(crate) fn is_idle(&'static self, handle: u64) -> bool {
         self.read_slot(handle, |slot| slot.is_idle.load(Relaxed)) == Some(true)
     }
 
-    /// Applies `read` to the table slot of a handle, and returns the result, or `None` if the
-    /// handle is not open. This takes no reference, so signals and cancellation need not be
-    /// blocked.
+    /// Returns `None` if the handle is not open. Takes no reference, and so needs no guard.
     #[inline(always)]
     fn read_slot<V>(&'static self, handle: u64, read: fn(&Slot<T>) -> V) -> Option<V> {
         let slot = self.find(handle)?;
@@ -163,13 +136,11 @@ impl<T> Handles<T> {
         is_open.then_some(value)
     }
 
-    /// Invalidates the handles of all values that meet a condition, as [`Self::remove`] does for
-    /// one.
+    /// Removes the handles of all values that meet the condition.
     pub(crate) fn remove_if(&'static self, condition: impl Fn(&T) -> bool) {
         for index in 0.. {
             let Some(slot) = self.slot(index) else { break };
-            // Rebuild the slot's handle from the word's upper half and the index. For a slot that
-            // is not open, the result is no valid handle, and `get` fails.
+            // For a slot that is not open, this gives no valid handle, and `get` fails.
             let check = slot.word.load(Relaxed) >> 32 << 32;
             let handle = check | u64::from(index);
             if self.get(handle).is_ok_and(|value| condition(&value)) {
@@ -184,14 +155,11 @@ impl<T> Handles<T> {
         for index in 0.. {
             let Some(slot) = self.slot(index) else { break };
             let word = slot.word.load(Relaxed);
-            // Keep the state in the upper half, and clear the count in the lower half.
             slot.word.store(word >> 32 << 32, Relaxed);
         }
     }
 
-    /// Returns the table slot that a handle's lower 32 bits select, or `None` if there is no such
-    /// slot or the handle is malformed. The handle may be stale, so the caller must still compare
-    /// its upper 32 bits (the check) with those in the slot.
+    /// The handle may be stale, so the caller must still compare its check with the slot's.
     #[inline(always)]
     fn find(&'static self, handle: u64) -> Option<&'static Slot<T>> {
         // A handle whose upper half is 0 or has its top bit set could match a slot that is not
@@ -203,14 +171,11 @@ impl<T> Handles<T> {
         self.slot(handle as u32)
     }
 
-    /// Returns a new counted reference to a handle's value, or fails if the handle is not open.
-    /// `next` computes the slot's new `word` (state and reference count), and must add 1 to the
-    /// count.
+    /// `next` computes the slot's new `word`, and must add 1 to the reference count.
     #[inline(always)]
     fn add_ref(&'static self, handle: u64, next: fn(u64) -> u64) -> Result<HandleRef<T>, Failure> {
         let slot = self.find(handle).ok_or(Failure::BadHandle)?;
         let mut word = slot.word.load(Relaxed);
-        // Retry after a concurrent update, for as long as the slot has this handle's check.
         while word >> 32 == handle >> 32 {
             let new = next(word);
             match slot.word.compare_exchange_weak(word, new, Acquire, Relaxed) {
@@ -221,8 +186,8 @@ impl<T> Handles<T> {
         Err(Failure::BadHandle)
     }
 
-    /// Takes the lowest free slot of the table for a new value, by marking it as [`RESERVED`], and
-    /// returns the slot with its index. Grows the table if no slot is free.
+    /// Reserves the lowest free slot, and returns it with its index. Grows the table if no slot is
+    /// free.
     fn reserve(&'static self) -> Result<(u32, &'static Slot<T>), Failure> {
         for index in 0..u32::MAX {
             let slot = match self.slot(index) {
@@ -243,7 +208,6 @@ impl<T> Handles<T> {
         Err(Failure::NoMemory)
     }
 
-    /// Returns the table's slot number `index`, or `None` if the table has not grown that far.
     #[inline(always)]
     fn slot(&'static self, index: u32) -> Option<&'static Slot<T>> {
         let (segment, offset) = position(index as usize);
@@ -259,8 +223,6 @@ impl<T> Handles<T> {
         Some(unsafe { &*slots.add(offset) })
     }
 
-    /// Enlarges the table by the array of slots (segment) that contains `index`, and returns the
-    /// slot at `index`.
     #[cold]
     fn grow(&'static self, index: u32) -> Result<&'static Slot<T>, Failure> {
         let (segment, _) = position(index as usize);
@@ -286,7 +248,6 @@ impl<T> Handles<T> {
     }
 }
 
-/// Locates a slot in the table of handles, which consists of arrays (segments) of doubling length.
 /// Returns the number of the segment that contains `index`, and the offset in that segment.
 ///
 /// Segment 0 has the indices 0 to 63, and segment 1 has 64 to 191. Index 70 thus gives `(1, 6)`.
@@ -311,8 +272,7 @@ impl<T> Slot<T> {
         }
     }
 
-    /// Drops the value that this table slot holds, if any. The calling thread must have exclusive
-    /// access, by having set the slot's state to [`RESERVED`].
+    /// The calling thread must have set the slot's state to [`RESERVED`].
     fn drop_value(&self) {
         let value = self.value.swap(ptr::null_mut(), Relaxed);
         if !value.is_null() {
@@ -348,8 +308,8 @@ impl<T> Deref for HandleRef<T> {
 impl<T> Drop for HandleRef<T> {
     #[inline(always)]
     fn drop(&mut self) {
-        // Give up this reference. `fetch_sub` returns the old word, so the condition holds for the
-        // last reference to the value of a removed handle.
+        // `fetch_sub` returns the old word, so the condition holds for the last reference to the
+        // value of a removed handle.
         if self.slot.word.fetch_sub(1, Release) == CLOSING + 1 {
             let word = &self.slot.word;
             // This fails if `reserve` has taken the slot meanwhile, which then drops the value.
@@ -376,9 +336,8 @@ pub(crate) fn try_box<T>(value: T) -> Result<Box<T>, Failure> {
     }
 }
 
-/// Returns a random number for the upper 32 bits of a new handle (the check), by which stale
-/// handles are detected. It is not 0 and its top bit is clear, so that it differs from the slot
-/// states [`FREE`], [`RESERVED`] and [`CLOSING`].
+/// A check is not 0 and its top bit is clear, so that it differs from [`FREE`], [`RESERVED`] and
+/// [`CLOSING`].
 fn random_check() -> u32 {
     loop {
         let check = u32::from_ne_bytes(process::random()) & 0x7fff_ffff;

@@ -11,8 +11,8 @@
 //!
 //! * `corotypes` and `arguments` define the common C types, and `error` converts failures to C
 //!   codes.
-//! * `handles` maps the numbers by which a program names its connections to values. Such a value, a
-//!   connection to the corosync daemon with the program's callbacks, is defined in `session`.
+//! * `handles` maps the numbers by which a program names its connections to sessions. `session`
+//!   defines a session: a connection to the daemon, with the program's callbacks.
 //! * `guard` blocks signals and thread cancellation while a call works, and catches panics.
 //! * `dispatch` delivers the daemon's events to callbacks, and `batch` speeds that up for a
 //!   backlog.
@@ -50,10 +50,9 @@ extern "C" fn quorate_library_loaded() {
     quorate_ffi::silence_panics();
 }
 
-/// Runs `watch_forks` when the program or library is loaded, which also works in the static
-/// libraries. That registers the handlers by which the library notices a `fork`. The program's
-/// first call would be too late: a fork that another thread has already begun would skip handlers
-/// that are registered during the call.
+/// Registers the fork handlers at load time, which also works in the static libraries. The
+/// program's first call would be too late: a fork that another thread has already begun would skip
+/// handlers that are registered during the call.
 #[used]
 #[unsafe(link_section = ".init_array")]
 static WATCH_FORKS: extern "C" fn() = watch_forks;

@@ -11,10 +11,7 @@ use crate::sync::{AtomicPtr, AtomicU32, Ordering::*, const_fn};
 use quorate_client::process;
 use std::ptr;
 
-/// A container for a static variable of which each process has its own value.
-///
-/// A forked child gets a new value, so that it inherits neither its parent's state nor locks that
-/// other threads held during the fork.
+/// A static variable of which each process has its own value.
 pub(crate) struct PerProcess<T: 'static> {
     /// The value of the first process that calls [`Self::get`]. This value is stored inline, so
     /// that only forked children have to allocate.
@@ -26,17 +23,15 @@ pub(crate) struct PerProcess<T: 'static> {
     make: fn() -> T,
 }
 
-/// One process's value of a `PerProcess` variable, labelled with the process that owns it.
 struct Entry<T: 'static> {
-    /// Identifies the process that owns `value`, by its [`process::generation`] (its depth in the
-    /// tree of forks). It is 0 until the first use.
+    /// The [`process::generation`] of the owner, or 0 until the first use.
     generation: AtomicU32,
     value: T,
 }
 
 impl<T> Entry<T> {
-    /// Returns whether the process with this `generation` (depth in the tree of forks) owns the
-    /// entry. An entry without an owner first becomes that process's.
+    /// Returns whether this `generation` owns the entry. The first generation that asks becomes the
+    /// owner.
     fn belongs_to(&self, generation: u32) -> bool {
         if self.generation.load(Acquire) == generation {
             return true;
@@ -51,8 +46,6 @@ impl<T> Entry<T> {
 
 impl<T> PerProcess<T> {
     const_fn! {
-        /// Creates a container whose value is `first` in the first process that uses it. Forked
-        /// children of that process get a new value from `make`.
         pub(crate) const fn new(first: T, make: fn() -> T) -> Self {
             Self {
                 first: Entry {
@@ -75,8 +68,6 @@ impl<T> PerProcess<T> {
         Ok(&self.of_child(generation)?.value)
     }
 
-    /// Returns the entry of a forked child, which `generation` (its depth in the tree of forks)
-    /// identifies. Allocates the entry on the child's first call.
     #[cold]
     fn of_child(&'static self, generation: u32) -> Result<&'static Entry<T>, Failure> {
         let mut seen = self.child.load(Acquire);

@@ -2,10 +2,10 @@
 //!
 //! A [`Session`] is the state behind a handle: the connection to the daemon and the program's
 //! callbacks. Another thread or a callback can finalize the handle at any time. So a function keeps
-//! only the handle's number, and looks the session up with [`Session::of`] in each step, that is,
-//! each time it enters the [guard](crate::guard). The few values that are needed outside of the
-//! guard, such as the descriptors to poll, are stored in the [table of handles](crate::handles),
-//! whose memory is never freed.
+//! only the handle's number, and looks the session up with [`Session::of`] in each step of the
+//! [guard](crate::guard). The few values that are needed outside of the guard, such as the
+//! descriptors to poll, are stored in the [table of handles](crate::handles), whose memory is never
+//! freed.
 //!
 //! The guard blocks signals and thread cancellation, so nothing waits for long inside it. For
 //! example, `Session::request` takes these steps for a slow reply:
@@ -41,17 +41,13 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 /// Adapts the shared code for handles, requests and dispatching to one C library, such as libcpg.
-/// An implementation names the library's corosync service and callback types, decodes its events,
-/// and runs the program's callbacks.
 pub(crate) trait Service: Sized + 'static {
-    /// The type of `quorate-client` whose methods send this library's requests to the daemon, such
-    /// as `Cpg`. `L` is its link: the connection, and the way to wait on it.
+    /// The type of `quorate-client` that sends this library's requests, such as `Cpg`.
     type Client<L: Link>: From<L>;
-    /// The function pointers that the C program has registered for events. A `*_dispatch` call
-    /// copies them, because the session may be freed while a callback runs.
+    /// A dispatch copies the program's callbacks, because the session may be freed while a callback
+    /// runs.
     type Callbacks: Copy;
-    /// A decoded event, ready for the program's callback. It may borrow from a [`Self::Buffer`], or
-    /// from the [`Batch`], the library's cache of events that were decoded in advance.
+    /// A decoded event. It may borrow from a [`Self::Buffer`], or from the [`Batch`].
     type Event<'a>;
     /// Storage for one event, on the stack of the dispatch. The buffer never moves. It must have no
     /// destructor, because the thread may never return from the callback.
@@ -60,15 +56,12 @@ pub(crate) trait Service: Sized + 'static {
     /// Only libcpg needs any.
     type State: Default;
 
-    /// The service of corosync that the library connects to.
     const SERVICE: DaemonService;
 
-    /// Whether a `*_dispatch` call that finds several events queued decodes them in advance, into
-    /// the library's [`Batch`]. That saves two system calls for each further event.
+    /// Whether a dispatch that finds several events queued decodes them into the [`Batch`].
     const HAS_BATCHES: bool;
 
-    /// Returns the library's global table of open handles. Each library defines that table itself,
-    /// because Rust has no generic statics.
+    /// Each library defines this static itself, because Rust has no generic statics.
     fn sessions() -> &'static Sessions<Self>;
 
     /// Lists which of the program's callbacks are not NULL, so that a simulated node can tell
@@ -83,18 +76,16 @@ pub(crate) trait Service: Sized + 'static {
     }
 
     /// Copies the next queued event into `buffer` and decodes it, without blocking. Runs inside the
-    /// guard (with signals and cancellation blocked). The buffer does not move until
-    /// [`Self::call_back`] has returned for the event.
+    /// guard. The buffer does not move until [`Self::call_back`] has returned for the event.
     fn take_event<'a>(
         handle: u64,
         session: &Session<Self>,
         buffer: &'a mut Self::Buffer,
     ) -> Result<Taken<Self::Event<'a>>, Error>;
 
-    /// Decodes a copy of an event that is still queued, for the [`Batch`], the cache from which a
-    /// backlog is delivered. Returns `None` for an event that must go through [`Self::take_event`],
-    /// because it is unknown or malformed, or needs the session's state. The batch then ends before
-    /// that event.
+    /// Decodes a copy of an event that is still queued, for the [`Batch`]. Returns `None` for an
+    /// event that must go through [`Self::take_event`], because it is unknown or malformed, or
+    /// needs the session's state. The batch then ends before that event.
     fn decode_ahead(_bytes: &mut [u8]) -> Option<Self::Event<'_>> {
         None
     }
@@ -104,8 +95,8 @@ pub(crate) trait Service: Sized + 'static {
     fn call_back(handle: u64, callbacks: &Self::Callbacks, event: Self::Event<'_>);
 }
 
-/// An event that was decoded in advance and waits in the [`Batch`] cache, with a copy of the
-/// program's callbacks. It can thus be delivered without access to its session.
+/// An event in the [`Batch`], with a copy of the callbacks, so that it can be delivered without
+/// access to its session.
 pub(crate) struct Batched<S: Service> {
     pub(crate) event: S::Event<'static>,
     pub(crate) callbacks: S::Callbacks,
@@ -114,8 +105,6 @@ pub(crate) struct Batched<S: Service> {
     pub(crate) is_simulated: bool,
 }
 
-/// The global state of one C library: the table that maps its open handles to their sessions, and
-/// its cache of events that were decoded in advance.
 pub(crate) struct Sessions<S: Service> {
     handles: Handles<Session<S>>,
     pub(crate) batch: Batch<Batched<S>>,
@@ -133,14 +122,12 @@ impl<S: Service> Sessions<S> {
     }
 }
 
-/// Runs in each forked child, and forgets the references to this library's sessions that the
-/// parent's other threads held. Those threads do not exist in the child.
 extern "C" fn reset_ref_counts<S: Service>() {
     S::sessions().handles.reset_ref_counts();
 }
 
-/// A connection to the daemon that is being set up: the state of the handshake and of the first
-/// request. [`Session::connect`] keeps it while it waits between its non-blocking attempts.
+/// The progress of the handshake and of the first request, which [`Session::connect`] keeps between
+/// its steps.
 struct Opening {
     connecting: Connecting,
     /// The established connection, while the first request awaits its reply.
@@ -150,14 +137,12 @@ struct Opening {
 
 impl Opening {
     /// Continues the handshake and then the first request, as far as is possible without blocking.
-    /// Returns the connection and the reply, or fails with `IpcError::Pending` if the caller must
-    /// wait and call again. The first call starts to connect, and stores the progress in `opening`.
+    /// `opening` is empty at the first call.
     fn advance<S: Service, T>(
         opening: &mut CleanupBox<Self>,
         callbacks: &S::Callbacks,
         send_request: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
     ) -> Result<(Connection, T), Failure> {
-        // The first attempt starts to connect.
         if opening.get().is_none() {
             process::run_in_children(reset_ref_counts::<S>, &S::sessions().has_fork_handler);
             opening.insert(Self {
@@ -169,7 +154,6 @@ impl Opening {
         }
         // The box is still empty if `insert` could not allocate.
         let opening = opening.get().ok_or(Failure::NoMemory)?;
-        // Continue the handshake, unless an earlier attempt has completed it.
         let connection = match opening.connection.take() {
             Some(connection) => connection,
             None => opening.connecting.advance()?,
@@ -185,8 +169,6 @@ impl Opening {
     }
 }
 
-/// What a handle of the C API refers to: the connection to the daemon, the program's callbacks, and
-/// the library's own data for that handle.
 pub(crate) struct Session<S: Service> {
     pub(crate) connection: Connection,
     pub(crate) callbacks: S::Callbacks,
@@ -194,10 +176,8 @@ pub(crate) struct Session<S: Service> {
 }
 
 impl<S: Service> Session<S> {
-    /// Does the work of a `*_initialize` function: connects to the daemon, sends a first request by
-    /// `send_request`, creates a session, and stores its handle in `*handle`. Returns the reply. A
-    /// library that needs no first request passes `|_| Ok(())`. `context` is the program's own
-    /// pointer, which `*_context_get` will return.
+    /// Does the work of a `*_initialize` function, and returns the reply to the first request. A
+    /// library that needs no first request passes `|_| Ok(())` as `send_request`.
     ///
     /// # Safety
     ///
@@ -231,10 +211,9 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// Connects to the daemon, sends a first request by `send_request`, passes the connection to
-    /// `store`, and returns the reply. `store` runs inside the guard (with signals and cancellation
-    /// blocked). The connection cannot be returned instead, because outside of the guard the thread
-    /// may be ended without running destructors.
+    /// Connects to the daemon, and returns the reply to the first request. The connection is passed
+    /// to `store`, inside the guard. It cannot be returned instead, because outside of the guard
+    /// the thread may be ended without running destructors.
     #[inline(always)]
     pub(crate) fn connect<T>(
         callbacks: &S::Callbacks,
@@ -242,11 +221,10 @@ impl<S: Service> Session<S> {
         store: impl Fn(Connection) -> Result<(), Failure>,
     ) -> Result<T, CsError> {
         cancellation_point();
-        // The box keeps the progress between attempts, and frees it if the thread is cancelled.
+        // The box frees the progress if the thread is cancelled between two steps.
         let mut opening = CleanupBox::none();
         guarded(|| {
             let opened = Opening::advance::<S, T>(&mut opening, callbacks, &send_request);
-            // After success or a real failure, no further attempt needs the progress.
             if !matches!(&opened, Err(failure) if failure.is_pending()) {
                 opening.clear();
             }
@@ -256,9 +234,8 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// Does the work of a `*_finalize` function: invalidates the handle and closes its connections,
-    /// which makes other threads' calls on that handle return. The session is freed when its last
-    /// [`HandleRef`] is dropped.
+    /// Does the work of a `*_finalize` function. Closing the connections makes other threads' calls
+    /// on the handle return. The session is freed when its last [`HandleRef`] is dropped.
     #[inline(always)]
     pub(crate) fn finalize(handle: u64) -> CsError {
         status(|| {
@@ -271,38 +248,34 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// Returns whether the handle was initialized and has not been finalized. Takes no lock or
-    /// reference, so it needs no guard against signals and cancellation.
+    /// Needs no guard.
     pub(crate) fn exists(handle: u64) -> bool {
         S::sessions().handles.contains(handle)
     }
 
-    /// Returns whether the handle's last attempt to take an event found the queue empty. Takes no
-    /// lock or reference, so it needs no guard against signals and cancellation.
+    /// Returns whether the handle's last attempt to take an event found the queue empty. Needs no
+    /// guard.
     pub(crate) fn is_idle(handle: u64) -> bool {
         S::sessions().handles.is_idle(handle)
     }
 
     /// Polls the handle's sockets until an event arrives or the daemon ends, and returns what
     /// `poll` has reported. Returns `None` after the timeout or a signal, and for a finalized
-    /// handle. Needs no guard against signals and cancellation, and is a cancellation point.
+    /// handle. Needs no guard, and is a cancellation point.
     pub(crate) fn poll(handle: u64, timeout: Duration) -> Option<PollResult> {
         let fds = S::sessions().handles.event_fds(handle)?;
         let polled = EventWait::from_bits(fds)?.wait(timeout);
         (!polled.is_nothing()).then_some(polled)
     }
 
-    /// Returns a counted reference to the session of a handle. Needs the guard: call this only in a
-    /// closure that `guarded` runs with signals and cancellation blocked, and drop the reference
-    /// before that closure returns.
+    /// Needs the guard. Drop the reference before the step ends.
     #[inline(always)]
     pub(crate) fn of(handle: u64) -> Result<HandleRef<Self>, Failure> {
         S::sessions().handles.get(handle)
     }
 
-    /// Sends a request on the handle's connection, waits for the reply, and returns it.
-    /// `send_request` must not block, and runs again after each wait. The request is still sent
-    /// only once, because the [`Call`] records that it has been sent.
+    /// Sends a request and waits for the reply. `send_request` must not block, and runs again after
+    /// each wait, but the [`Call`] ensures that the request is sent only once.
     #[inline(always)]
     pub(crate) fn request<T>(
         handle: u64,
@@ -317,8 +290,7 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// Sends a request and waits for the reply like [`Self::request`], but returns only `CS_OK` or
-    /// the error code, as most C functions do.
+    /// [`Self::request`] for functions that return nothing but their error code.
     #[inline(always)]
     pub(crate) fn status(
         handle: u64,
@@ -330,23 +302,17 @@ impl<S: Service> Session<S> {
         }
     }
 
-    /// Returns the descriptor that the program polls, as from `cpg_fd_get`. It is readable when an
-    /// event is queued for the handle.
     #[inline(always)]
     pub(crate) fn fd(handle: u64) -> Result<c_int, CsError> {
         guarded(|| Ok(S::event_connection(&*Self::of(handle)?).fd().as_raw_fd()))
     }
 
-    /// Returns the pointer that the program has attached to the handle for its own use, as by
-    /// `cpg_context_set`, or NULL if there is none.
     #[inline(always)]
     pub(crate) fn context(handle: u64) -> Result<*mut c_void, CsError> {
         let context = S::sessions().handles.context(handle);
         context.ok_or(CsError::CS_ERR_BAD_HANDLE)
     }
 
-    /// Attaches a pointer to the handle for the program's own use, in place of the previous one.
-    /// This does the work of functions such as `cpg_context_set`.
     #[inline(always)]
     pub(crate) fn set_context(handle: u64, context: *mut c_void) -> CsError {
         status(|| {

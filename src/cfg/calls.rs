@@ -1,16 +1,8 @@
-//! libcfg's C functions, by which a program inspects the network links between nodes, reloads the
-//! configuration, and shuts corosync down.
+//! libcfg's C functions. Their doc comments become `corosync/cfg.h`.
 //!
-//! Each function checks the program's pointers, and leaves the rest to shared code. A `Session` is
-//! the connection to the corosync daemon that a handle stands for. `Session::request` and
-//! `Session::status` let a closure send a request on it, and wait for the reply. The closure runs
-//! again after each wait, but the request is sent once. `store` writes a result to an output
-//! pointer, and refuses NULL.
-//!
-//! A method such as `with_link_status` lends the daemon's reply to a closure, which copies it to
-//! the program's memory.
-//!
-//! The doc comments of the exported functions become `corosync/cfg.h`.
+//! Each function checks the program's pointers, and leaves the rest to `Session`. A method such as
+//! `with_link_status` lends the daemon's reply to a closure, which copies it to the program's
+//! memory.
 
 use super::service::{LibCfg, Session};
 use super::types::{
@@ -50,10 +42,10 @@ pub unsafe extern "C-unwind" fn corosync_cfg_initialize(
     cfg_handle: *mut corosync_cfg_handle_t,
     cfg_callbacks: *const corosync_cfg_callbacks_t,
 ) -> cs_error_t {
-    // SAFETY: readable unless NULL by this function's contract.
+    // SAFETY: the caller passes a `cfg_callbacks` that is NULL or readable.
     let callback = unsafe { cfg_callbacks.as_ref() }
         .and_then(|callbacks| callbacks.corosync_cfg_shutdown_callback);
-    // SAFETY: this function's contract covers `cfg_handle`.
+    // SAFETY: the caller passes a `cfg_handle` that is NULL or writable.
     match unsafe { Session::open(cfg_handle, callback, ptr::null_mut(), |_| Ok(())) } {
         Ok(()) => CsError::CS_OK,
         Err(error) => error,
@@ -88,7 +80,7 @@ pub unsafe extern "C-unwind" fn corosync_cfg_fd_get(
     cfg_handle: corosync_cfg_handle_t,
     selection_fd: *mut i32,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `selection_fd`.
+    // SAFETY: the caller passes a `selection_fd` that is NULL or writable.
     unsafe { store(selection_fd, || Session::fd(cfg_handle)) }
 }
 
@@ -129,7 +121,7 @@ pub unsafe extern "C-unwind" fn corosync_cfg_local_get(
     local_nodeid: *mut c_uint,
 ) -> cs_error_t {
     let send_request = || Session::request(handle, |cfg| Ok(cfg.local_nodeid()?.0));
-    // SAFETY: this function's contract covers `local_nodeid`.
+    // SAFETY: the caller passes a `local_nodeid` that is NULL or writable.
     unsafe { store(local_nodeid, send_request) }
 }
 
@@ -159,10 +151,10 @@ pub unsafe extern "C-unwind" fn corosync_cfg_ring_status_get(
     }
     Session::status(cfg_handle, |cfg| {
         cfg.with_link_status(|links| {
-            // Build both arrays before writing any output, and free the first if the second fails.
+            // Nothing may be written on failure, so both arrays are built first.
             let names = copy_texts(links, |link| link.name)?;
             let states = copy_texts(links, |link| link.status).inspect_err(|_| {
-                // SAFETY: allocated by the line above.
+                // SAFETY: `copy_texts` has just returned `names` for these links.
                 unsafe { free_texts(names, links.len()) };
             })?;
             // SAFETY: not NULL, and otherwise writable by this function's contract.
@@ -176,8 +168,8 @@ pub unsafe extern "C-unwind" fn corosync_cfg_ring_status_get(
     })
 }
 
-/// Copies the string that `text` selects from each network link into a new C array of strings. The
-/// array and the strings come from `calloc`, because the program frees them.
+/// Copies the string that `text` selects from each link into a new C array of strings. The array
+/// and the strings come from `calloc`, because the program frees them.
 fn copy_texts(
     links: &[CfgLink<'_>],
     text: impl for<'a> Fn(&CfgLink<'a>) -> &'a [u8],
@@ -209,13 +201,12 @@ fn copy_texts(
     Ok(array)
 }
 
-/// Frees a C array of `len` strings, and the strings in it.
-///
 /// # Safety
 ///
 /// `array` must come from [`copy_texts`] with `len` links.
 unsafe fn free_texts(array: *mut *mut c_char, len: usize) {
-    // SAFETY: by this function's contract; free() accepts NULL.
+    // SAFETY: the array has `len` elements, each of which is NULL or comes from `calloc`, as the
+    // array does.
     unsafe {
         for i in 0..len {
             libc::free((*array.add(i)).cast());
@@ -294,9 +285,8 @@ pub unsafe extern "C-unwind" fn corosync_cfg_get_node_addrs(
     })
 }
 
-/// Converts the IP address of one of a node's network links, as the daemon sends it, to a
-/// `struct sockaddr_in` or `sockaddr_in6`. `family` is `AF_INET` or `AF_INET6`. The result's family
-/// is 0 if the node has no such link.
+/// Converts a link's address to a `struct sockaddr_in` or `sockaddr_in6`. `family` is `AF_INET` or
+/// `AF_INET6`.
 fn socket_address(family: u32, address: &NodeAddress) -> corosync_cfg_node_address {
     let is_ipv6 = family == libc::AF_INET6 as u32;
     // An address of only zeros stands for a link that the node does not have.

@@ -1,9 +1,4 @@
 //! Decodes libcfg's only event, the shutdown request, and passes it to the program's callback.
-//!
-//! The shared loop in `dispatch.rs` does the work of `corosync_cfg_dispatch`, and calls this file's
-//! `Service` for each event. `take_event` copies the event from the connection to the stack and
-//! decodes it, with signals and cancellation blocked. `call_back` then converts it to C arguments
-//! and calls the program.
 
 use super::types::corosync_cfg_shutdown_callback_t;
 use crate::session::{self, Service, Sessions};
@@ -12,11 +7,8 @@ use quorate_client::raw::{
 };
 use quorate_client::{Cfg, Error};
 
-/// Stands for libcfg in the code that the libraries share. The type only carries the implementation
-/// of `Service`.
 pub(super) struct LibCfg;
 
-/// What a handle of libcfg refers to: the connection to the daemon, and the program's callback.
 pub(super) type Session = session::Session<LibCfg>;
 
 impl Service for LibCfg {
@@ -27,8 +19,7 @@ impl Service for LibCfg {
     type State = ();
 
     const SERVICE: DaemonService = DaemonService::Cfg;
-    /// libcfg does not decode queued events in advance. That would gain nothing, because corosync
-    /// sends one event at a time.
+    /// A batch would gain nothing, because corosync sends one event at a time.
     const HAS_BATCHES: bool = false;
 
     fn sessions() -> &'static Sessions<Self> {

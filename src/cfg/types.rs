@@ -1,10 +1,7 @@
-//! Types and constants of libcfg's C API, by which a program administers corosync.
-//!
-//! A *link* is one of up to eight network paths between two nodes, and *knet* is the transport that
-//! provides them.
+//! Types and constants of libcfg's C API.
 //!
 //! cbindgen turns the public items and their doc comments into `corosync/cfg.h`, so they have the C
-//! API's names and layouts. A callback's type is an `Option`, whose `None` is C's NULL.
+//! API's names and layouts.
 
 use crate::arguments::{NodeStatusVersion, ShutdownFlags};
 use libc::{c_char, c_int, c_uint};
@@ -90,7 +87,7 @@ pub struct corosync_cfg_node_status_v1 {
     pub link_status: [corosync_knet_link_status_v1; CFG_MAX_LINKS],
 }
 
-// These checks pin sizes and offsets that compiled C programs rely on.
+// Compiled C programs rely on these sizes and offsets.
 const _: () = {
     assert!(size_of::<corosync_cfg_node_address>() == 32);
     assert!(size_of::<corosync_knet_link_status_v1>() == 520);

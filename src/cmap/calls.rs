@@ -1,17 +1,8 @@
-//! libcmap's C functions that connect, and that get, set and list the keys of corosync's
-//! configuration map.
-//!
-//! Each function checks the program's pointers, and leaves the rest to shared code. A `Session` is
-//! the connection to the corosync daemon that a handle stands for. `Session::request` and
-//! `Session::status` let a closure send a request on it, and wait for the reply. The closure runs
-//! again after each wait, but the request is sent once. `store` writes a result to an output
-//! pointer, and refuses NULL.
+//! libcmap's C functions that connect, and that get, set and list keys. Their doc comments become
+//! `corosync/cmap.h`.
 //!
 //! `with_value` asks the daemon for a key's value of at most a given length, and lends the reply to
-//! a closure. With the length 0, it fetches only the value's type and length. In
-//! `with_value(...)?`, the `?` handles the request's error, and leaves the closure's own `Result`.
-//!
-//! The doc comments of the exported functions become `corosync/cmap.h`.
+//! a closure. With the length 0, it fetches only the value's type and length.
 
 use super::numbers::Number;
 use super::service::{LibCmap, Session};
@@ -28,8 +19,7 @@ use quorate_client::{Cmap, Error, ReplyError};
 use std::ffi::CStr;
 use std::{ptr, slice};
 
-/// The buffer size in bytes that a request for a key's numeric value states. Corosync's library
-/// states this size for numbers of every type.
+/// The buffer size that corosync's library states in a request for a number of any type.
 const NUMBER_LEN: usize = 16;
 
 /// Connects to the cmap service.
@@ -50,7 +40,7 @@ const NUMBER_LEN: usize = 16;
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn cmap_initialize(handle: *mut cmap_handle_t) -> cs_error_t {
     // 0 is `CMAP_MAP_ICMAP`, the map with the configuration.
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: the caller passes a `handle` that is NULL or writable.
     unsafe { cmap_initialize_map(handle, 0) }
 }
 
@@ -70,7 +60,7 @@ pub unsafe extern "C-unwind" fn cmap_initialize_map(
     map: MapNumber,
 ) -> cs_error_t {
     let select = |cmap: Cmap<Resumable<'_>>| cmap.select_map(Map(map));
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: the caller passes a `handle` that is NULL or writable.
     match unsafe { Session::open(handle, (), ptr::null_mut(), select) } {
         Ok(()) => CsError::CS_OK,
         Err(error) => error,
@@ -88,7 +78,6 @@ pub unsafe extern "C-unwind" fn cmap_initialize_map(
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn cmap_finalize(handle: cmap_handle_t) -> cs_error_t {
     let finalized = Session::finalize(handle);
-    // Free the connection's subscriptions to changes of keys (trackers).
     if finalized == CsError::CS_OK {
         status(|| {
             TRACKERS.remove_if(|tracker| tracker.callback.session == handle);
@@ -110,7 +99,7 @@ pub extern "C-unwind" fn cmap_finalize(handle: cmap_handle_t) -> cs_error_t {
 /// `fd` must be NULL or writable.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn cmap_fd_get(handle: cmap_handle_t, fd: *mut c_int) -> cs_error_t {
-    // SAFETY: this function's contract covers `fd`.
+    // SAFETY: the caller passes an `fd` that is NULL or writable.
     unsafe { store(fd, || Session::fd(handle)) }
 }
 
@@ -158,20 +147,18 @@ pub unsafe extern "C-unwind" fn cmap_context_get(
     handle: cmap_handle_t,
     context: *mut *const c_void,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `context`.
+    // SAFETY: the caller passes a `context` that is NULL or writable.
     unsafe { store(context, || Ok(Session::context(handle)?.cast_const())) }
 }
 
-/// Says how a C function treats NULL in place of a key's name or prefix: as an error (`Required`),
-/// or as the empty string (`Optional`).
+/// Whether NULL in place of a key is an error, or stands for the empty string.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum KeyArg {
     Required,
     Optional,
 }
 
-/// Returns a key's name or prefix, which a C program has passed as a string, as a slice without the
-/// NUL. Fails if it has more than 255 bytes, or is NULL although `kind` requires it.
+/// Returns a key's name or prefix, without the NUL.
 ///
 /// # Safety
 ///
@@ -191,8 +178,7 @@ pub(super) unsafe fn read_key<'a>(text: *const c_char, kind: KeyArg) -> Result<&
     }
 }
 
-/// Checks the key name that a C program has passed, and lets `send_request` make a request with
-/// that name on the handle's connection. Returns the code for the C function to return.
+/// Checks `key_name`, and lets `send_request` make a request with that name.
 ///
 /// # Safety
 ///
@@ -203,7 +189,7 @@ pub(super) unsafe fn with_key(
     key_name: *const c_char,
     send_request: impl Fn(Cmap<Resumable<'_>>, &[u8]) -> Result<(), Error>,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: the caller passes a `key_name` that is NULL or a string.
     match unsafe { read_key(key_name, KeyArg::Required) } {
         Ok(key) => Session::status(handle, |cmap| send_request(cmap, key)),
         Err(error) => error,
@@ -233,7 +219,7 @@ pub unsafe extern "C-unwind" fn cmap_set(
     value_len: usize,
     r#type: ValueType,
 ) -> cs_error_t {
-    // The type must fit into the request's one byte, and the value must not be NULL.
+    // The request has only one byte for the type.
     let (Ok(kind), false) = (u8::try_from(r#type), value.is_null()) else {
         return CsError::CS_ERR_INVALID_PARAM;
     };
@@ -243,7 +229,7 @@ pub unsafe extern "C-unwind" fn cmap_set(
     }
     // SAFETY: not NULL, and otherwise readable by this function's contract.
     let value = unsafe { slice::from_raw_parts(value.cast::<u8>(), value_len) };
-    // SAFETY: this function's contract covers `key_name`.
+    // SAFETY: the caller passes a `key_name` that is NULL or a string.
     unsafe {
         with_key(handle, key_name, |cmap, key| {
             cmap.try_set_bytes(key, kind, value)
@@ -269,7 +255,7 @@ pub unsafe extern "C-unwind" fn cmap_set_string(
     }
     // SAFETY: not NULL, and otherwise a string by this function's contract.
     let len = unsafe { CStr::from_ptr(value) }.count_bytes();
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: the caller passes a `key_name` that is NULL or a string, and `value` has `len` bytes.
     unsafe { cmap_set(handle, key_name, value.cast(), len, value_type::TEXT.into()) }
 }
 
@@ -287,7 +273,7 @@ pub unsafe extern "C-unwind" fn cmap_delete(
     handle: cmap_handle_t,
     key_name: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: the caller passes a `key_name` that is NULL or a string.
     unsafe { with_key(handle, key_name, |cmap, key| cmap.delete(key)) }
 }
 
@@ -305,7 +291,7 @@ pub unsafe extern "C-unwind" fn cmap_inc(
     handle: cmap_handle_t,
     key_name: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: the caller passes a `key_name` that is NULL or a string.
     unsafe { with_key(handle, key_name, |cmap, key| cmap.adjust(key, 1)) }
 }
 
@@ -319,12 +305,11 @@ pub unsafe extern "C-unwind" fn cmap_dec(
     handle: cmap_handle_t,
     key_name: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: the caller passes a `key_name` that is NULL or a string.
     unsafe { with_key(handle, key_name, |cmap, key| cmap.adjust(key, -1)) }
 }
 
-/// Returns the error for a key whose value has another type or length than the program has asked
-/// for. The program sees `CS_ERR_INVALID_PARAM`.
+/// The error for a value that has another type or length than the program has asked for.
 fn mismatch() -> Error {
     ReplyError::Rejected(CsError::CS_ERR_INVALID_PARAM).into()
 }
@@ -352,7 +337,7 @@ pub unsafe extern "C-unwind" fn cmap_get(
     value_len: *mut usize,
     r#type: *mut ValueType,
 ) -> cs_error_t {
-    // Find the size of the program's buffer. Without a buffer, only length and type are fetched.
+    // Without a buffer, only the length and the type are fetched.
     let capacity = match (value.is_null(), value_len.is_null()) {
         (true, _) => 0,
         (false, true) => return CsError::CS_ERR_INVALID_PARAM,
@@ -380,12 +365,10 @@ pub unsafe extern "C-unwind" fn cmap_get(
             Ok(())
         })?
     };
-    // SAFETY: this function's contract covers `key_name`.
+    // SAFETY: the caller passes a `key_name` that is NULL or a string.
     unsafe { with_key(handle, key_name, get) }
 }
 
-/// Copies a key's value into the C program's buffer `target`.
-///
 /// # Safety
 ///
 /// `target` must be writable for the length of `value`.
@@ -394,9 +377,8 @@ unsafe fn copy(value: &[u8], target: *mut c_void) {
     unsafe { ptr::copy_nonoverlapping(value.as_ptr(), target.cast(), value.len()) };
 }
 
-/// Reads the number that is stored under a cmap key into `target`. This does the work of
-/// `cmap_get_uint32` and its siblings. The value must have exactly the type `T`, and is never
-/// converted.
+/// Does the work of `cmap_get_uint32` and its siblings. The value must have exactly the type `T`,
+/// and is never converted.
 ///
 /// # Safety
 ///
@@ -420,7 +402,7 @@ pub(super) unsafe fn get_number<T: Number>(
             Ok(())
         })?
     };
-    // SAFETY: this function's contract covers `key_name`.
+    // SAFETY: the caller passes a `key_name` that is NULL or a string.
     unsafe { with_key(handle, key_name, get) }
 }
 
@@ -444,7 +426,7 @@ pub unsafe extern "C-unwind" fn cmap_get_string(
     if str.is_null() {
         return CsError::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: this function's contract covers `key_name`.
+    // SAFETY: the caller passes a `key_name` that is NULL or a string.
     let key = match unsafe { read_key(key_name, KeyArg::Required) } {
         Ok(key) => key,
         Err(error) => return error,
@@ -500,11 +482,11 @@ pub unsafe extern "C-unwind" fn cmap_iter_init(
     cmap_iter_handle: *mut cmap_iter_handle_t,
 ) -> cs_error_t {
     let list = || {
-        // SAFETY: this function's contract covers the pointers.
+        // SAFETY: the caller passes a `prefix` that is NULL or a string.
         let prefix = unsafe { read_key(prefix, KeyArg::Optional) }?;
         Session::request(handle, |cmap| cmap.list(prefix))
     };
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: the caller passes a `cmap_iter_handle` that is NULL or writable.
     unsafe { store(cmap_iter_handle, list) }
 }
 

@@ -1,9 +1,7 @@
 //! libcmap's C functions that get and set a key of one numeric type, such as `cmap_get_uint32`.
 //!
-//! Each key in corosync's configuration map has a value with a type code. All getters call
-//! `get_number` and all setters `set_number`, which take the code from the Rust type of the value,
-//! through the trait `Number`. The functions are written out, because cbindgen generates
-//! `corosync/cmap.h` from this file without expanding macros.
+//! The functions are written out, because cbindgen generates `corosync/cmap.h` from this file
+//! without expanding macros.
 
 use super::calls::{cmap_set, get_number};
 use super::types::cmap_handle_t;
@@ -12,14 +10,11 @@ use libc::c_char;
 use quorate_client::raw::value_type;
 use std::ptr;
 
-/// A Rust integer or floating-point type that a cmap key can hold, such as `u32`.
 pub(super) trait Number {
     /// The `cmap_value_types_t` that stands for this type.
     const TYPE: u8;
 }
 
-/// Implements `Number` for each pair of a Rust type and its cmap type code. For example, `u32: U32`
-/// gives `u32` the code `value_type::U32`.
 macro_rules! numbers {
     ($($number:ty: $name:ident),+) => {
         $(impl Number for $number {
@@ -29,9 +24,6 @@ macro_rules! numbers {
 }
 numbers!(i8: I8, u8: U8, i16: I16, u16: U16, i32: I32, u32: U32, i64: I64, u64: U64, f32: F32, f64: F64);
 
-/// Stores a number under a cmap key, with the cmap type that corresponds to `T`. This does the work
-/// of `cmap_set_uint32` and its siblings.
-///
 /// # Safety
 ///
 /// `key_name` must be NULL or a string.
@@ -42,8 +34,8 @@ unsafe fn set_number<T: Number>(
     value: T,
 ) -> cs_error_t {
     let start = ptr::from_ref(&value).cast();
-    // SAFETY: this function's contract covers the pointers; `value` lives until the function
-    // returns.
+    // SAFETY: the caller passes a `key_name` that is NULL or a string, and `value` lives until the
+    // function returns.
     unsafe { cmap_set(handle, key_name, start, size_of::<T>(), T::TYPE.into()) }
 }
 
@@ -64,7 +56,7 @@ pub unsafe extern "C-unwind" fn cmap_get_int8(
     key_name: *const c_char,
     value: *mut i8,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `get_number`.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -79,7 +71,7 @@ pub unsafe extern "C-unwind" fn cmap_get_uint8(
     key_name: *const c_char,
     value: *mut u8,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `get_number`.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -94,7 +86,7 @@ pub unsafe extern "C-unwind" fn cmap_get_int16(
     key_name: *const c_char,
     value: *mut i16,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `get_number`.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -109,7 +101,7 @@ pub unsafe extern "C-unwind" fn cmap_get_uint16(
     key_name: *const c_char,
     value: *mut u16,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `get_number`.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -124,7 +116,7 @@ pub unsafe extern "C-unwind" fn cmap_get_int32(
     key_name: *const c_char,
     value: *mut i32,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `get_number`.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -139,7 +131,7 @@ pub unsafe extern "C-unwind" fn cmap_get_uint32(
     key_name: *const c_char,
     value: *mut u32,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `get_number`.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -154,7 +146,7 @@ pub unsafe extern "C-unwind" fn cmap_get_int64(
     key_name: *const c_char,
     value: *mut i64,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `get_number`.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -169,7 +161,7 @@ pub unsafe extern "C-unwind" fn cmap_get_uint64(
     key_name: *const c_char,
     value: *mut u64,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `get_number`.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -184,7 +176,7 @@ pub unsafe extern "C-unwind" fn cmap_get_float(
     key_name: *const c_char,
     value: *mut f32,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `get_number`.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -199,7 +191,7 @@ pub unsafe extern "C-unwind" fn cmap_get_double(
     key_name: *const c_char,
     value: *mut f64,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `get_number`.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -214,7 +206,7 @@ pub unsafe extern "C-unwind" fn cmap_set_int8(
     key_name: *const c_char,
     value: i8,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `set_number`.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -229,7 +221,7 @@ pub unsafe extern "C-unwind" fn cmap_set_uint8(
     key_name: *const c_char,
     value: u8,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `set_number`.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -244,7 +236,7 @@ pub unsafe extern "C-unwind" fn cmap_set_int16(
     key_name: *const c_char,
     value: i16,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `set_number`.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -259,7 +251,7 @@ pub unsafe extern "C-unwind" fn cmap_set_uint16(
     key_name: *const c_char,
     value: u16,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `set_number`.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -274,7 +266,7 @@ pub unsafe extern "C-unwind" fn cmap_set_int32(
     key_name: *const c_char,
     value: i32,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `set_number`.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -289,7 +281,7 @@ pub unsafe extern "C-unwind" fn cmap_set_uint32(
     key_name: *const c_char,
     value: u32,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `set_number`.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -304,7 +296,7 @@ pub unsafe extern "C-unwind" fn cmap_set_int64(
     key_name: *const c_char,
     value: i64,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `set_number`.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -319,7 +311,7 @@ pub unsafe extern "C-unwind" fn cmap_set_uint64(
     key_name: *const c_char,
     value: u64,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `set_number`.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -334,7 +326,7 @@ pub unsafe extern "C-unwind" fn cmap_set_float(
     key_name: *const c_char,
     value: f32,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `set_number`.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -349,6 +341,6 @@ pub unsafe extern "C-unwind" fn cmap_set_double(
     key_name: *const c_char,
     value: f64,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: this function has the same contract as `set_number`.
     unsafe { set_number(handle, key_name, value) }
 }

@@ -1,12 +1,6 @@
 //! Decodes libcmap's events, and passes each event to the callback of its tracker.
 //!
-//! The shared loop in `dispatch.rs` does the work of `cmap_dispatch`, and calls this file's
-//! `Service` for each event. `take_event` copies the event from the connection to the stack and
-//! decodes it, with signals and cancellation blocked. `call_back` then converts it to C arguments
-//! and calls the program.
-//!
-//! A *tracker* is a program's subscription to changes of a key. Each event carries a *cookie*,
-//! which is its tracker's handle in `TRACKERS`.
+//! An event's *cookie* is its tracker's handle in `TRACKERS`: see `trackers.rs`.
 
 use super::trackers::{Callback, TRACKERS};
 use super::types::{CMAP_KEYNAME_MAXLEN, cmap_notify_value};
@@ -16,27 +10,21 @@ use quorate_client::raw::{
 };
 use quorate_client::{Cmap, Error};
 
-/// Stands for libcmap in the code that the libraries share. The type only carries the
-/// implementation of `Service`.
 pub(super) struct LibCmap;
 
-/// What a handle of libcmap refers to: the connection to the daemon.
 pub(super) type Session = session::Session<LibCmap>;
 
 impl Service for LibCmap {
     type Client<L: Link> = Cmap<L>;
-    /// Empty, because libcmap has no callbacks per handle: the program passes one to each
-    /// `cmap_track_add`.
+    /// libcmap has callbacks per tracker, not per handle.
     type Callbacks = ();
-    /// A change of a key, and the callback that the program has passed to `cmap_track_add` for it.
-    /// The callback is `None` if the program has deleted that subscription meanwhile.
+    /// The callback is `None` if the program has deleted the tracker meanwhile.
     type Event<'a> = (CmapEvent<'a>, Option<Callback>);
     type Buffer = CmapBuffer;
     type State = ();
 
     const SERVICE: DaemonService = DaemonService::Cmap;
-    /// libcmap does not decode queued events in advance, because an earlier event's callback may
-    /// delete the subscription (tracker) that a later event belongs to.
+    /// An earlier event's callback may delete the tracker that a later event belongs to.
     const HAS_BATCHES: bool = false;
 
     fn sessions() -> &'static Sessions<Self> {
@@ -63,7 +51,6 @@ impl Service for LibCmap {
     }
 
     fn call_back(handle: u64, (): &(), (event, callback): Self::Event<'_>) {
-        // Discard the event if its tracker has been deleted, or belongs to another connection.
         let Some(callback) = callback.filter(|callback| callback.session == handle) else {
             return;
         };

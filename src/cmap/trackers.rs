@@ -1,13 +1,9 @@
-//! The C functions that add and delete a *tracker*: a program's subscription to changes of a key in
-//! corosync's configuration map, with its own callback.
+//! The C functions that add and delete trackers.
 //!
 //! A tracker has two ids. The daemon assigns a *number*, which the request to delete it must state.
 //! The library chooses a *cookie*, which corosync returns with each event so that `service.rs` can
 //! find the callback. The cookie is the tracker's handle in a table of this library, since a
 //! pointer from the daemon could not be trusted. The program gets the same handle.
-//!
-//! `guarded`, `status` and `Session::status` run a closure with signals and cancellation blocked,
-//! as each use of the table requires.
 
 use super::calls::{KeyArg, read_key};
 use super::service::Session;
@@ -19,20 +15,16 @@ use libc::{c_char, c_void};
 use quorate_client::{cmap::TrackFlags, process};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// The subscriptions to changes of keys (trackers) of all cmap connections, by the handles that
-/// `cmap_track_add` has returned.
+/// The trackers of all cmap connections, by the handles that `cmap_track_add` has returned.
 pub(super) static TRACKERS: Handles<Tracker> = Handles::new();
 
-/// A program's subscription to changes of a cmap key, from `cmap_track_add`.
 pub(super) struct Tracker {
     pub(super) callback: Callback,
-    /// The id by which the daemon knows this subscription (tracker), needed to delete it. It is 0
-    /// until the daemon has replied to `cmap_track_add`.
+    /// The number is 0 until the daemon has replied to `cmap_track_add`.
     number: AtomicU64,
 }
 
-/// The C function that a program has passed to `cmap_track_add`, with its `user_data` and the
-/// handle of the connection (`session`) on which it has subscribed.
+/// What the program has passed to `cmap_track_add`.
 #[derive(Clone, Copy)]
 pub(super) struct Callback {
     pub(super) session: cmap_handle_t,
@@ -48,8 +40,6 @@ pub(super) struct Callback {
     pub(super) user_data: *mut c_void,
 }
 
-/// Runs in each forked child, and forgets the references into `TRACKERS` that the parent's other
-/// threads held. Those threads do not exist in the child.
 extern "C" fn reset_ref_counts() {
     TRACKERS.reset_ref_counts();
 }
@@ -79,11 +69,10 @@ pub unsafe extern "C-unwind" fn cmap_track_add(
     user_data: *mut c_void,
     cmap_track_handle: *mut cmap_track_handle_t,
 ) -> cs_error_t {
-    // Neither the callback nor the output pointer may be NULL.
     let (Some(notify), false) = (notify_fn, cmap_track_handle.is_null()) else {
         return CsError::CS_ERR_INVALID_PARAM;
     };
-    // SAFETY: this function's contract covers `key_name`.
+    // SAFETY: the caller passes a `key_name` that is NULL or a string.
     let key = match unsafe { read_key(key_name, KeyArg::Optional) } {
         Ok(key) => key,
         Err(error) => return error,
@@ -107,7 +96,6 @@ pub unsafe extern "C-unwind" fn cmap_track_add(
         Ok(tracker) => tracker,
         Err(error) => return error,
     };
-    // Subscribe with the tracker's handle as the cookie, and record the daemon's number.
     let added = Session::status(handle, |cmap| {
         let number = cmap.track_add(key, TrackFlags(track_type as u32), tracker)?;
         if let Ok(tracker) = TRACKERS.get(tracker) {
@@ -117,7 +105,6 @@ pub unsafe extern "C-unwind" fn cmap_track_add(
         unsafe { cmap_track_handle.write(tracker) };
         Ok(())
     });
-    // The program has not received the handle, so remove the tracker from the table again.
     if added != CsError::CS_OK {
         status(|| TRACKERS.remove(tracker).map(drop));
     }
@@ -134,7 +121,7 @@ pub extern "C-unwind" fn cmap_track_delete(
     handle: cmap_handle_t,
     track_handle: cmap_track_handle_t,
 ) -> cs_error_t {
-    // Look up the daemon's number. The result is `None` for a tracker of another connection.
+    // The result is `None` for a tracker of another connection.
     let number = guarded(|| {
         let tracker = TRACKERS.get(track_handle)?;
         let is_own = tracker.callback.session == handle;

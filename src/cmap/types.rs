@@ -1,9 +1,7 @@
-//! Types and constants of libcmap's C API, for the keys and values of corosync's configuration map.
-//!
-//! A *tracker* is a program's subscription to changes of a key, or of all keys with a prefix.
+//! Types and constants of libcmap's C API.
 //!
 //! cbindgen turns the public items and their doc comments into `corosync/cmap.h`, so they have the
-//! C API's names and layouts. A callback's type is an `Option`, whose `None` is C's NULL.
+//! C API's names and layouts.
 
 use crate::arguments::ValueType;
 use libc::{c_char, c_void};
@@ -59,7 +57,7 @@ pub type cmap_notify_fn_t = Option<
     ),
 >;
 
-// These checks pin sizes and offsets that compiled C programs rely on.
+// Compiled C programs rely on these sizes and offsets.
 const _: () = {
     assert!(size_of::<cmap_notify_value>() == 24);
     assert!(offset_of!(cmap_notify_value, len) == 8 && offset_of!(cmap_notify_value, data) == 16);

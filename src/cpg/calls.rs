@@ -1,16 +1,8 @@
-//! libcpg's C functions that connect, join and leave a process group, query it, and run callbacks.
+//! libcpg's C functions that connect, join and leave a group, query it, and run callbacks. Their
+//! doc comments become `corosync/cpg.h`.
 //!
-//! Each function checks the program's pointers, and leaves the rest to shared code. A `Session` is
-//! the connection to the corosync daemon that a handle stands for. `Session::request` and
-//! `Session::status` let a closure send a request on it, and wait for the reply. The closure runs
-//! again after each wait, but the request is sent once. `store` writes a result to an output
-//! pointer, and refuses NULL.
-//!
-//! Joining, leaving and finalizing use `status` directly, which repeats a closure in the same way.
-//! Their `GroupCall` records the request's progress and picks the connection, because a handle can
-//! have a second one after a fork: see `replacement.rs`.
-//!
-//! The doc comments of the exported functions become `corosync/cpg.h`.
+//! Joining, leaving and finalizing use a `GroupCall` in place of `Session::request`, because a
+//! handle can have a second connection after a fork: see `replacement.rs`.
 
 use super::iterations::free_iterations;
 use super::replacement::{GroupCall, replace_if_retired};
@@ -30,8 +22,6 @@ use quorate_ffi::cancellation_point;
 use std::ptr;
 use std::slice;
 
-/// A set of callbacks that are all NULL, for a program that passes none. `cpg_initialize` also
-/// starts from it, and fills in its two callbacks.
 const NO_CALLBACKS: cpg_model_v1_data = cpg_model_v1_data {
     model: 1,
     cpg_deliver_fn: None,
@@ -62,12 +52,12 @@ pub unsafe extern "C-unwind" fn cpg_initialize(
     callbacks: *mut cpg_callbacks_t,
 ) -> cs_error_t {
     let mut all = NO_CALLBACKS;
-    // SAFETY: readable unless NULL by this function's contract.
+    // SAFETY: the caller passes a `callbacks` that is NULL or readable.
     if let Some(given) = unsafe { callbacks.as_ref() } {
         all.cpg_deliver_fn = given.cpg_deliver_fn;
         all.cpg_confchg_fn = given.cpg_confchg_fn;
     }
-    // SAFETY: this function's contract covers `handle`.
+    // SAFETY: the caller passes a `handle` that is NULL or writable.
     match unsafe { Session::open(handle, all, ptr::null_mut(), |_| Ok(())) } {
         Ok(()) => CsError::CS_OK,
         Err(error) => error,
@@ -94,17 +84,17 @@ pub unsafe extern "C-unwind" fn cpg_model_initialize(
     model_data: *mut cpg_model_data_t,
     context: *mut c_void,
 ) -> cs_error_t {
-    // 1 is `CPG_MODEL_V1`, the only version of the callback structure.
+    // 1 is `CPG_MODEL_V1`, the only model.
     if model != 1 {
         return CsError::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: readable unless NULL by this function's contract.
+    // SAFETY: the caller passes a `model_data` that is NULL or readable.
     let data = unsafe { model_data.cast::<cpg_model_v1_data>().as_ref() };
     let callbacks = *data.unwrap_or(&NO_CALLBACKS);
     if callbacks.flags & !CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF != 0 {
         return CsError::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: this function's contract covers `handle`.
+    // SAFETY: the caller passes a `handle` that is NULL or writable.
     match unsafe { Session::open(handle, callbacks, context, |_| Ok(())) } {
         Ok(()) => CsError::CS_OK,
         Err(error) => error,
@@ -158,7 +148,7 @@ pub unsafe extern "C-unwind" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int)
         guarded(|| Session::of(handle).map(|session| session.state.replacement.forbid()))?;
         Session::fd(handle)
     };
-    // SAFETY: this function's contract covers `fd`.
+    // SAFETY: the caller passes an `fd` that is NULL or writable.
     unsafe { store(fd, descriptor) }
 }
 
@@ -202,13 +192,12 @@ pub unsafe extern "C-unwind" fn cpg_join(
     handle: cpg_handle_t,
     group: *const cpg_name,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `group`.
+    // SAFETY: the caller passes a `group` that is NULL or readable.
     let name = match unsafe { read_name(group) } {
         Ok(name) => name,
         Err(error) => return error,
     };
     cancellation_point();
-    // Open a second connection if a forked child has made the first unable to join.
     if let Err(error) = replace_if_retired(handle) {
         return error;
     }
@@ -239,7 +228,7 @@ pub unsafe extern "C-unwind" fn cpg_leave(
     handle: cpg_handle_t,
     group: *const cpg_name,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `group`.
+    // SAFETY: the caller passes a `group` that is NULL or readable.
     let given = match unsafe { read_name(group) } {
         Ok(name) => name,
         Err(error) => return error,
@@ -276,7 +265,7 @@ pub unsafe extern "C-unwind" fn cpg_membership_get(
     if member_list.is_null() || member_list_entries.is_null() {
         return CsError::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: this function's contract covers `groupName`.
+    // SAFETY: the caller passes a `groupName` that is NULL or readable.
     let group = match unsafe { read_name(groupName) } {
         Ok(name) => name,
         Err(error) => return error,
@@ -311,7 +300,7 @@ pub unsafe extern "C-unwind" fn cpg_local_get(
     local_nodeid: *mut c_uint,
 ) -> cs_error_t {
     let send_request = || Session::request(handle, |cpg| Ok(cpg.local_nodeid()?.0));
-    // SAFETY: this function's contract covers `local_nodeid`.
+    // SAFETY: the caller passes a `local_nodeid` that is NULL or writable.
     unsafe { store(local_nodeid, send_request) }
 }
 
@@ -331,7 +320,7 @@ pub unsafe extern "C-unwind" fn cpg_max_atomic_msgsize_get(
     size: *mut u32,
 ) -> cs_error_t {
     // `Session::fd` is called only to check the handle.
-    // SAFETY: this function's contract covers `size`.
+    // SAFETY: the caller passes a `size` that is NULL or writable.
     unsafe { store(size, || Session::fd(handle).map(|_| CPG_ATOMIC_MAX as u32)) }
 }
 
@@ -350,7 +339,7 @@ pub unsafe extern "C-unwind" fn cpg_flow_control_state_get(
     flow_control_enabled: *mut FlowControlState,
 ) -> cs_error_t {
     // `Session::fd` is called only to check the handle. 0 is `CPG_FLOW_CONTROL_DISABLED`.
-    // SAFETY: this function's contract covers `flow_control_enabled`.
+    // SAFETY: the caller passes a `flow_control_enabled` that is NULL or writable.
     unsafe { store(flow_control_enabled, || Session::fd(handle).map(|_| 0)) }
 }
 
@@ -374,18 +363,15 @@ pub unsafe extern "C-unwind" fn cpg_context_get(
     handle: cpg_handle_t,
     context: *mut *mut c_void,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `context`.
+    // SAFETY: the caller passes a `context` that is NULL or writable.
     unsafe { store(context, || Session::context(handle)) }
 }
 
-/// Returns the group name in a C program's `cpg_name` as a slice. Fails if the pointer is NULL, or
-/// the stated length exceeds 128 bytes.
-///
 /// # Safety
 ///
 /// `name` must be NULL or readable during `'a`.
 pub(super) unsafe fn read_name<'a>(name: *const cpg_name) -> Result<&'a [u8], CsError> {
-    // SAFETY: by this function's contract.
+    // SAFETY: the caller passes a `name` that is NULL or readable during `'a`.
     let name = unsafe { name.as_ref() }.ok_or(CsError::CS_ERR_INVALID_PARAM)?;
     let len = name.length as usize;
     if len > CPG_MAX_NAME_LENGTH {

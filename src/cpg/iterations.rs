@@ -3,9 +3,6 @@
 //! An *iteration* is such a list with a position in it. The daemon keeps the list, and returns one
 //! entry per request. `cpg_iteration_next` gets only the iteration's handle, so a table in this
 //! file maps that handle to the connection and to the daemon's id for the list.
-//!
-//! `guarded` and `status` run a closure with signals and cancellation blocked, as each use of the
-//! table requires.
 
 use super::calls::read_name;
 use super::service::{Session, name};
@@ -17,31 +14,25 @@ use crate::handles::{Handles, try_box};
 use quorate_client::process;
 use std::sync::atomic::AtomicBool;
 
-/// C's `CPG_ITERATION_ONE_GROUP`, which asks for a list of one group's members.
+/// `CPG_ITERATION_ONE_GROUP`.
 const ONE_GROUP: IterationType = 2;
-/// C's `CPG_ITERATION_ALL`, which asks for a list of all groups' members.
+/// `CPG_ITERATION_ALL`.
 const ALL_GROUPS: IterationType = 3;
 
-/// Maps the handles that `cpg_iteration_initialize` has returned to the daemon's lists.
 static ITERATIONS: Handles<Iteration> = Handles::new();
 
-/// Identifies a list of groups or members that the daemon keeps for `cpg_iteration_next`.
 #[derive(Clone, Copy)]
 struct Iteration {
-    /// The handle of the connection on which the list was requested.
     session: cpg_handle_t,
-    /// The id by which the daemon knows the list of groups or members.
+    /// The daemon's id for the list.
     number: u64,
 }
 
-/// Runs in each forked child, and forgets the references into `ITERATIONS` that the parent's other
-/// threads held. Those threads do not exist in the child.
 extern "C" fn reset_ref_counts() {
     ITERATIONS.reset_ref_counts();
 }
 
-/// Invalidates and frees the iteration handles (from `cpg_iteration_initialize`) that belong to a
-/// session which has been finalized.
+/// Frees the iterations of a session that has been finalized.
 pub(super) fn free_iterations(session: cpg_handle_t) {
     status(|| {
         ITERATIONS.remove_if(|iteration| iteration.session == session);
@@ -70,14 +61,14 @@ pub unsafe extern "C-unwind" fn cpg_iteration_initialize(
     group: *const cpg_name,
     cpg_iteration_handle: *mut cpg_iteration_handle_t,
 ) -> cs_error_t {
-    // Type 1 is `CPG_ITERATION_NAME_ONLY`. `ONE_GROUP` requires a group, and the others forbid one.
+    // Type 1 is `CPG_ITERATION_NAME_ONLY`.
     let is_known = (1..=ALL_GROUPS).contains(&iteration_type);
     let has_group = !group.is_null();
     if cpg_iteration_handle.is_null() || !is_known || has_group != (iteration_type == ONE_GROUP) {
         return CsError::CS_ERR_INVALID_PARAM;
     }
     let group = if has_group {
-        // SAFETY: this function's contract covers `group`.
+        // SAFETY: the caller passes a `group` that is NULL or readable.
         match unsafe { read_name(group) } {
             Ok(name) => name,
             Err(error) => return error,
@@ -85,7 +76,6 @@ pub unsafe extern "C-unwind" fn cpg_iteration_initialize(
     } else {
         &[]
     };
-    // Let the daemon make the list, and then give the daemon's id a handle for the program.
     let started = Session::request(handle, |cpg| cpg.iteration_start(iteration_type, group));
     let inserted = started.and_then(|number| {
         guarded(|| {

@@ -31,13 +31,9 @@ use quorate_ffi::Mutex;
 use crate::handles::try_box;
 use crate::per_process::PerProcess;
 
-/// The heap buffers that this process has lent to `cpg_dispatch` calls for large messages, and has
-/// not freed yet.
 static LOANS: PerProcess<Mutex<Vec<Loan>>> =
     PerProcess::new(Mutex::new(Vec::new()), || Mutex::new(Vec::new()));
 
-/// Identifies a `cpg_dispatch` call that borrows a heap buffer for a large message. It consists of
-/// the call's handle, and the address of the call's own small receive buffer on the stack.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Borrower {
     handle: u64,
@@ -50,22 +46,18 @@ impl Borrower {
         Self { handle, address }
     }
 
-    /// Returns whether the `cpg_dispatch` call `earlier` counts as over, because this call occupies
-    /// the same stack memory. Returns false if `earlier` has another handle that is still open,
-    /// because it may then be a suspended coroutine.
+    /// Returns whether the dispatch `earlier` counts as over. A dispatch of another handle that is
+    /// still open never does, because it may be a suspended coroutine.
     fn replaces(self, earlier: Self, is_open: fn(u64) -> bool) -> bool {
         let overlaps = self.address.abs_diff(earlier.address) < size_of::<CpgSmallBuffer>();
         overlaps && (self.handle == earlier.handle || !is_open(earlier.handle))
     }
 }
 
-/// A heap buffer for a large message, and the `cpg_dispatch` call that uses it. Dropping the loan
-/// frees the buffer.
 struct Loan {
     borrower: Borrower,
-    /// The heap buffer that is lent to a `cpg_dispatch` call for a large message. It is a raw
-    /// pointer, because the loan may move while the borrower uses the buffer. Moving a `Box` would
-    /// invalidate the borrower's reference.
+    /// This is a raw pointer, because the loan may move while the borrower uses the buffer. Moving
+    /// a `Box` would invalidate the borrower's reference.
     buffer: NonNull<CpgBuffer>,
 }
 
@@ -79,10 +71,8 @@ impl Drop for Loan {
     }
 }
 
-/// Lends a new heap buffer for a large message to the `cpg_dispatch` call `borrower`, or returns
-/// `None` if allocation fails. First frees the buffers of abandoned calls whose stack memory
-/// `borrower` now occupies. `is_open` tells whether a handle is open. Needs the guard, which blocks
-/// signals and cancellation.
+/// Frees the buffers of the dispatches that `borrower` replaces, and lends it a new buffer. Returns
+/// `None` if allocation fails. Needs the guard.
 ///
 /// # Safety
 ///
@@ -105,8 +95,7 @@ pub(super) unsafe fn borrow<'a>(
     Some(unsafe { buffer.as_mut() })
 }
 
-/// Frees the heap buffer that `borrow` has lent to a `cpg_dispatch` call. Needs the guard, which
-/// blocks signals and cancellation.
+/// Ends the borrower's loan. Needs the guard.
 ///
 /// # Safety
 ///

@@ -4,10 +4,6 @@
 //! message is sent in fragments, which the receivers' libraries put together again. Only one thread
 //! at a time may send fragments on a handle.
 //!
-//! `status` runs a closure with signals and cancellation blocked, and runs it again after each wait
-//! for the daemon. Progress that must survive a wait is therefore kept outside of the closure, in a
-//! `GroupCall` and a `Sending`.
-//!
 //! The `cpg_zcb_*` functions are corosync's "zero-copy buffer" interface. Here they use plain
 //! `malloc` memory and send it like any other message.
 
@@ -25,8 +21,7 @@ use quorate_ffi::{CleanupBox, cancellation_point};
 use std::slice;
 use std::time::Duration;
 
-/// The interval between a thread's attempts to start sending a message in fragments, while another
-/// thread is doing so on the same handle and holds its `SenderLock`.
+/// The interval between attempts to take a `SenderLock` that another thread holds.
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Sends a message to all members of the group, including the sender.
@@ -57,20 +52,19 @@ pub unsafe extern "C-unwind" fn cpg_mcast_joined(
     iovec: *const iovec,
     iov_len: c_uint,
 ) -> cs_error_t {
-    // Turn the C array into an iterator over byte slices, and add up their lengths.
     let parts = match iov_len {
         0 => &[],
         _ if iovec.is_null() => return CsError::CS_ERR_INVALID_PARAM,
-        // SAFETY: by this function's contract.
+        // SAFETY: `iovec` is not NULL, so the caller passes `iov_len` entries.
         len => unsafe { slice::from_raw_parts(iovec, len as usize) },
     };
     let lens = parts.iter().map(|part| part.iov_len);
     let total = lens.fold(0, usize::saturating_add);
     let parts = parts.iter().filter(|part| part.iov_len > 0);
-    // SAFETY: by this function's contract; parts without bytes, which may be NULL, are left out.
+    // SAFETY: the caller passes readable parts. Parts without bytes, which may be NULL, are left
+    // out.
     let bytes = |part: &iovec| unsafe { slice::from_raw_parts(part.iov_base.cast(), part.iov_len) };
     let parts = parts.map(bytes);
-    // A message that fits into one request needs neither fragments nor the sender's lock.
     if total <= CPG_ATOMIC_MAX {
         cancellation_point();
         let call = GroupCall::default();
@@ -86,8 +80,8 @@ pub unsafe extern "C-unwind" fn cpg_mcast_joined(
     multicast_large(handle, cpg::Guarantee(guarantee), parts)
 }
 
-/// The progress of a message that is being sent in fragments. Until it is dropped, it holds the
-/// session's `SenderLock`, so that no other thread sends fragments in between.
+/// The progress of a message that is being sent in fragments. It holds the session's `SenderLock`
+/// until it is dropped.
 struct Sending {
     handle: cpg_handle_t,
     message: CpgOutgoing,
@@ -101,8 +95,7 @@ impl Drop for Sending {
     }
 }
 
-/// Sends the concatenation of `parts`, which is too long for one request, to the handle's group in
-/// fragments. First waits until no other thread sends fragments on this handle.
+/// Sends the concatenation of `parts` in fragments.
 #[inline(always)]
 fn multicast_large<'p>(
     handle: cpg_handle_t,
@@ -132,7 +125,6 @@ fn multicast_large<'p>(
         let Sending { message, .. } = sending.get().ok_or(Failure::NoMemory)?;
         Ok(Cpg::from(link).multicast_fragments(message, guarantee, parts.clone())?)
     });
-    // Drop `Sending`, and thereby unlock.
     sending.release();
     sent
 }
@@ -178,7 +170,7 @@ pub unsafe extern "C-unwind" fn cpg_zcb_free(
     _handle: cpg_handle_t,
     buffer: *mut c_void,
 ) -> cs_error_t {
-    // SAFETY: by this function's contract.
+    // SAFETY: the caller passes NULL or a `buffer` from `cpg_zcb_alloc`, which uses `malloc`.
     unsafe { libc::free(buffer) };
     CsError::CS_OK
 }

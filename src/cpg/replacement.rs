@@ -25,8 +25,6 @@ use std::cell::OnceCell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Holds the second connection that a cpg handle gets if its first one can no longer join a group.
-/// That happens after a forked child has joined by the first connection, and then finalized it.
 #[derive(Default)]
 pub(super) struct Replacement {
     connection: OnceLock<Box<Connection>>,
@@ -36,22 +34,18 @@ pub(super) struct Replacement {
 }
 
 impl Replacement {
-    /// Returns the handle's second connection, or `None` if it has only its original one.
     #[inline(always)]
     pub(super) fn get(&self) -> Option<&Connection> {
         self.connection.get().map(Box::as_ref)
     }
 
-    /// Prevents the handle from getting a new connection from now on. That is needed once the
-    /// program knows the present connection's descriptor, which it would go on polling.
+    /// Prevents a replacement from now on, because the program is about to learn the descriptor.
     pub(super) fn forbid(&self) {
         self.is_final.store(true, Ordering::Relaxed);
     }
 }
 
-/// Gives the handle a second connection if the first can no longer join a group, because a forked
-/// child has joined by it and then finalized it. Does nothing if the handle already has a second
-/// connection, or the program knows the first one's descriptor.
+/// Does nothing if the handle already has a replacement, or if that has been forbidden.
 #[inline(always)]
 pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
     let is_needed = guarded(|| {
@@ -63,10 +57,9 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
         return Ok(());
     }
     let callbacks = guarded(|| Ok(Session::of(handle)?.callbacks))?;
-    // Connect without a first request. The last closure receives the new connection, and installs
-    // it unless another thread has set `is_final` meanwhile. A dispatch must then poll the new
-    // descriptors, and deliver no more of the events that were copied in advance from the first
-    // connection: `withdraw_offer` invalidates those copies.
+    // The new connection is installed unless another thread has set `is_final` meanwhile. A
+    // dispatch must then poll the new descriptors, and deliver no more of the first connection's
+    // batch, which `withdraw_offer` invalidates.
     Session::connect(
         &callbacks,
         |_| Ok(()),
@@ -85,20 +78,17 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
     )
 }
 
-/// The progress of a request that joins, leaves or sends to a group, and which of the handle's two
-/// connections it uses. All non-blocking attempts at the request use the same connection, even if
-/// another thread installs a replacement meanwhile. The type has no destructor, so a thread that
-/// holds it may be cancelled.
+/// The progress of a request that joins, leaves or sends to a group. All steps of the request use
+/// the same connection, even if another thread installs a replacement meanwhile. The type has no
+/// destructor, so a thread that holds it may be cancelled.
 #[derive(Default)]
 pub(super) struct GroupCall {
     call: Call,
-    /// Whether the request goes over the handle's second connection. The first attempt decides.
+    /// The first step decides this.
     uses_replacement: OnceCell<bool>,
 }
 
 impl GroupCall {
-    /// Returns the non-blocking connection for the next attempt at this request: the handle's
-    /// second connection if that existed at the first attempt, and otherwise its original one.
     #[inline(always)]
     pub(super) fn link<'a>(&'a self, session: &'a Session) -> Resumable<'a> {
         let replacement = session.state.replacement.get();

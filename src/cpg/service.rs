@@ -1,14 +1,8 @@
 //! Decodes libcpg's events, reassembles large messages, and runs the program's callbacks.
 //!
-//! The shared loop in `dispatch.rs` does the work of `cpg_dispatch`, and calls this file's
-//! `Service` for each event. `take_event` copies the event from the connection to the stack and
-//! decodes it, with signals and cancellation blocked. `call_back` then converts it to C arguments
-//! and calls the program.
-//!
 //! An event of up to about 8 KiB fits into the *small buffer* on the stack. A larger one goes into
-//! a heap buffer that `loans.rs` lends to the dispatch (the *borrower*) until the callback has
-//! returned. A message of more than about 1 MiB arrives as several *fragments*, and the last one
-//! delivers it.
+//! a heap buffer that `loans.rs` lends to the dispatch until the callback has returned. A message
+//! of more than about 1 MiB arrives as several *fragments*, and the last one delivers it.
 
 use super::loans::{self, Borrower};
 use super::replacement::Replacement;
@@ -24,8 +18,7 @@ use quorate_ffi::catch_panic;
 use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicU64, Ordering::*};
 
-/// The most processes in each list of an event that reports a change of a group: the members, those
-/// that left, and those that joined.
+/// The most processes in each of the three lists of a confchg event.
 const MEMBERS_MAX: usize = 384;
 
 const ZERO_ADDRESS: cpg_address = cpg_address {
@@ -34,21 +27,15 @@ const ZERO_ADDRESS: cpg_address = cpg_address {
     reason: 0,
 };
 
-/// Stands for libcpg in the code that the libraries share. The type only carries the implementation
-/// of `Service`.
 pub(super) struct LibCpg;
 
-/// What a handle of libcpg refers to: the connection to the daemon, the program's callbacks, and
-/// the `State`.
 pub(super) type Session = session::Session<LibCpg>;
 
-/// What libcpg keeps for each handle, besides the connection and the program's callbacks.
 #[derive(Default)]
 pub(super) struct State {
     /// The group that the handle has joined, and the long messages that have arrived only in part.
     pub(super) client: CpgState,
     pub(super) sender_lock: SenderLock,
-    /// The second connection, if a forked child has made the first unable to join a group.
     pub(super) replacement: Replacement,
 }
 
@@ -58,8 +45,7 @@ pub(super) struct State {
 pub(super) struct SenderLock(AtomicU64);
 
 impl SenderLock {
-    /// Takes the right to send a fragmented message for the calling thread, without waiting.
-    /// Returns false if another thread of this process holds it.
+    /// Returns false if another thread of this process holds the lock.
     pub(super) fn try_lock(&self) -> bool {
         let me = Self::this_thread();
         let owner = self.0.load(Relaxed);
@@ -73,24 +59,22 @@ impl SenderLock {
         self.0.store(0, Release);
     }
 
-    /// Returns the calling thread's owner id for a `SenderLock`: its address in the low bits, and
-    /// its process's depth in the tree of forks above them.
+    /// Returns the calling thread's owner id: its address in the low bits, and its process's
+    /// generation above them.
     fn this_thread() -> u64 {
         process::this_thread() as u64 | u64::from(process::generation()) << THREAD_BITS
     }
 }
 
-/// The number of low bits that identify the thread in the owner id of a `SenderLock`. They hold the
-/// thread's address, which has 47 bits. The bits above identify the process, by its depth in the
-/// tree of forks.
+/// A thread's address has 47 bits.
 const THREAD_BITS: u32 = 48;
 
 impl Service for LibCpg {
     type Client<L: Link> = Cpg<L>;
     type Callbacks = cpg_model_v1_data;
-    /// A decoded event and, if it is large, the key by which its heap buffer must be freed after
-    /// the callback. The event is always initialized. `MaybeUninit` only permits
-    /// [`Self::call_back`] to free the memory to which its own argument refers.
+    /// A decoded event, and the borrower of its heap buffer if it has one. The event is always
+    /// initialized. `MaybeUninit` only permits [`Self::call_back`] to free the memory to which its
+    /// own argument refers.
     type Event<'a> = (MaybeUninit<CpgEvent<'a>>, Option<Borrower>);
     type Buffer = CpgSmallBuffer;
     type State = State;
@@ -123,7 +107,7 @@ impl Service for LibCpg {
         buffer: &'a mut CpgSmallBuffer,
     ) -> Result<Taken<Self::Event<'a>>, Error> {
         let borrower = Borrower::new(handle, buffer);
-        // `large_buffer` is called only for an event that needs the heap, and notes that in `loan`.
+        // `large_buffer` is called only for an event that needs the heap.
         let mut loan = None;
         let large_buffer = || {
             loan = Some(borrower);
@@ -132,7 +116,6 @@ impl Service for LibCpg {
         };
         let call = Call::new();
         let cpg = Cpg::from(Resumable::new(Self::event_connection(session), &call));
-        // Take the event while holding the lock on the handle's partly received messages.
         let take = |fragments: &mut _| cpg.try_next_small_event(buffer, large_buffer, fragments);
         let taken = session.state.client.with_fragments(take);
         // Without an event there is no `call_back`, which would free the heap buffer.
@@ -151,15 +134,13 @@ impl Service for LibCpg {
         // SAFETY: `take_event` and `decode_ahead` both initialize the event.
         run_callback(handle, callbacks, unsafe { event.assume_init() });
         if let Some(borrower) = loan {
-            // `catch_panic` also blocks signals and cancellation, as `free` requires.
+            // `catch_panic` provides the guard that `free` needs.
             // SAFETY: the callback has returned, so the event is no longer in use.
             let _ = catch_panic(|| unsafe { loans::free(borrower) });
         }
     }
 }
 
-/// Converts a cpg event to C arguments, and calls the program's callback for that kind of event,
-/// unless it is NULL.
 #[inline(always)]
 fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>) {
     match event {
@@ -189,8 +170,8 @@ fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>)
         } => {
             if let Some(change) = callbacks.cpg_confchg_fn {
                 let group = name(group);
-                // Convert the three lists to C arrays on the stack. A heap allocation would leak if
-                // the callback never returned.
+                // The arrays are on the stack, because a heap allocation would leak if the callback
+                // never returned.
                 let mut lists = [[ZERO_ADDRESS; MEMBERS_MAX]; 3];
                 for (to, from) in lists.iter_mut().zip([members, left, joined]) {
                     for (to, from) in to.iter_mut().zip(from) {
@@ -223,7 +204,7 @@ fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>)
                 unsafe { change(handle, ring, nodes.len() as u32, nodes.as_ptr()) };
             }
         }
-        // A part of a long message has been stored, and the message is not complete yet.
+        // A fragment has been stored, and its message is not complete yet.
         CpgEvent::Fragment => {}
     }
 }
@@ -240,8 +221,6 @@ pub(super) fn name(bytes: &[u8]) -> cpg_name {
     }
 }
 
-/// Converts a group member, as the daemon sends it, to the C type: its node, its process id, and
-/// the reason for which it joined or left.
 pub(super) fn address(member: &CpgAddress) -> cpg_address {
     cpg_address {
         nodeid: member.nodeid.get(),

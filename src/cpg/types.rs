@@ -1,12 +1,9 @@
-//! Types and constants of libcpg's C API, by which processes join a named group and multicast to
-//! it.
+//! Types and constants of libcpg's C API.
 //!
-//! A *model* is a version of the set of callbacks. *Totem* is corosync's membership protocol, so a
-//! "totem confchg" reports a change of the cluster's nodes, and a plain "confchg" a change of the
-//! group's processes.
+//! A *model* is a version of the set of callbacks.
 //!
 //! cbindgen turns the public items and their doc comments into `corosync/cpg.h`, so they have the C
-//! API's names and layouts. A callback's type is an `Option`, whose `None` is C's NULL.
+//! API's names and layouts.
 
 use crate::arguments::CpgModelNumber;
 use libc::{c_char, c_uint, c_void};
@@ -153,7 +150,7 @@ pub struct cpg_model_v1_data {
 /// See struct cpg_model_v1_data.
 pub type cpg_model_v1_data_t = cpg_model_v1_data;
 
-// These checks pin sizes and offsets that compiled C programs rely on.
+// Compiled C programs rely on these sizes and offsets.
 const _: () = {
     assert!(size_of::<cpg_address>() == 12);
     assert!(size_of::<cpg_name>() == 132);

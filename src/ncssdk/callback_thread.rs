@@ -1,4 +1,4 @@
-//! The thread of libncssdk that runs the program's callbacks for changes of the membership.
+//! The thread of libncssdk that runs the program's epoch callbacks.
 //!
 //! A callback may end its thread: by `pthread_exit`, by cancellation, or as Python's callbacks do
 //! while the interpreter shuts down. So the thread's functions have no destructors, and a new
@@ -21,20 +21,17 @@ use quorate_ncs::{Callback, Code, Dispatch, Sdk, Wait};
 use std::ptr;
 use std::sync::OnceLock;
 
-/// The stack size in bytes of the thread that runs the program's callbacks. It is as much as a
-/// program can expect in its main thread.
+/// This is as much as a program can expect in its main thread.
 const STACK_SIZE: usize = 8 << 20;
 
 /// The signal mask with which a callback thread begins its first callback.
 static CALLBACK_MASK: PerProcess<OnceLock<u64>> = PerProcess::new(OnceLock::new(), OnceLock::new);
 
-/// A thread-local mark that only the callback thread sets. It identifies that thread, and its
-/// destructor runs when the thread ends.
+/// Only the callback thread sets this mark.
 static MARK: ThreadMark = ThreadMark::new(on_thread_exit);
 
-/// Counts the thread that calls `NCS_Register` as a living thread of the program, unless it is the
-/// library's callback thread. Also stores the first caller's signal `mask`, with which the
-/// program's callbacks will run.
+/// Counts the caller of `NCS_Register` as a thread of the program, unless it is the callback
+/// thread. The first caller's `mask` becomes the `CALLBACK_MASK`.
 pub(super) fn add_caller(mask: u64) -> Result<(), Code> {
     if !MARK.is_set() {
         program_threads::add_current();
@@ -46,16 +43,15 @@ pub(super) fn add_caller(mask: u64) -> Result<(), Code> {
     Ok(())
 }
 
-/// Starts the library's thread that runs the program's callbacks, with all signals blocked. Returns
-/// `None` on failure. The caller holds the SDK's lock.
+/// The caller holds the SDK's lock.
 pub(super) fn start() -> Option<Thread> {
     MARK.key()?;
     // SAFETY: `main` ignores its argument.
     unsafe { Thread::start_raw(STACK_SIZE, Signals::Blocked, main, ptr::null_mut()) }.ok()
 }
 
-/// Runs one callback after another, until the last handle is deregistered. A signal mask here has
-/// one bit for each blocked signal, and the thread switches between two masks:
+/// Runs one callback after another, until the last handle is deregistered. The thread switches
+/// between these signal masks:
 ///
 /// | while the thread | it blocks |
 /// |---|---|
@@ -77,7 +73,6 @@ extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
     let all_signals = signal_mask::current();
     // The signals that belong to the program's own threads. While one of them lives, that is all.
     let mut reserved = u64::MAX;
-    // `guarded` waits for the next task, and blocks cancellation while it touches the SDK's state.
     while let Ok(task) = guarded(|sdk| next_task(sdk, reserved)) {
         let callback = match task {
             Task::Run(callback) => callback,
@@ -103,17 +98,12 @@ extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
     ptr::null_mut()
 }
 
-/// What the callback thread does after a wait.
 enum Task {
-    /// Runs a callback of the program.
     Run(Callback<EpochChange>),
-    /// Changes the signal mask with which the callback thread waits: from now on, it blocks only
-    /// these signals and those that callbacks run with blocked. The thread can so handle the
-    /// process's signals after the program's own threads have ended.
+    /// From now on, the waiting thread blocks only these signals and those in `callback_mask`.
     Reserve(u64),
 }
 
-/// Returns the next callback, or a change of the `reserved` signals, or else what to wait for.
 fn next_task(sdk: &'static Sdk<EpochChange>, reserved: u64) -> Result<Step<Task, Wait>, Code> {
     Ok(match sdk.next_callback(0, Dispatch::Library)? {
         Step::Done(callback) => Step::Done(Task::Run(callback)),
@@ -126,9 +116,7 @@ fn next_task(sdk: &'static Sdk<EpochChange>, reserved: u64) -> Result<Step<Task,
     })
 }
 
-/// Tells the SDK that the thread which runs the program's callbacks has ended, so that a new thread
-/// can take over. This is the destructor of a pthread key, so it runs whatever has ended the
-/// thread.
+/// Lets a new callback thread take over.
 extern "C" fn on_thread_exit(mark: *mut c_void) {
     let _ = catch_panic(|| {
         if ThreadMark::is_of_this_process(mark) {

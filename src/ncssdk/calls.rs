@@ -1,15 +1,8 @@
-//! The C functions of Novell's cluster SDK: registering, querying the membership, and cluster-wide
-//! locks. The functions for event loops are in `dispatch.rs`.
+//! The C functions of Novell's cluster SDK that register, query the epoch, and lock. Their doc
+//! comments become `ncssdk.h`.
 //!
-//! An *epoch* is a numbered membership of the cluster. A set of nodes is a bit mask, in which bit 0
-//! stands for node 1. The *group* consists of all processes of the cluster that use the SDK.
-//!
-//! Each function checks its arguments, and passes a closure to `guarded` or `status`. The closure
-//! calls the process's `Sdk` without blocking, and returns `Step::Done` with a result, or
-//! `Step::Wait`. After a wait it runs again, so its progress is kept in a variable outside of it.
-//!
-//! The doc comments of the exported items become `ncssdk.h`. In them, `[DOC]` marks what follows
-//! Novell's guide, and `[OURS]` what Quorate has decided because the guide leaves it open.
+//! A set of nodes is a bit mask, in which bit 0 stands for node 1. The *group* consists of all
+//! processes of the cluster that use the SDK.
 
 use super::callback_thread;
 use super::codes::{NCS_BAD_PARAMETER, NCS_SUCCESS, NCS_TRYLOCK_HELD, return_code};
@@ -54,7 +47,6 @@ pub unsafe extern "C-unwind" fn NCS_Register(
 ) -> NCS_RETURN {
     // SAFETY: a string has at least its terminating 0.
     let is_named = !AppName.is_null() && unsafe { AppName.read() } != 0;
-    // The name must not be empty, and neither the callback nor `Handle` may be NULL.
     let (true, Some(callback), false) = (is_named, EpochChange, Handle.is_null()) else {
         return NCS_BAD_PARAMETER;
     };
@@ -181,7 +173,7 @@ pub unsafe extern "C-unwind" fn NCS_Lock(
     Key: NCS_KEY,
     KeyLen: UINT32,
 ) -> NCS_RETURN {
-    // SAFETY: this function's contract covers `Key`.
+    // SAFETY: the caller passes a `Key` that is NULL or has `KeyLen` readable bytes.
     unsafe { lock_request(Handle, Key, KeyLen, LockCall::Lock, None) }.0
 }
 
@@ -210,7 +202,7 @@ pub unsafe extern "C-unwind" fn ncs_timed_lock(
     Milliseconds: UINT32,
 ) -> NCS_RETURN {
     let limit = Some(Duration::from_millis(Milliseconds.into()));
-    // SAFETY: this function's contract covers `Key`.
+    // SAFETY: the caller passes a `Key` that is NULL or has `KeyLength` readable bytes.
     unsafe { lock_request(Handle, Key, KeyLength, LockCall::Lock, limit) }.0
 }
 
@@ -237,7 +229,7 @@ pub unsafe extern "C-unwind" fn NCS_TryLock(
     if Holder.is_null() {
         return NCS_BAD_PARAMETER;
     }
-    // SAFETY: this function's contract covers `Key`.
+    // SAFETY: the caller passes a `Key` that is NULL or has `KeyLen` readable bytes.
     let (result, holder) = unsafe { lock_request(Handle, Key, KeyLen, LockCall::TryLock, None) };
     if result == NCS_TRYLOCK_HELD {
         // SAFETY: not NULL, and otherwise writable by this function's contract.
@@ -266,13 +258,12 @@ pub unsafe extern "C-unwind" fn NCS_UnLock(
     Key: NCS_KEY,
     KeyLen: UINT32,
 ) -> NCS_RETURN {
-    // SAFETY: this function's contract covers `Key`.
+    // SAFETY: the caller passes a `Key` that is NULL or has `KeyLen` readable bytes.
     unsafe { lock_request(Handle, Key, KeyLen, LockCall::Unlock, None) }.0
 }
 
-/// Locks, tries to lock or unlocks the cluster-wide lock named `Key`, as `call` selects. `limit` is
-/// the longest wait, for `ncs_timed_lock`. Returns the C return code, and a bit mask of nodes: the
-/// node of the lock's holder if the code is `NCS_TRYLOCK_HELD`, and otherwise 0.
+/// `limit` is the longest wait, for `ncs_timed_lock`. The second result is the bit of the holder's
+/// node if the code is `NCS_TRYLOCK_HELD`, and otherwise 0.
 ///
 /// # Safety
 ///

@@ -1,12 +1,10 @@
-//! Lets a program run the SDK's membership callbacks in its own event loop.
+//! Lets a program run the SDK's epoch callbacks in its own event loop.
 //!
 //! By default, a thread of the library runs them. A program that calls `ncs_fd_get` takes that
 //! over: it polls the returned descriptor, and calls `ncs_dispatch` when a callback is *due*, that
 //! is, queued and not yet run.
 //!
-//! `guarded` runs a closure with signals and cancellation blocked, and repeats it after each
-//! `Step::Wait` until it returns `Step::Done`. The doc comments of the exported items become
-//! `ncssdk.h`, where `[OURS]` marks what Novell's guide does not define.
+//! The doc comments of the exported items become `ncssdk.h`.
 
 use super::codes::{NCS_BAD_HANDLE, NCS_BAD_PARAMETER, NCS_SUCCESS, return_code};
 use super::scalars::{NCS_HANDLE, NCS_RETURN};
@@ -67,8 +65,6 @@ pub extern "C-unwind" fn ncs_dispatch(handle: NCS_HANDLE, flags: c_uint) -> NCS_
         return NCS_BAD_PARAMETER;
     }
     loop {
-        // Take the next due callback. If there is none, `NCS_DISPATCH_ALL` gets `None`, and the
-        // other modes wait.
         let next = guarded(|sdk| match sdk.next_callback(handle, Dispatch::Program)? {
             Step::Done(callback) => Ok(Step::Done(Some(callback))),
             Step::Wait(_) if flags == NCS_DISPATCH_ALL => Ok(Step::Done(None)),

@@ -16,12 +16,9 @@ use libc::c_void;
 use quorate_ffi::{catch_panic, signal_mask};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::SeqCst};
 
-/// What libncssdk knows about the program's own threads, to notice when the last one has ended.
 struct Threads {
-    /// The number of the program's threads that `add_current` has counted and that have not ended.
     living: AtomicU32,
-    /// The signals that were blocked in the program's most recently ended thread. Once no thread of
-    /// the program is left, the library keeps these signals blocked.
+    /// The signals that were blocked in the program's most recently ended thread.
     last_mask: AtomicU64,
 }
 
@@ -35,12 +32,10 @@ impl Threads {
 }
 
 static THREADS: PerProcess<Threads> = PerProcess::new(Threads::new(), Threads::new);
-/// Marks the program's threads that have been counted, and runs `on_thread_exit` when one ends.
 static MARK: ThreadMark = ThreadMark::new(on_thread_exit);
 
-/// Suppresses panic messages, and counts the loading thread, usually the main thread, as a living
-/// thread of the program. The dynamic linker calls this function when it loads a shared library
-/// that contains the SDK.
+/// The dynamic linker calls this function when it loads a shared library that contains the SDK. The
+/// loading thread is usually the main thread.
 #[unsafe(no_mangle)]
 extern "C" fn quorate_sdk_loaded() {
     quorate_ffi::silence_panics();
@@ -49,9 +44,8 @@ extern "C" fn quorate_sdk_loaded() {
     add_current();
 }
 
-/// Adds the calling thread to the count of the program's living threads, until it ends. By that
-/// count, the library notices when it must handle the process's signals itself. Returns `None` if
-/// the process is out of memory or of pthread keys.
+/// Counts the calling thread until it ends. Returns `None` if the process is out of memory or of
+/// pthread keys.
 pub(super) fn add_current() -> Option<()> {
     let threads = THREADS.get().ok()?;
     if !MARK.is_set() {
@@ -70,8 +64,6 @@ pub(super) fn reserved_signals() -> u64 {
     }
 }
 
-/// Removes an ending thread from the count of the program's living threads, and records its signal
-/// mask. `mark` is the thread's value of the pthread key whose destructor this is.
 extern "C" fn on_thread_exit(mark: *mut c_void) {
     // `catch_panic` blocks signals, so the mask is read outside of it.
     let mask = signal_mask::current();

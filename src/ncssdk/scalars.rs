@@ -2,23 +2,18 @@
 //!
 //! cbindgen generates most of `ncssdk.h`, but can't generate these definitions. They are written by
 //! hand in `src/headers/ncssdk.h`, and the two files must agree.
-//!
-//! A *registration* is the result of one `NCS_Register` call. Its *epoch callback* is called for
-//! each numbered membership of the cluster (epoch), with bit masks of the members, the failed nodes
-//! and the master node. A *resource* is a service that Novell's cluster runs: see `types.rs`.
 
 use libc::c_void;
 
 /// The result of a function of Novell's SDK, such as `NCS_SUCCESS`.
 pub type NCS_RETURN = u32;
-/// The number that `NCS_Register` gives a program, and that it passes to later calls.
-/// It is never 0.
+/// The number that identifies a registration by `NCS_Register`. It is never 0.
 pub type NCS_HANDLE = u32;
 /// A pointer to the bytes that name a cluster-wide lock.
 pub type NCS_KEY = *const c_void;
-/// The state of a service that Novell's cluster runs, such as running or offline.
+/// The state of a resource, such as running or offline.
 pub type NCS_STATE = i32;
-/// The administrator's decision for which a service of Novell's cluster waits.
+/// The administrator's decision for which a resource waits.
 pub type NCS_ALERT = i32;
 /// Novell's name for an unsigned integer of 8 bits.
 pub type UINT8 = u8;

@@ -5,8 +5,7 @@
 //! that an administrator must answer. No function of this library uses resources, but programs that
 //! mention these names still compile.
 //!
-//! The doc comments of the exported items become `ncssdk.h`. In them, `[DOC]` marks what follows
-//! Novell's guide, and `[OURS]` what Quorate has decided because the guide leaves it open.
+//! The doc comments of the exported items become `ncssdk.h`.
 
 use super::scalars::{BYTE, NCS_ALERT, NCS_STATE, UINT8, UINT32};
 use std::mem::offset_of;
@@ -108,7 +107,7 @@ pub struct NCS_RESOURCE {
     pub dateAndTime: [BYTE; 24],
 }
 
-// These checks pin sizes and offsets that compiled C programs rely on.
+// Compiled C programs rely on these sizes and offsets.
 const _: () = {
     assert!(size_of::<NCS_RESOURCE>() == 776 && align_of::<NCS_RESOURCE>() == 8);
     // cbindgen takes no expressions for an array's length.

@@ -1,16 +1,6 @@
-//! libquorum's C functions, by which a program asks whether its node has quorum, and subscribes to
-//! changes.
+//! libquorum's C functions. Their doc comments become `corosync/quorum.h`.
 //!
-//! Each function checks the program's pointers, and leaves the rest to shared code. A `Session` is
-//! the connection to the corosync daemon that a handle stands for. `Session::request` and
-//! `Session::status` let a closure send a request on it, and wait for the reply. The closure runs
-//! again after each wait, but the request is sent once. `store` writes a result to an output
-//! pointer, and refuses NULL.
-//!
-//! A *model* is a version of the set of callbacks: 0 is `QUORUM_MODEL_V0`, and 1 is
-//! `QUORUM_MODEL_V1`.
-//!
-//! The doc comments of the exported functions become `corosync/quorum.h`.
+//! Model 0 is `QUORUM_MODEL_V0`, and model 1 is `QUORUM_MODEL_V1`.
 
 use super::service::{Callbacks, LibQuorum, Session};
 use super::types::{
@@ -56,7 +46,7 @@ pub unsafe extern "C-unwind" fn quorum_initialize(
         notification,
         ..Callbacks::default()
     };
-    // SAFETY: this function's contract covers `handle` and `quorum_type`.
+    // SAFETY: the caller passes a `handle` and a `quorum_type` that are NULL or writable.
     unsafe { open(handle, 0, callbacks, quorum_type, ptr::null_mut()) }
 }
 
@@ -100,14 +90,10 @@ pub unsafe extern "C-unwind" fn quorum_model_initialize(
         }
         _ => return CsError::CS_ERR_INVALID_PARAM,
     }
-    // SAFETY: this function's contract covers `handle` and `quorum_type`.
+    // SAFETY: the caller passes a `handle` and a `quorum_type` that are NULL or writable.
     unsafe { open(handle, model, callbacks, quorum_type, context) }
 }
 
-/// Connects to the quorum service, and selects `model`, the version of the callback interface. On
-/// success, stores the new handle in `*handle`, and in `*quorum_type` whether a quorum provider is
-/// configured (`QUORUM_SET`) or not (`QUORUM_FREE`).
-///
 /// # Safety
 ///
 /// `handle` and `quorum_type` must be NULL or writable.
@@ -120,7 +106,7 @@ unsafe fn open(
     context: *mut c_void,
 ) -> cs_error_t {
     let select = |quorum: Quorum<Resumable<'_>>| quorum.select_model(model);
-    // SAFETY: this function's contract covers `handle`.
+    // SAFETY: the caller passes a `handle` that is NULL or writable.
     match unsafe { Session::open(handle, callbacks, context, select) } {
         Ok(has_provider) => {
             if !quorum_type.is_null() {
@@ -167,7 +153,7 @@ pub unsafe extern "C-unwind" fn quorum_fd_get(
     handle: quorum_handle_t,
     fd: *mut c_int,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `fd`.
+    // SAFETY: the caller passes an `fd` that is NULL or writable.
     unsafe { store(fd, || Session::fd(handle)) }
 }
 
@@ -209,7 +195,7 @@ pub unsafe extern "C-unwind" fn quorum_getquorate(
     quorate: *mut c_int,
 ) -> cs_error_t {
     let send_request = || Session::request(handle, |quorum| Ok(quorum.quorate()?.into()));
-    // SAFETY: this function's contract covers `quorate`.
+    // SAFETY: the caller passes a `quorate` that is NULL or writable.
     unsafe { store(quorate, send_request) }
 }
 
@@ -259,6 +245,6 @@ pub unsafe extern "C-unwind" fn quorum_context_get(
     handle: quorum_handle_t,
     context: *mut *const c_void,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `context`.
+    // SAFETY: the caller passes a `context` that is NULL or writable.
     unsafe { store(context, || Ok(Session::context(handle)?.cast_const())) }
 }

@@ -1,12 +1,4 @@
 //! Decodes libquorum's events, and passes them to the program's callbacks.
-//!
-//! The shared loop in `dispatch.rs` does the work of `quorum_dispatch`, and calls this file's
-//! `Service` for each event. `take_event` copies the event from the connection to the stack and
-//! decodes it, with signals and cancellation blocked. `call_back` then converts it to C arguments
-//! and calls the program.
-//!
-//! `decode_ahead` takes the place of `take_event` for a backlog of events: see `batch.rs`. A *ring*
-//! is one membership of the cluster.
 
 use super::types::{
     quorum_notification_fn_t, quorum_ring_id, quorum_v1_nodelist_notification_fn_t,
@@ -18,16 +10,12 @@ use quorate_client::raw::{
 };
 use quorate_client::{Error, Quorum};
 
-/// Stands for libquorum in the code that the libraries share. The type only carries the
-/// implementation of `Service`.
 pub(super) struct LibQuorum;
 
-/// What a handle of libquorum refers to: the connection to the daemon, and the program's callbacks.
 pub(super) type Session = session::Session<LibQuorum>;
 
-/// The C program's callbacks, for both versions (models) of libquorum's interface: `notification`
-/// for model 0, and the other two for model 1. The daemon sends only the events of the model that
-/// the session has selected.
+/// `notification` belongs to model 0, and the other two callbacks to model 1. The daemon sends only
+/// the events of the model that the session has selected.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Callbacks {
     pub(super) notification: quorum_notification_fn_t,
@@ -71,7 +59,6 @@ impl Service for LibQuorum {
 
     fn call_back(handle: u64, callbacks: &Callbacks, event: QuorumEvent<'_>) {
         match event {
-            // The only event of model 0. The other two events belong to model 1.
             QuorumEvent::Notification {
                 quorate,
                 ring_seq,
@@ -102,7 +89,6 @@ impl Service for LibQuorum {
                 left,
             } => {
                 if let Some(notify) = callbacks.nodelist {
-                    // Each list becomes a pair of its length (`.0`) and its pointer (`.1`).
                     let members = list(members);
                     let joined = list(joined);
                     let left = list(left);
@@ -125,7 +111,6 @@ impl Service for LibQuorum {
     }
 }
 
-/// Splits a list of node ids into the count and the pointer that a C callback takes.
 fn list(nodes: &[u32]) -> (u32, *const u32) {
     (nodes.len() as u32, nodes.as_ptr())
 }

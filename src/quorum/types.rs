@@ -1,11 +1,10 @@
-//! Types and constants of libquorum's C API, which tells whether a node is *quorate*: in a part of
-//! the cluster (a partition) that has enough votes to operate.
+//! Types and constants of libquorum's C API.
 //!
 //! A *model* is a version of the set of callbacks. Model 0 has one callback. Model 1 has a second
 //! one, which lists the nodes that have joined and left.
 //!
 //! cbindgen turns the public items and their doc comments into `corosync/quorum.h`, so they have
-//! the C API's names and layouts. A callback's type is an `Option`, whose `None` is C's NULL.
+//! the C API's names and layouts.
 
 use crate::arguments::QuorumModelNumber;
 use std::mem::offset_of;
@@ -119,7 +118,7 @@ pub struct quorum_model_v1_data {
 /// See struct quorum_model_v1_data.
 pub type quorum_model_v1_data_t = quorum_model_v1_data;
 
-// These checks pin sizes and offsets that compiled C programs rely on.
+// Compiled C programs rely on these sizes and offsets.
 const _: () = {
     assert!(size_of::<quorum_ring_id>() == 16 && offset_of!(quorum_ring_id, seq) == 8);
     assert!(size_of::<quorum_callbacks>() == 8 && size_of::<quorum_model_data>() == 4);

@@ -1,13 +1,5 @@
-//! libvotequorum's C functions that connect, read and change the nodes' votes, and run callbacks.
-//! Those for quorum devices are in `qdevice.rs`.
-//!
-//! Each function checks the program's pointers, and leaves the rest to shared code. A `Session` is
-//! the connection to the corosync daemon that a handle stands for. `Session::request` and
-//! `Session::status` let a closure send a request on it, and wait for the reply. The closure runs
-//! again after each wait, but the request is sent once. `store` writes a result to an output
-//! pointer, and refuses NULL.
-//!
-//! The doc comments of the exported functions become `corosync/votequorum.h`.
+//! libvotequorum's C functions that connect, read and change votes, and run callbacks. Their doc
+//! comments become `corosync/votequorum.h`.
 
 use super::service::{LibVoteQuorum, NO_CALLBACKS, Session};
 use super::types::{
@@ -45,7 +37,7 @@ pub unsafe extern "C-unwind" fn votequorum_initialize(
     // SAFETY: readable unless NULL by this function's contract; every bit pattern is a valid value,
     // as programs may pass uninitialized memory.
     let callbacks = unsafe { callbacks.as_ref() }.map_or(NO_CALLBACKS, |given| (*given).into());
-    // SAFETY: this function's contract covers `handle`.
+    // SAFETY: the caller passes a `handle` that is NULL or writable.
     unsafe { open(handle, callbacks) }
 }
 
@@ -69,13 +61,10 @@ pub unsafe extern "C-unwind" fn votequorum_model_initialize(
     if callbacks.model != VOTEQUORUM_MODEL_V1 {
         return CsError::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: this function's contract covers `handle`.
+    // SAFETY: the caller passes a `handle` that is NULL or writable.
     unsafe { open(handle, callbacks) }
 }
 
-/// Connects to the votequorum service, creates a session with the program's callbacks, and on
-/// success stores its new handle in `*handle`.
-///
 /// # Safety
 ///
 /// `handle` must be NULL or writable.
@@ -84,7 +73,7 @@ unsafe fn open(
     handle: *mut votequorum_handle_t,
     callbacks: votequorum_model_v1_data_t,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: the caller passes a `handle` that is NULL or writable.
     match unsafe { Session::open(handle, callbacks, ptr::null_mut(), |_| Ok(())) } {
         Ok(()) => CsError::CS_OK,
         Err(error) => error,
@@ -119,7 +108,7 @@ pub unsafe extern "C-unwind" fn votequorum_fd_get(
     handle: votequorum_handle_t,
     fd: *mut c_int,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `fd`.
+    // SAFETY: the caller passes an `fd` that is NULL or writable.
     unsafe { store(fd, || Session::fd(handle)) }
 }
 
@@ -226,7 +215,7 @@ pub unsafe extern "C-unwind" fn votequorum_context_get(
     handle: votequorum_handle_t,
     context: *mut *mut c_void,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `context`.
+    // SAFETY: the caller passes a `context` that is NULL or writable.
     unsafe { store(context, || Session::context(handle)) }
 }
 
@@ -262,8 +251,7 @@ pub extern "C-unwind" fn votequorum_dispatch(
     dispatch::<LibVoteQuorum>(handle, dispatch_types)
 }
 
-/// Copies the daemon's reply about a node's votes into the C program's `struct votequorum_info`,
-/// which may be uninitialized.
+/// Copies the reply into `target`, which may be uninitialized.
 ///
 /// # Safety
 ///

@@ -1,10 +1,7 @@
 //! libvotequorum, for the votes behind quorum; the source of `corosync/votequorum.h`.
 //!
-//! Votequorum is the part of corosync that decides on quorum by counting the nodes' votes. A
-//! program reads and changes the votes, and can be notified of changes.
-//!
 //! * `calls` has the C functions that connect, query, set votes and dispatch.
-//! * `qdevice` has the C functions for a quorum device, an outside arbiter that adds votes.
+//! * `qdevice` has the C functions for a quorum device.
 //! * `types` has the C structures, constants and callback types.
 //! * `service` decodes the daemon's events and runs the program's callbacks.
 

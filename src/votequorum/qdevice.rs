@@ -1,11 +1,9 @@
-//! libvotequorum's C functions for a quorum device (qdevice).
+//! libvotequorum's C functions for a quorum device. Their doc comments become
+//! `corosync/votequorum.h`.
 //!
-//! A quorum device is an outside arbiter that adds votes to one part of a split cluster. A program
-//! on each node, such as corosync-qdevice, speaks for it: the program registers the device under a
-//! name, and then reports the device's vote at intervals, which the API calls *polling*.
-//!
-//! Most functions only check the name and send one request to the daemon, both through `request`.
-//! The doc comments of the exported functions become `corosync/votequorum.h`.
+//! A program on each node, such as corosync-qdevice, speaks for the device: the program registers
+//! the device under a name, and then reports the device's vote at intervals, which the API calls
+//! *polling*.
 
 use super::service::Session;
 use super::types::{
@@ -17,8 +15,8 @@ use quorate_client::raw::Resumable;
 use quorate_client::votequorum::RingId;
 use quorate_client::{Error, NAME_LEN, VoteQuorum};
 
-/// Returns a quorum device's name, which a C program has passed as a string, as a slice without the
-/// NUL. Fails unless the name is non-empty and shorter than [`NAME_LEN`].
+/// Returns a device's name without the NUL. Fails unless the name is non-empty and shorter than
+/// [`NAME_LEN`].
 ///
 /// # Safety
 ///
@@ -36,9 +34,7 @@ unsafe fn name_bytes<'a>(name: *const c_char) -> Result<&'a [u8], CsError> {
     Ok(unsafe { std::slice::from_raw_parts(name.cast(), len) })
 }
 
-/// Checks the quorum device's name that a C program has passed, and lets `send_request` make a
-/// request with that name on the handle's connection. Returns the code for the C function to
-/// return.
+/// Checks the device's `name`, and lets `send_request` make a request with that name.
 ///
 /// # Safety
 ///
@@ -49,7 +45,7 @@ unsafe fn request(
     name: *const c_char,
     send_request: impl Fn(VoteQuorum<Resumable<'_>>, &[u8]) -> Result<(), Error>,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers the pointers.
+    // SAFETY: the caller passes a `name` that is NULL or a string.
     match unsafe { name_bytes(name) } {
         Ok(name) => Session::status(handle, |votequorum| send_request(votequorum, name)),
         Err(error) => error,
@@ -74,7 +70,7 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_register(
     handle: votequorum_handle_t,
     name: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `name`.
+    // SAFETY: the caller passes a `name` that is NULL or a string.
     unsafe {
         request(handle, name, |votequorum, name| {
             votequorum.qdevice_register(name)
@@ -98,7 +94,7 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_unregister(
     handle: votequorum_handle_t,
     name: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `name`.
+    // SAFETY: the caller passes a `name` that is NULL or a string.
     unsafe {
         request(handle, name, |votequorum, name| {
             votequorum.qdevice_unregister(name)
@@ -124,12 +120,12 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_update(
     oldname: *const c_char,
     newname: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `newname`.
+    // SAFETY: the caller passes a `newname` that is NULL or a string.
     let newname = match unsafe { name_bytes(newname) } {
         Ok(name) => name,
         Err(error) => return error,
     };
-    // SAFETY: this function's contract covers `oldname`.
+    // SAFETY: the caller passes an `oldname` that is NULL or a string.
     unsafe {
         request(handle, oldname, |votequorum, oldname| {
             votequorum.qdevice_update(oldname, newname)
@@ -163,7 +159,7 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_poll(
         node: ring_id.nodeid.into(),
         seq: ring_id.seq,
     };
-    // SAFETY: this function's contract covers `name`.
+    // SAFETY: the caller passes a `name` that is NULL or a string.
     unsafe {
         request(handle, name, |votequorum, name| {
             votequorum.try_qdevice_poll(name, cast_vote, ring)
@@ -189,7 +185,7 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_master_wins(
     name: *const c_char,
     allow: c_uint,
 ) -> cs_error_t {
-    // SAFETY: this function's contract covers `name`.
+    // SAFETY: the caller passes a `name` that is NULL or a string.
     unsafe {
         request(handle, name, |votequorum, name| {
             votequorum.try_qdevice_master_wins(name, allow)

@@ -10,9 +10,7 @@
 //!   pointers refer to the copy, so they stay valid if the callback finalizes the handle. An event
 //!   whose callback is NULL is discarded.
 //!
-//! The guard blocks signals and thread cancellation. The batch is a cache of events that were
-//! decoded in advance, because several were queued. An event's `context` is the number that the
-//! program has passed to `votequorum_trackstart`.
+//! An event's `context` is the number that the program has passed to `votequorum_trackstart`.
 
 use super::types::{
     VOTEQUORUM_MODEL_V1, votequorum_callbacks, votequorum_model_v1_data, votequorum_node,
@@ -24,12 +22,8 @@ use quorate_client::raw::{
 };
 use quorate_client::{Error, VoteQuorum};
 
-/// Stands for libvotequorum in the code that the libraries share. The type only carries the
-/// implementation of `Service`.
 pub(super) struct LibVoteQuorum;
 
-/// What a handle of libvotequorum refers to: the connection to the daemon, and the program's
-/// callbacks.
 pub(super) type Session = session::Session<LibVoteQuorum>;
 
 impl Service for LibVoteQuorum {
@@ -135,8 +129,6 @@ impl Service for LibVoteQuorum {
     }
 }
 
-/// A set of callbacks that are all NULL. It is used if a program passes NULL in place of its
-/// callbacks when it initializes a handle.
 pub(super) const NO_CALLBACKS: votequorum_model_v1_data = votequorum_model_v1_data {
     model: VOTEQUORUM_MODEL_V1,
     votequorum_quorum_notify_fn: None,

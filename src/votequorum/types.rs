@@ -1,11 +1,9 @@
-//! Types and constants of libvotequorum's C API, which shows the votes by which corosync decides on
-//! quorum.
+//! Types and constants of libvotequorum's C API.
 //!
-//! A *quorum device* (qdevice) is an outside arbiter that adds votes to a part of the cluster. A
-//! *model* is a version of the set of callbacks. "Since 8.1.0" refers to the library's version.
+//! A *model* is a version of the set of callbacks. "Since 8.1.0" refers to the library's version.
 //!
 //! cbindgen turns the public items and their doc comments into `corosync/votequorum.h`, so they
-//! have the C API's names and layouts. A callback's type is an `Option`, whose `None` is C's NULL.
+//! have the C API's names and layouts.
 
 use crate::arguments::ModelNumber;
 use libc::{c_char, c_uint, c_void};
@@ -171,7 +169,7 @@ pub struct votequorum_model_v1_data {
 /// See struct votequorum_model_v1_data.
 pub type votequorum_model_v1_data_t = votequorum_model_v1_data;
 
-// These checks pin sizes and offsets that compiled C programs rely on.
+// Compiled C programs rely on these sizes and offsets.
 const _: () = {
     assert!(size_of::<votequorum_info>() == 292 && offset_of!(votequorum_info, qdevice_name) == 36);
     assert!(size_of::<votequorum_node>() == 8 && offset_of!(votequorum_node, state) == 4);

@@ -14,26 +14,23 @@ use std::time::Duration;
 
 use crate::timeline::{MOMENT, Row, RowKind};
 
-/// If an identifier or quotation in a failed check's output matches more lines of program output
-/// than this, it is too common to point to the cause, and highlights none of them.
+/// An identifier or a quotation that matches more lines than this is not rare.
 const MAX_OCCURRENCES: usize = 24;
 
-/// The most lines of program output that are highlighted because one failed check refers to them.
-/// The rarest identifiers take precedence.
+/// The most lines that one check can name. The rarest identifiers take precedence.
 const MAX_NAMED: usize = 48;
 
 /// The memory, in bytes, in which [`NamedLines`] keeps the latest lines of output.
 const MAX_SIZE: usize = 8 << 20;
 
-/// The minimum length, in bytes, of an identifier or a quoted line by which a failed check can
-/// refer to program output. Shorter texts would match by chance.
+/// The minimum length of an identifier or a quoted line, in bytes. Shorter texts would match by
+/// chance.
 const SHORTEST_IDENTIFIER: usize = 6;
 
 fn has_digit(text: &str) -> bool {
     text.contains(|letter: char| letter.is_ascii_digit())
 }
 
-/// Returns the words of a text that could identify something: long words that contain a digit.
 fn identifiers(text: &str) -> impl Iterator<Item = &str> {
     let words = text.split(|letter: char| !letter.is_alphanumeric());
     words.filter(|word| word.len() >= SHORTEST_IDENTIFIER && has_digit(word))
@@ -48,8 +45,7 @@ fn is_quoted(line: &str, message: &str) -> bool {
         && message.match_indices(line).any(is_whole)
 }
 
-/// Returns the indexes of the lines that `message`, the output of a failed check, quotes or refers
-/// to by a rare identifier. `lines` yields each line of program output with its index.
+/// Returns the indexes of the `lines` that `message`, the output of a failed check, names.
 pub(crate) fn named<'a>(
     message: &str,
     lines: impl Iterator<Item = (usize, &'a str)>,
@@ -69,18 +65,14 @@ pub(crate) fn named<'a>(
     rare.into_iter().flatten().take(MAX_NAMED).collect()
 }
 
-/// Remembers the latest lines of program output, including those that the timeline leaves out, so
-/// that the lines which a failed check refers to can be highlighted afterwards.
+/// Remembers the latest lines of output, including those that the timeline leaves out, because a
+/// check may name them later.
 #[derive(Debug, Default)]
 pub(crate) struct NamedLines {
-    /// The latest lines of program output that contain a digit, oldest first. Only such lines are
-    /// ever matched with the message of a failed check.
+    /// The latest lines, oldest first. A line without a digit cannot be named, and is not stored.
     lines: VecDeque<OutputLine>,
-    /// The memory that the remembered `lines` of program output take, in bytes. The oldest lines
-    /// are dropped when it exceeds `MAX_SIZE`.
+    /// The memory that `lines` takes, in bytes.
     size: usize,
-    /// The lines of program output to highlight, because a failed check has quoted them or
-    /// mentioned an identifier in them.
     named: BTreeSet<OutputLine>,
 }
 
@@ -92,8 +84,6 @@ struct OutputLine {
 }
 
 impl NamedLines {
-    /// Remembers a line that a program has printed, and forgets the oldest lines if memory is
-    /// short.
     pub(crate) fn add_line(&mut self, at: Duration, node: u32, text: String) {
         if has_digit(&text) {
             self.size += size_of::<OutputLine>() + text.len();
@@ -107,8 +97,7 @@ impl NamedLines {
         }
     }
 
-    /// Finds the lines of program output that `message`, the output of a failed check, quotes or
-    /// refers to by an identifier. Keeps them, so that `mark` can highlight them.
+    /// Keeps the lines that `message`, the output of a failed check, names.
     pub(crate) fn add_failure(&mut self, message: &str) {
         if self.named.len() < MAX_NAMED {
             let indexes = named(
@@ -120,8 +109,8 @@ impl NamedLines {
         }
     }
 
-    /// Highlights the timeline's `rows` that show a line of output to which a failed check refers,
-    /// and inserts a row for each such line that the timeline has left out.
+    /// Highlights the `rows` that show a named line, and inserts a row for each named line that the
+    /// timeline has left out.
     pub(crate) fn mark(self, rows: &mut Vec<Row>) {
         for OutputLine { at, node, text } in self.named {
             let shows_line = |row: &&mut Row| {

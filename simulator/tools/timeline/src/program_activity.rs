@@ -23,21 +23,16 @@ use crate::novelty::NoveltyDetector;
 use crate::text::plural;
 use crate::timeline::{MAX_NODES, MOMENT, Row, RowKind, time};
 
-/// The most library calls and received events of a node's programs that one row of the timeline
-/// lists.
+/// The most calls and events in a burst.
 const MAX_OBJECTS: usize = 16;
 /// The highest number of connections to corosync that are tracked at a time.
 const MAX_CLIENTS: usize = 100_000;
-/// Limits the timeline's rows of library calls and received events. Between two changes of the
-/// cluster, each node shows this many first rows and this many last rows, and the others are only
-/// counted.
+/// Between two changes, each node shows this many first and this many last rows of calls and
+/// events.
 const CALL_ROWS: usize = 20;
-/// Limits the program output that the timeline shows just before a failure. Of what a node has
-/// printed since the cluster last changed, this many first lines and this many last lines are
-/// shown.
+/// Of what a node prints between a change and a failure, this many first and last lines are shown.
 const LINES_BEFORE_FAILURE: usize = 10;
-/// Limits the program output in the timeline. Of what a node prints between two changes of the
-/// cluster, this many first lines and this many last lines are shown.
+/// Of what a node prints between two changes, this many first and last lines are shown.
 const LINES_BEFORE_CHANGE: usize = 3;
 
 /// The place of a record in the log: its time, and a sequence number that orders records with equal
@@ -51,18 +46,13 @@ struct Position {
 /// A row for the programs of a single node, before equal rows of several nodes are merged.
 #[derive(Debug)]
 struct NodeRow {
-    /// The time and sequence number of the log entry that has begun this timeline row. Later
-    /// repetitions of the same output or calls do not change it.
+    /// The position of the first occurrence.
     first: Position,
     kind: RowKind,
     text: String,
-    /// How often the row's event has happened.
     times: usize,
-    /// The time at which the row's output or calls last occurred. Equal repetitions share one
-    /// timeline row, with a count in `times`.
+    /// The time of the last repetition.
     last: Duration,
-    /// Whether the row is program output that does not just repeat an earlier line with other
-    /// numbers. Such rows are preferred when a long output is shortened.
     is_novel: bool,
 }
 
@@ -78,27 +68,21 @@ impl NodeRow {
         }
     }
 
-    /// Counts a repetition of the row's event at the time `at`.
     fn repeat(&mut self, at: Duration) {
         self.times += 1;
         self.last = at;
     }
 }
 
-/// Keeps a long sequence of one node's rows short enough to read: holds the first `N` rows, the
-/// last `N` rows, and the last `N` rows between them that show [novel](crate::novelty) output. The
-/// other rows are only counted.
+/// Holds the first `N` rows of a sequence, the last `N` rows, and the last `N`
+/// [novel](crate::novelty) rows between them. The other rows are only counted.
 #[derive(Debug, Default)]
 struct HeadAndTail<const N: usize> {
-    /// The rows that are kept from the beginning of the node's activity, followed by those kept
-    /// from its end.
+    /// The rows of the head, followed by those of the tail.
     items: VecDeque<NodeRow>,
-    /// The rows that are kept from the middle of the node's output, because they do not just repeat
-    /// an earlier line with other numbers.
     novel: VecDeque<NodeRow>,
-    /// The data for a notice such as `94 lines left out`: where in the log the first dropped row
-    /// was, and how many rows were dropped, including their repetitions. `None` if none was
-    /// dropped.
+    /// The position of the first dropped row, and the number of dropped rows, including their
+    /// repetitions.
     omitted: Option<(Position, usize)>,
 }
 
@@ -108,9 +92,7 @@ impl<const N: usize> HeadAndTail<N> {
         self.shorten(N);
     }
 
-    /// Shortens a node's list of timeline rows to the first `kept` and the last `kept`, and only
-    /// counts those between. A row in between that shows new output, not just an earlier line with
-    /// other numbers, is saved in `novel` instead.
+    /// Shortens `items` to the first `kept` and the last `kept` rows.
     fn shorten(&mut self, kept: usize) {
         // The notice about omitted rows takes a row too, so it never replaces a single row.
         let rows_with_notice = self.items.len() + usize::from(self.omitted.is_some());
@@ -131,9 +113,8 @@ impl<const N: usize> HeadAndTail<N> {
         }
     }
 
-    /// Empties this shortened list of a node's timeline rows, and returns them. If rows were
-    /// dropped, a notice such as `94 lines left out` follows. `noun`, such as `line`, is that
-    /// notice's word for a row.
+    /// Removes and returns the rows. If rows were dropped, a notice such as `94 lines left out`
+    /// follows, in which `line` is the `noun`.
     fn take(&mut self, noun: &str) -> impl Iterator<Item = NodeRow> + use<N> {
         let notice = self.omitted.take().map(|(first, number)| {
             let text = format!("{} left out", plural(number, noun));
@@ -146,14 +127,12 @@ impl<const N: usize> HeadAndTail<N> {
     }
 }
 
-/// Calls and events of one node's programs that follow each other so closely that they share a row.
 #[derive(Debug)]
 struct Burst {
     first: Position,
     last: Duration,
-    /// What the programs have done, as the words of a timeline row: a list of verbs, each with its
-    /// objects. For example, `receives` with `members 1 2` and `quorate` is shown as
-    /// `receives members 1 2, quorate`.
+    /// The verbs of the row, each with its objects. For example, `receives` with `members 1 2` and
+    /// `quorate` is shown as `receives members 1 2, quorate`.
     actions: Vec<(&'static str, Vec<String>)>,
 }
 
@@ -161,19 +140,17 @@ struct Burst {
 /// membership change.
 #[derive(Debug, Default)]
 struct MessageCounts {
-    /// The time and position in the log of the latest counted message. The row with the counts is
-    /// shown there.
+    /// The position of the latest counted message, where the row with the counts is shown.
     last: Position,
     sent: usize,
-    /// The number of received messages, by the id of the sending node.
+    /// The counts by the id of the sending node.
     received: BTreeMap<u32, usize>,
 }
 
 /// What the programs of one node have done since the last change of the cluster.
 #[derive(Debug, Default)]
 struct NodeActivity {
-    /// The node's latest library calls and received events, which came in quick succession and will
-    /// share one timeline row. Further ones join them until there is a pause or the row is full.
+    /// The burst that is still growing.
     burst: Option<Burst>,
     messages: MessageCounts,
     calls: HeadAndTail<CALL_ROWS>,
@@ -181,9 +158,8 @@ struct NodeActivity {
 }
 
 impl NodeActivity {
-    /// Adds a call or an event, worded as a `verb` such as `receives` and an `object` such as
-    /// `quorate`, to the row that is still growing (the burst). Begins a new row after a pause, or
-    /// if that row is full.
+    /// Adds a call or an event to the burst. A new burst begins after a pause, or if the old one is
+    /// full.
     fn add_action(&mut self, now: Position, verb: &'static str, object: &str) {
         let is_over = self.burst.as_ref().is_some_and(|burst| {
             let objects = burst.actions.iter().map(|(_, objects)| objects.len());
@@ -207,8 +183,6 @@ impl NodeActivity {
         }
     }
 
-    /// Finishes the row that has been collecting a quick succession of library calls and events, if
-    /// there is one: joins them into one text, and adds it to the node's rows.
     fn end_burst(&mut self) {
         let Some(burst) = self.burst.take() else {
             return;
@@ -220,9 +194,7 @@ impl NodeActivity {
         self.add_row(burst.first, actions.collect::<Vec<_>>().join("; "));
     }
 
-    /// Adds a timeline row whose `text` lists library calls and received events of this node's
-    /// programs. If the node already has a row with that text, only raises its count of
-    /// repetitions.
+    /// Adds a row to `calls`, or counts a repetition if any row there has the same text.
     fn add_row(&mut self, first: Position, text: String) {
         match self.calls.items.iter_mut().find(|item| item.text == text) {
             Some(same) => same.repeat(first.at),
@@ -231,8 +203,8 @@ impl NodeActivity {
     }
 
     /// Adds a row such as `receives 5 messages from node 1, 2 from 3` for the cpg messages counted
-    /// so far, and resets the counts. `node` is this node's id. The row mentions sent messages only
-    /// if the node has not received all of them back.
+    /// so far, and resets the counts. The row mentions sent messages only if the node has not
+    /// received all of them back.
     fn end_messages(&mut self, node: u32) {
         let MessageCounts {
             last,
@@ -259,7 +231,6 @@ impl NodeActivity {
     }
 }
 
-/// A line of output, with its sequence number in the log.
 #[derive(Debug, Default)]
 struct RecentLine {
     number: u64,
@@ -269,23 +240,19 @@ struct RecentLine {
 /// Collects what the programs of all nodes have done since the last change of the cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Activity {
-    /// The time and sequence number of the log entry that is being processed. New timeline rows are
-    /// stamped with it, so that they can be put in order.
+    /// The position of the record that is being processed.
     now: Position,
     nodes: BTreeMap<u32, NodeActivity>,
     /// The name of the first program that has printed a line. The lines of all other programs are
     /// prefixed with their program's name.
     first_program: Option<String>,
-    /// The last two different lines that programs have printed on any node, newest first.
-    ///
-    /// A repeated line is normally only counted in the earlier timeline row, and is then not stored
-    /// here. It needs its own row if other output has come in between, which these two lines
-    /// reveal.
+    /// The last two different lines that programs have printed on any node, newest first. They
+    /// reveal whether other output has come between a line and its repetition. Repetitions are not
+    /// stored here.
     recent: [RecentLine; 2],
     novelty: NoveltyDetector,
-    /// The programs' open connections to corosync, by node id and client number. The value is the
-    /// time of the latest request, from which slow replies are recognized. Log events of
-    /// connections that are not listed here are ignored.
+    /// The time of the latest request on each open connection, by node id and client number. Events
+    /// of connections that are not listed here are ignored.
     clients: BTreeMap<(u32, u64), Duration>,
 }
 
@@ -302,8 +269,6 @@ impl Activity {
         }
     }
 
-    /// Adds a row for a line that a program has printed, or counts the line as a repetition of the
-    /// node's previous line.
     fn record_output(&mut self, node: u32, program: &str, line: &str) {
         let mut text = event_text::line(line);
         let first_program = self.first_program.get_or_insert_with(|| program.to_owned());
@@ -324,7 +289,6 @@ impl Activity {
                 same.repeat(self.now.at);
                 return;
             }
-            // Otherwise a repetition gets a new row.
             Some(_) => {}
             None => {
                 // Move this line to the front of `recent`, and keep the latest different line
@@ -342,12 +306,10 @@ impl Activity {
         });
     }
 
-    /// Adds a log `event` about a program's use of corosync on node `id`, such as a call, reply or
-    /// notification, to that node's timeline rows. Callers ignore the result. It is an `Option`
-    /// only so that `?` can skip events of unknown connections.
+    /// Records an event that concerns a program's use of corosync on node `id`. The result is an
+    /// `Option` only so that `?` can skip events of unknown connections.
     fn record_client(&mut self, id: u32, event: &LogEvent) -> Option<()> {
         let (now, clients) = (self.now, &mut self.clients);
-        // Word the event as a verb and an object. Events that need no such words return early.
         let (verb, object) = match event {
             // An iteration over cmap makes a request for each key, and always ends with
             // CS_ERR_NO_SECTIONS. Neither is worth showing.
@@ -397,7 +359,6 @@ impl Activity {
                 }
                 ("calls", event_text::request(request).to_owned())
             }
-            // A reply is shown only if it is an error, or if it was slow.
             LogEvent::Reply { client, reply } => {
                 let waited = now.at - *clients.get(&(id, *client))?;
                 if reply.starts_with("CS_ERR") {
@@ -412,7 +373,6 @@ impl Activity {
                 client,
                 notification,
             } => {
-                // Skip the notifications of an unknown connection.
                 clients.get(&(id, *client))?;
                 match event_text::received(notification) {
                     Received::Message(sender) => {
@@ -443,32 +403,28 @@ impl Activity {
         Some(())
     }
 
-    /// Returns the counters of the cpg messages that `node` has sent and received, for the caller
-    /// to increment. Also moves the timeline row that will show these counts to the time of the
-    /// current log entry.
+    /// Returns the counts of `node` for the caller to increment, and moves their row to the current
+    /// position.
     fn messages(&mut self, node: u32) -> &mut MessageCounts {
         let messages = &mut self.nodes.entry(node).or_default().messages;
         messages.last = self.now;
         messages
     }
 
-    /// Returns whether any output, library call or event of the programs on `node` has been
-    /// collected since the last `take_rows`.
+    /// Returns whether anything has been collected for `node` since the last `take_rows`.
     pub(crate) fn has_rows(&self, node: u32) -> bool {
         self.nodes.contains_key(&node)
     }
 
-    /// Removes and returns the rows for what programs have done since the last change of the
-    /// cluster, because a new change follows. `change` is the kind of that change's row. The caller
-    /// fills in the nodes' states (the cells).
+    /// Removes and returns the collected rows, because a row of the kind `change` follows. The
+    /// caller fills in their cells.
     ///
     /// Before a change of quorum, the events that programs have just received are held back. They
     /// result from that change, and so belong below its row.
     pub(crate) fn take_rows(&mut self, change: RowKind) -> Vec<Row> {
         let now = self.now.at;
         let mut items = Vec::new();
-        // Move each node's rows into `items`. A node keeps its entry only if its burst is held
-        // back.
+        // A node keeps its entry only if its burst is held back.
         self.nodes.retain(|&id, node| {
             let stays = node.burst.as_ref().is_some_and(|burst| {
                 let only_receives = matches!(burst.actions[..], [("receives", _)]);

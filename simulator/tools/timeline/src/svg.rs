@@ -10,9 +10,7 @@ use crate::text::{truncate, wrap};
 use crate::timeline::{Cell, ProgramState, RowKind, Timeline, names, time};
 use crate::xml::escape_xml as escape;
 
-/// The width of a picture without programs, in pixels.
 const WIDTH: f64 = 1000.0;
-/// The width of a picture that also shows programs and their output, in pixels.
 const WIDTH_WITH_PROGRAMS: f64 = 1200.0;
 /// The x coordinate at which the first column of nodes begins.
 const LEFT: f64 = 84.0;
@@ -22,18 +20,17 @@ const LINE_HEIGHT: f64 = 18.0;
 /// The space between two columns of nodes, unless the columns are narrow.
 const GAP: f64 = 12.0;
 const MARGIN: f64 = 14.0;
-/// The width that all columns of nodes may take together, in pixels.
+/// The width that all columns of nodes may take together.
 const MAX_TOTAL_WIDTH: f64 = 528.0;
 const MAX_COLUMN_WIDTH: f64 = 116.0;
-/// The room beside a column for the line that shows when its programs run, in pixels.
 const LIFELINE_WIDTH: f64 = 14.0;
-/// The estimated width of a character, in pixels, by which text is wrapped.
+/// The estimated width of a character, by which text is wrapped.
 const CHAR_WIDTH: f64 = 6.7;
 
 const LEGEND: &str = "line beside a node: its program runs; dotted: stopped; cross: ended";
 
-/// The picture's style sheet. Quorate nodes are dark blue and the others light orange, so the
-/// states also differ in grayscale and for color-blind readers.
+/// Quorate nodes are dark blue and the others light orange, so the states also differ in grayscale
+/// and for color-blind readers.
 const SHEET: &str = "\
 text{font:12px 'DejaVu Sans',Verdana,sans-serif;fill:#1b1f24}
 .title{font-size:15px;font-weight:bold}
@@ -66,7 +63,6 @@ text{fill:#e6edf3}.time,.program,.on-paused,.on-down,.on-not-seen{fill:#9da7b3}
 /// The y coordinates of the upper and the lower edge of a row.
 type Edges = (f64, f64);
 
-/// Returns the timeline as a complete SVG document.
 pub fn draw(timeline: &Timeline) -> String {
     let count = timeline.columns.len();
     let has_programs = timeline.has_programs();
@@ -82,7 +78,7 @@ pub fn draw(timeline: &Timeline) -> String {
     body.text((MARGIN, 24.0), "title", &timeline.title);
     // The rows come first, because their wrapped text decides the height of the boxes.
     let edges = draw_rows(&mut body, timeline, text_left, right);
-    // Draw the columns of nodes. In a narrow column, the gap and the lifeline shrink too.
+    // In a narrow column, the gap and the lifeline shrink too.
     let gap = GAP.min(step / 4.0);
     let lifeline = lifeline.min(step / 4.0);
     if has_programs {
@@ -98,7 +94,6 @@ pub fn draw(timeline: &Timeline) -> String {
         body.text((x, TOP - 10.0), "node", &heading);
         let cells = timeline.rows.iter().map(|row| row.cells[column]);
         let cells: Vec<(Cell, &Edges)> = cells.zip(&edges).collect();
-        // Draw one box for each period in which the column's state stays the same.
         for period in cells.chunk_by(|(one, _), (next, _)| one.looks_like(next)) {
             let (cell, &(top, _)) = period[0];
             let (_, &(_, bottom)) = period[period.len() - 1];
@@ -132,8 +127,8 @@ pub fn draw(timeline: &Timeline) -> String {
     )
 }
 
-/// Draws the time and the text of each row, and returns the edges of the rows. The text is wrapped
-/// between the x coordinates `text_left` and `right`, so rows differ in height.
+/// Draws the time and the text of each row. The text is wrapped between the x coordinates
+/// `text_left` and `right`, so rows differ in height.
 fn draw_rows(body: &mut Canvas, timeline: &Timeline, text_left: f64, right: f64) -> Vec<Edges> {
     let mut edges = Vec::new();
     let mut y = TOP;
@@ -164,8 +159,6 @@ fn draw_rows(body: &mut Canvas, timeline: &Timeline, text_left: f64, right: f64)
     edges
 }
 
-/// Draws a vertical line at `x` while a column's programs exist, and a cross where they end. The
-/// line is dotted while a program is stopped.
 fn draw_lifeline(body: &mut Canvas, x: f64, cells: &[(Cell, &Edges)]) {
     let mut was_alive = false;
     for period in cells.chunk_by(|(one, _), (next, _)| one.programs == next.programs) {
@@ -185,7 +178,6 @@ fn draw_lifeline(body: &mut Canvas, x: f64, cells: &[(Cell, &Edges)]) {
     }
 }
 
-/// The markup of the SVG elements that have been drawn so far.
 #[derive(Debug, Default)]
 struct Canvas(String);
 

@@ -1,5 +1,5 @@
 //! The summary with which the report of a find begins: its steps in words, and the last lines that
-//! its programs printed. A *find* is a failing scenario that `quorate search` has discovered.
+//! its programs printed.
 
 use std::time::Duration;
 
@@ -7,11 +7,9 @@ use quorate_scenario::{ClusterEvent, ConditionKind, NodeId, Operation, Since, St
 
 use crate::timeline::names;
 
-/// The summary at the top of the report on a failing scenario that a search has discovered: its
-/// steps in words, and the programs' last output. The terminal and the web pages both show it.
+/// The terminal and the web pages both show this summary.
 #[derive(Clone, Debug, Default)]
 pub struct Synopsis {
-    /// The steps of the failing scenario, in their order.
     pub steps: Vec<ListedStep>,
     /// A sentence for each kind of artificial delay that the scenario uses, such as a stalled
     /// thread.
@@ -20,8 +18,7 @@ pub struct Synopsis {
     pub last_words: String,
 }
 
-/// One entry in the printed list of a scenario's steps: a table `[[step]]`, or a repair that the
-/// run has made after the last step.
+/// A table `[[step]]`, or a repair that the run has made after the last step.
 #[derive(Clone, Debug)]
 pub struct ListedStep {
     /// When the step runs and what it does: `after 2s, kill corosync on node 1`.
@@ -55,7 +52,6 @@ impl ListedStep {
         listed
     }
 
-    /// Describes a repair that the run has made by itself after the last step.
     #[must_use]
     pub fn of_repair(at: Duration, repair: &Operation) -> Self {
         Self {
@@ -68,7 +64,6 @@ impl ListedStep {
 /// Returns the words that say when a step runs, such as `after 2s, `. They are empty for a step
 /// that just waits for an idle cluster.
 fn trigger_text(when: &When) -> String {
-    // Helpers for the optional parts: the nodes whose calls or events count, and the time limit.
     let on = |ids: &[NodeId]| match ids {
         [] => String::new(),
         ids => format!(" on {}", nodes(ids)),
@@ -117,8 +112,6 @@ fn trigger_text(when: &When) -> String {
     }
 }
 
-/// Returns a phrase for each thing that a step does: its operation, its expectations and its
-/// conditions.
 fn actions(step: &Step) -> Vec<String> {
     let mut actions = Vec::from_iter(step.operation.iter().map(operation));
     if !(step.expect.is_empty() && step.received.is_empty()) {

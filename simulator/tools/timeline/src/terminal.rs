@@ -18,15 +18,12 @@ use crate::timeline::{NodeState, ProgramState, Row, RowKind, Timeline, time};
 /// What the terminal can display.
 #[derive(Clone, Copy, Debug)]
 pub struct Style {
-    /// The width of the terminal, in characters.
     pub width: usize,
-    /// Whether the drawing may use only ASCII characters.
     pub ascii: bool,
-    /// Whether the drawing may use colors.
     pub color: bool,
 }
 
-/// The width of the column of times, in characters.
+/// The width of the column of times.
 const TIME: usize = 9;
 /// The possible widths of a node's column, each with the gap that follows the column. The first
 /// layout that fits is used. The layouts have room for the state and the votes, for the votes only,
@@ -50,7 +47,6 @@ const RED: &str = "31";
 
 const LEGEND: &str = "program: ┃ runs, ┊ stopped, × ended";
 
-/// The ASCII replacement for each special character of the drawing.
 const ASCII: [(char, &str); 10] = [
     ('┃', "!"),
     ('┊', ":"),
@@ -64,13 +60,11 @@ const ASCII: [(char, &str); 10] = [
     ('…', "~"),
 ];
 
-/// Draws the timeline as lines of text that fit the terminal's width.
 pub fn draw(timeline: &Timeline, style: Style) -> Text {
     let count = timeline.columns.len();
     let (cell, gap) = choose_layout(timeline, style.width);
     let has_programs = timeline.has_programs() && cell > 1;
     let mut drawing = Text::default();
-    // Each part of a line is a pair of a color and a text. The color "" means plain text.
     let mut add = |line| add_line(&mut drawing, line, style);
     add(vec![("", truncate(&timeline.title, style.width))]);
     if has_programs {
@@ -81,10 +75,8 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
     for line in draw_header(&headings, cell, gap, style.width - TIME - 2) {
         let line = format!("{title:>TIME$}  {line}");
         add(vec![("", line.trim_end().to_owned())]);
-        // Only the first line of the header has a caption.
         title = "";
     }
-    // Draw the rows. A row shows its time only if that differs from the previous row's.
     let mut before: Option<&Row> = None;
     for row in &timeline.rows {
         let mut now = time(row.at);
@@ -113,20 +105,17 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
     drawing
 }
 
-/// Returns the width of a column and the gap after it: the widest layout whose bars take at most
-/// half of `terminal_width` beside the times. Both are 0 if there is no room for bars.
+/// Returns the width of a column and the gap after it. Both are 0 if there is no room for bars.
 fn choose_layout(timeline: &Timeline, terminal_width: usize) -> (usize, usize) {
     let has_programs = timeline.has_programs();
     let room = (terminal_width - TIME) / 2;
     let fits = |(cell, gap): &(usize, usize)| (cell + gap) * timeline.columns.len() <= room;
-    // A wide column gets one more character, for the line that shows when its programs run.
+    // A wide column gets one more character, for the lifeline that shows when its programs run.
     let widen = |(cell, gap): (usize, usize)| (cell + usize::from(has_programs && cell > 1), gap);
     let mut layouts = CELL_LAYOUTS.into_iter().map(widen);
     layouts.find(fits).unwrap_or((0, 0))
 }
 
-/// Adds a line that consists of pairs of a color and a text. Drops the colors and replaces the
-/// special characters if `style` requires it.
 fn add_line(drawing: &mut Text, mut line: Vec<(&'static str, String)>, style: Style) {
     for (color, part) in &mut line {
         if !style.color || part.is_empty() {
@@ -141,29 +130,25 @@ fn add_line(drawing: &mut Text, mut line: Vec<(&'static str, String)>, style: St
     drawing.colored_line(&line);
 }
 
-/// Draws the part of a `row` that shows the nodes' states, as pairs of a color and a text: a bar
-/// for each column, followed by a mark for the state of its programs. A bar has a label, such as
-/// `quorate`, only if its state differs from that in the row `before`.
+/// Draws the bars and lifelines of a `row`, as pairs of a color and a text. A bar has a label, such
+/// as `quorate`, only if its state differs from that in the row `before`.
 fn draw_cells(
     row: &Row,
     before: Option<&Row>,
     (width, gap): (usize, usize),
     has_programs: bool,
 ) -> Vec<(&'static str, String)> {
-    // Reserve the last character of each column for the state of its programs.
+    // The last character of each column belongs to the lifeline.
     let width = width - usize::from(has_programs);
     let mut parts = Vec::new();
     for (column, cell) in row.cells.iter().enumerate() {
-        // Label the bar only if the state has changed, and fill the rest with the state's symbol.
         let is_old = before.is_some_and(|before| before.cells[column].looks_like(cell));
         let label = cell.label(if is_old { 0 } else { width }, 1).concat();
         let (symbol, label_color, color) = symbol(cell.state());
         let rest = symbol.to_string().repeat(width - label.len());
-        // A double line between two columns marks a network partition.
         let next = row.cells.get(column + 1);
         let is_separated = next.is_some_and(|next| next.is_separated(cell));
         let separator = if is_separated { "║" } else { " " };
-        // Draw a line while the programs exist, and a cross in the row in which they end.
         let was = before.map_or(ProgramState::NotStarted, |before| {
             before.cells[column].programs
         });

@@ -21,14 +21,11 @@ pub(crate) const MOMENT: Duration = Duration::from_millis(100);
 /// The highest number of nodes that a log may mention.
 pub(crate) const MAX_NODES: usize = 4096;
 
-/// A table of what has happened in a cluster, ready to be drawn: one row for each event, and
-/// columns that show the state of the nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Timeline {
     pub(crate) title: String,
-    /// For each column of the drawing, the ids of the nodes that it shows. Nodes that have gone
-    /// through the same states share a column. The columns on one side of a network partition are
-    /// adjacent if possible.
+    /// The node ids of each column. The columns on one side of a partition are adjacent if
+    /// possible.
     pub(crate) columns: Vec<Vec<u32>>,
     /// The rows, in chronological order.
     pub(crate) rows: Vec<Row>,
@@ -56,7 +53,6 @@ impl Timeline {
     }
 }
 
-/// One event of a timeline, with the state of all nodes after that event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Row {
     pub(crate) at: Duration,
@@ -66,7 +62,6 @@ pub(crate) struct Row {
     pub(crate) nodes: Vec<u32>,
     /// The description of the event, without the names of the nodes.
     pub(crate) text: String,
-    /// The state of each column after the event.
     pub(crate) cells: Vec<Cell>,
 }
 
@@ -84,8 +79,7 @@ pub(crate) enum RowKind {
     Messages,
     /// A line that a program or a check printed.
     Output,
-    /// A line that a program printed, and that the output of a failed check quotes or refers to by
-    /// an identifier.
+    /// A line of output that a failed check names.
     NamedOutput,
     /// A program started or ended, or got a signal.
     Process,
@@ -98,8 +92,8 @@ pub(crate) enum RowKind {
 }
 
 impl RowKind {
-    /// Returns whether rows of this kind are details, such as a program's calls or output. They are
-    /// drawn indented below the preceding change of the cluster.
+    /// Returns whether rows of this kind are drawn indented below the preceding change of the
+    /// cluster.
     pub(crate) fn is_detail(self) -> bool {
         matches!(
             self,
@@ -116,11 +110,9 @@ impl RowKind {
     }
 }
 
-/// The state of a node's corosync, network and programs at one row of the timeline.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Cell {
-    /// The state of the node's corosync, such as quorate or down. A paused corosync keeps its
-    /// earlier value here; `Cell::state` also considers `paused`.
+    /// A paused corosync keeps its earlier value here; `Cell::state` also considers `paused`.
     pub(crate) quorum: NodeState,
     pub(crate) paused: bool,
     /// The total and the expected votes, or `None` if the node has not reported any since its
@@ -143,7 +135,6 @@ pub(crate) enum ProgramState {
     Stopped,
 }
 
-/// The state of corosync on a node, as the timeline shows it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) enum NodeState {
     #[default]
@@ -174,8 +165,6 @@ impl NodeState {
 }
 
 impl Cell {
-    /// The state shown for a node about which nothing is known, because the log was recorded on
-    /// another node that does not see it.
     pub(crate) const UNSEEN: Cell = Cell {
         quorum: NodeState::Unseen,
         paused: false,
@@ -189,8 +178,6 @@ impl Cell {
         (self.quorum, self.paused, self.votes) = (NodeState::Down, false, None);
     }
 
-    /// Returns the node's state as the timeline draws it: `Paused` while corosync is paused, and
-    /// otherwise the value of `quorum`, such as quorate or down.
     pub(crate) fn state(&self) -> NodeState {
         if self.paused {
             NodeState::Paused
@@ -215,22 +202,19 @@ impl Cell {
         labels.into_iter().find(fits).unwrap_or_default()
     }
 
-    /// Returns whether the timeline draws two cells (a node's state at one row) alike: with the
-    /// same state, such as quorate, and the same votes. Partitions and programs are drawn
-    /// separately, and are not compared.
+    /// Returns whether the bars of two cells look alike. Partitions and programs are drawn
+    /// separately.
     pub(crate) fn looks_like(&self, other: &Cell) -> bool {
         (self.state(), self.votes) == (other.state(), other.votes)
     }
 
-    /// Returns whether the nodes of two cells are on different sides of a partition.
     pub(crate) fn is_separated(&self, other: &Cell) -> bool {
         self.side != other.side
     }
 }
 
 impl Row {
-    /// Creates a timeline row that describes an event on `nodes` by `text`. Its `cells`, the states
-    /// of all nodes after the event, are empty until the caller fills them in.
+    /// Creates a row whose `cells` the caller must fill in.
     pub(crate) fn new(at: Duration, kind: RowKind, nodes: &[u32], text: String) -> Self {
         Self {
             at,
@@ -241,7 +225,6 @@ impl Row {
         }
     }
 
-    /// Adds nodes to the row, and keeps the list sorted and free of duplicates.
     pub(crate) fn add_nodes(&mut self, nodes: &[u32]) {
         for node in nodes {
             if let Err(place) = self.nodes.binary_search(node) {
@@ -251,7 +234,7 @@ impl Row {
     }
 
     /// Returns the row's description with the names of its nodes, such as `nodes 1-3 5 started` or
-    /// `node 1: program connects to votequorum; calls votequorum_getinfo`.
+    /// `node 1: program connects to votequorum; calls getinfo`.
     pub(crate) fn text(&self) -> String {
         let (names, text) = (names(&self.nodes), &self.text);
         match (self.nodes.as_slice(), self.kind) {

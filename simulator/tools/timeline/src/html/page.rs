@@ -28,23 +28,19 @@ use crate::timeline::{Cell, NodeState, RowKind, time};
 /// The number of lines that a page keeps before the first failure. A browser opens a page of this
 /// size within a few seconds.
 const MAX_BEFORE_FAILURE: usize = 20_000;
-/// The number of extra lines that a full page accepts after the first failure of the run, to show
-/// what follows it. Later lines are left out.
+/// The number of further lines that a full page accepts after the first failure.
 const MAX_AFTER_FAILURE: usize = 2000;
 
-/// The number of lines of output that are remembered after they have been dropped from the page, in
-/// case a failed check refers to them.
+/// The number of dropped lines of output that are remembered, in case a failed check names them.
 const MAX_EARLIER_OUTPUT: usize = 50_000;
 
-/// The highest number of nodes whose state is drawn beside the lines. In a larger cluster, these
-/// are the nodes that the log mentions first.
+/// In a larger cluster, the nodes that the log mentions first get the lanes.
 const MAX_LANES: usize = 16;
 
 /// The length at which the text of an event is truncated.
 const MAX_CHARACTERS: usize = 2000;
 
-/// The number of each node's last lines of program output before the failure that the page always
-/// shows, instead of hiding them in a collapsed group.
+/// The number of each node's last lines of output before the first failure that are never folded.
 const UNFOLDED_LINES: usize = 3;
 
 /// One line of the page: an event of the log, or the mark of a scenario's step.
@@ -53,54 +49,40 @@ pub(super) struct PageLine {
     pub(super) at: Duration,
     pub(super) node: Option<u32>,
     pub(super) kind: RowKind,
-    /// The name of the program that has printed the text. It is empty unless the line is output.
+    /// The program that has printed the text. The name is empty unless the line is output.
     pub(super) program: String,
     pub(super) text: String,
-    /// Whether the line is of so little interest that the page hides it in a collapsed group,
-    /// together with such lines next to it.
     pub(super) is_routine: bool,
     /// The number of the scenario's step, counted from 1, if the line marks a step.
     pub(super) step: Option<usize>,
-    /// Set if the line shows a library call that corosync has refused: the log event, and how often
-    /// it has occurred. Equal refusals raise the count instead of getting lines of their own.
+    /// The event of a refused call, and how often it has occurred.
     refusals: Option<(LogEvent, usize)>,
-    /// The cpg message that is sent or received in this line, if any.
     pub(super) message: Option<(Direction, MessageId)>,
-    /// The state of each node after the event, by node id, for the stripes beside the text.
+    /// The state of each lane after the event, by node id.
     pub(super) states: Vec<(u32, NodeState)>,
 }
 
-/// Whether a line shows the sending or the receipt of a cpg message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Direction {
     Sends,
     Receives,
 }
 
-/// Builds a web page that shows an event log. Pass each record to [`Self::add`], and then call
-/// [`Self::draw`].
+/// A web page under construction. Pass each record to [`Self::add`], and then call [`Self::draw`].
 #[derive(Debug)]
 pub struct Page {
-    /// The span of time that the web page covers. Log events outside it are not listed.
     shown: RangeInclusive<Duration>,
     pub(super) lines: VecDeque<PageLine>,
-    /// Lines of program output that were dropped because the page was full. They are put back if
-    /// the message of a failed check quotes them or refers to them.
+    /// The lines of output that have left the window.
     earlier_output: VecDeque<PageLine>,
-    /// The number of lines that have been dropped because the page is full.
     pub(super) left_out: usize,
     has_failed: bool,
-    /// The state of each node, such as quorate or down, after the log entries read so far, by node
-    /// id. The page draws it as a colored stripe (lane) beside the events, for at most `MAX_LANES`
-    /// nodes.
+    /// The current state of each node that has a lane, by node id.
     pub(super) lanes: BTreeMap<u32, Cell>,
     pub(super) messages: MessageTracker,
-    /// Decides which lines of program output the page shows at once, and which it collapses. A line
-    /// is collapsed if it only repeats an earlier one with other numbers. The detector starts anew
-    /// at each change of the cluster.
+    /// Decides which lines of output are routine.
     novelty: NoveltyDetector,
-    /// The headings that mark the scenario's steps and are not on the page yet. Each is inserted
-    /// once the log has been read up to the time at which its step ran.
+    /// The lines of steps that are not on the page yet.
     steps: VecDeque<PageLine>,
 }
 
@@ -121,8 +103,7 @@ impl Page {
         }
     }
 
-    /// Gives each of the scenario's `steps` that has run a line of its own on the page, at the time
-    /// at which it ran. Call this before the first record is added.
+    /// Gives each step that has run a line of its own. Call this before the first record is added.
     pub fn mark_steps(&mut self, steps: &[ListedStep]) {
         let lines = (1..).zip(steps).filter_map(|(number, step)| {
             Some(PageLine {
@@ -141,8 +122,8 @@ impl Page {
         self.steps = lines.collect();
     }
 
-    /// Inserts a marker into the web page's list of events for each scenario step that ran before
-    /// the log entry `record`. With `None`, inserts all remaining markers.
+    /// Inserts the lines of the steps that ran before `record`, or of all remaining steps if
+    /// `record` is `None`.
     ///
     /// Steps are not logged, so they are placed by their times. Among the events of the same
     /// microsecond, a step goes just before the first one that it can have caused.
@@ -163,15 +144,12 @@ impl Page {
         }
     }
 
-    /// Returns the current state, such as quorate or down, of each node that has a lane (a colored
-    /// stripe beside the page's lines).
     fn states(&self) -> Vec<(u32, NodeState)> {
         let lanes = self.lanes.iter();
         lanes.map(|(node, lane)| (*node, lane.state())).collect()
     }
 
-    /// Adds one entry of the event log to the web page, usually as a line of its own. Entries must
-    /// be passed in chronological order.
+    /// Adds a record, usually as a line of its own. Records must come in chronological order.
     pub fn add(&mut self, record: &Record) {
         self.push_steps_before(Some(record));
         self.update_lane(record);
@@ -199,9 +177,8 @@ impl Page {
         self.push(line);
     }
 
-    /// Adds `line`, which reports a library call that corosync has refused, to the web page. If the
-    /// same call was refused on that node since the cluster last changed, only raises the count in
-    /// the earlier line.
+    /// Adds the line of a refused call. If the same call was refused on that node since the cluster
+    /// last changed, only raises the count in the earlier line.
     fn push_refusal(&mut self, mut line: PageLine, event: &LogEvent) {
         let newest_first = self.lines.iter_mut().rev();
         let recent = newest_first.take_while(|earlier| earlier.kind != RowKind::Cluster);
@@ -218,8 +195,6 @@ impl Page {
         self.push(line);
     }
 
-    /// Updates the state that the lane (colored stripe) of the record's node shows, such as quorate
-    /// or down. A new node gets a lane if one is free.
     fn update_lane(&mut self, record: &Record) {
         let Some(node) = record.node.map(|node| node.0) else {
             return;
@@ -244,14 +219,11 @@ impl Page {
         }
     }
 
-    /// Converts an entry of the event log to a line of the web page, or returns `None` if the entry
-    /// is not shown. Also notes which cpg messages are sent and received, and which program output
-    /// has been seen, because later lines depend on that.
+    /// Returns the line for `record`, or `None` if the record is not shown. Also updates `messages`
+    /// and `novelty`, on which later lines depend.
     fn line_of(&mut self, record: &Record) -> Option<PageLine> {
         let node = record.node.map_or(0, |node| node.0);
         let kind = event_text::kind_of(&record.event);
-        // Begin with the event's general text. Calls, notifications and quorum reports are
-        // collapsed.
         let mut line = PageLine {
             at: record.at,
             node: record.node.map(|node| node.0),
@@ -268,7 +240,6 @@ impl Page {
         if !line.is_routine && kind != RowKind::Output {
             self.novelty = NoveltyDetector::default();
         }
-        // Adjust the lines of program output, and follow cpg messages from sender to receivers.
         match &record.event {
             LogEvent::Output { program, text } => {
                 line.program.clone_from(program);
@@ -308,9 +279,8 @@ impl Page {
         Some(line)
     }
 
-    /// Appends a line to the page, and keeps the page's size bounded. On a full page, the oldest
-    /// line that marks no scenario step is dropped as long as the run has not failed. After the
-    /// failure, the new line is dropped instead.
+    /// Appends a line. Before the first failure, a full page drops its oldest line that marks no
+    /// step. After the failure, it drops the new line instead.
     fn push(&mut self, line: PageLine) {
         if self.lines.len() >= MAX_BEFORE_FAILURE + MAX_AFTER_FAILURE {
             self.left_out += 1;
@@ -329,8 +299,6 @@ impl Page {
         self.lines.push_back(line);
     }
 
-    /// Makes the last few lines of each node's output visible at once, instead of collapsed with
-    /// the routine lines, because they immediately precede the first failure.
     fn unfold_last_output(&mut self) {
         let mut counts = BTreeMap::<_, usize>::new();
         let newest_first = self.lines.iter_mut().rev();
@@ -341,9 +309,8 @@ impl Page {
         }
     }
 
-    /// Highlights the lines of program output that `message`, the output of a failed check, quotes
-    /// or refers to by an identifier. Such lines are put back if they have been dropped from the
-    /// page.
+    /// Highlights the lines that `message`, the output of a failed check, names. Puts those that
+    /// have left the window back.
     fn mark_named(&mut self, message: &str) {
         let all = self.earlier_output.iter_mut().chain(&mut self.lines);
         let mut output = Vec::from_iter(all.filter(|line| line.kind == RowKind::Output));
@@ -363,9 +330,8 @@ impl Page {
     }
 }
 
-/// Returns whether a scenario's step can have caused `event` directly, as a power cut does. A later
-/// consequence, such as a change of quorum, does not count. The page uses this to order a step
-/// among the events of the same microsecond.
+/// Returns whether a step can have caused `event` directly, as it causes a power cut. A later
+/// consequence, such as a change of quorum, does not count.
 fn is_effect_of_step(event: &LogEvent) -> bool {
     let is_consequence = matches!(
         event,

@@ -28,8 +28,7 @@ const INFO_FLAGS: [&str; 11] = [
     "device has extra information",
 ];
 
-/// The meanings of the flags in votequorum's `nodeinfo` message, which nodes send to each other,
-/// from the lowest bit up.
+/// The meanings of the flags in votequorum's `nodeinfo` message, from the lowest bit up.
 const NODE_FLAGS: [&str; 9] = [
     "quorate",
     "leaving",
@@ -50,9 +49,7 @@ const TRACK_FLAGS: [&str; 3] = [
     "CS_TRACK_CHANGES_ONLY",
 ];
 
-/// Returns the text by which the HTML timeline describes a log event. The log abbreviates
-/// votequorum's requests, replies and notifications, as in `getinfo 2`, and these are written out
-/// in words. Other events keep their logged text.
+/// Returns the page's text for any event. Events that are not votequorum's keep their logged text.
 pub(super) fn describe(event: &LogEvent) -> String {
     let sentence = match event {
         LogEvent::Notification {
@@ -80,7 +77,6 @@ fn words(text: &str) -> Vec<&str> {
     text.split(' ').collect()
 }
 
-/// Spells out a notification about quorum, the node list or the expected votes.
 fn notification(text: &str) -> Option<String> {
     Some(match &words(text)[..] {
         ["quorum", "1:", nodes @ ..] => format!("a quorum event: quorate{}", by_state(nodes)?),
@@ -100,8 +96,8 @@ fn notification(text: &str) -> Option<String> {
     })
 }
 
-/// Groups pairs of a node id and a state by the state: turns `2/2 3/2 1/1` into `; member: node 1;
-/// dead: nodes 2 3`. The id 0 stands for the quorum device.
+/// Turns `2/2 3/2 1/1` into `; member: node 1; dead: nodes 2 3`. The id 0 stands for the quorum
+/// device.
 fn by_state(nodes: &[&str]) -> Option<String> {
     let mut text = String::new();
     let pairs = nodes.iter().filter_map(|node| node.split_once('/'));
@@ -124,7 +120,6 @@ fn node_list<'a>(ids: impl Iterator<Item = &'a str>) -> Option<String> {
     Some(names(&ids))
 }
 
-/// Spells out a request such as `getinfo 2` as the library call that has sent it.
 fn request(text: &str) -> Option<String> {
     Some(match words(text)[..] {
         ["getinfo", "0"] => "votequorum_getinfo for its own node".to_owned(),
@@ -162,8 +157,8 @@ fn node_info(reply: &str) -> Option<String> {
     ))
 }
 
-/// Spells out a logged votequorum message in which a node tells its ring its own votes or those of
-/// its quorum device, such as `nodeinfo votes 1 expected 3 flags 0` or `qdevice votes 2`.
+/// Spells out a message between nodes, such as `nodeinfo votes 1 expected 3 flags 0` or
+/// `qdevice votes 2`.
 fn multicast(message: &str) -> Option<String> {
     Some(match words(message)[..] {
         [
