@@ -26,8 +26,8 @@ use crate::program::{Signalling, Target};
 use crate::quorum_device::{Device, Heuristics};
 use crate::toml_values::{self, Literal, groups, node, nodes, only_true, optional_node};
 
-/// Something that a scenario step does to the cluster or its programs, such as killing a node or
-/// splitting the network. `Display` writes the operation as in a scenario, like `kill = 3`.
+/// What a step does to the cluster or its programs. `Display` writes the operation as in a
+/// scenario, like `kill = 3`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
@@ -54,26 +54,22 @@ pub enum Operation {
     Cut(Cut),
     /// Drops a share of a node's packets.
     PacketLoss(PacketLoss),
-    /// Repairs the network: undoes all earlier `partition`, `cut` and `packet_loss` operations.
+    /// Undoes all earlier `partition`, `cut` and `packet_loss` operations.
     #[serde(with = "only_true")]
     Heal,
-    /// Cuts one of a node's network links.
     LinkDown(Link),
-    /// Restores one of a node's network links.
     LinkUp(Link),
     /// Changes the votes of a node, as `votequorum_setvotes` does.
     SetVotes(Votes),
     /// Changes the cluster's expected votes, as `votequorum_setexpected` does.
     SetExpected(ExpectedVotes),
-    /// Starts, stops or freezes a node's simulated quorum device, or changes the device's vote.
     Qdevice(Device),
-    /// Kills `corosync-qnetd`, the server of the quorum devices.
+    /// Kills `corosync-qnetd`.
     #[serde(with = "only_true")]
     QnetdDown,
     /// Starts `corosync-qnetd`, the server of the quorum devices, again.
     #[serde(with = "only_true")]
     QnetdUp,
-    /// Makes the health checks (heuristics) of a node's quorum device pass or fail.
     Heuristics(Heuristics),
     /// Replaces corosync.conf on one node, without a reload.
     OwnConfig(OwnConfig),
@@ -81,16 +77,15 @@ pub enum Operation {
     Reload(Reload),
     /// Sets or removes a cmap key.
     SetKey(Key),
-    /// Raises the membership counter (ring sequence number) that a node's corosync has stored on
-    /// disk, so that the node's next membership gets a higher id.
+    /// Raises the ring sequence number that a node's corosync has stored on disk, so that the
+    /// node's next ring gets a higher id.
     #[serde(alias = "ring_number")]
     RingSeq(RingSeq),
-    /// Sends a signal such as SIGKILL to one or all of the programs under test on a node.
     Signal(Signalling),
     /// Starts one or all of a node's programs again after they have ended.
     StartProgram(Target),
     /// Makes the corosync of some nodes behave for some time as if its send queue were full, so
-    /// that it refuses the programs' multicasts with `CS_ERR_TRY_AGAIN`.
+    /// that multicasts fail with `CS_ERR_TRY_AGAIN`.
     FlowControl(FlowControl),
     /// Selects the files in which a later power cut may discard the writes that were not synced to
     /// disk. A scenario sets this with the top-level key `lose_writes`.
@@ -100,36 +95,30 @@ pub enum Operation {
     DiskError(DiskError),
     /// Makes a node's date jump forwards or backwards.
     ClockStep(ClockStep),
-    /// Starts to inject the errors or delays that the `[[fault]]` tables with this name describe.
+    /// Switches on the `[[fault]]` tables with this name.
     FaultOn(String),
-    /// Stops injecting the errors or delays that the `[[fault]]` tables with this name describe.
     FaultOff(String),
 }
 
-/// The precondition and the effect of an operation on the corosync daemons of its nodes. For
-/// example, `pause` requires the state `Up`, and leaves the state `Paused`.
+/// The precondition and the effect of an operation on the daemons of its nodes. For example,
+/// `pause` requires the state `Up`, and leaves the state `Paused`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Transition {
-    /// The nodes that the operation concerns.
     pub nodes: Vec<NodeId>,
     /// The operation is possible only if each of its nodes is in one of these states.
     pub from: &'static [DaemonState],
-    /// The state of the nodes after the operation, or `None` if their state does not change.
+    /// `None` means that the states of the nodes do not change.
     pub to: Option<DaemonState>,
 }
 
 impl Operation {
-    /// Returns the nodes that this operation acts on, the states that their corosync must be in
-    /// before, and its state afterwards. For example, `pause` requires `Up` and leaves `Paused`.
-    /// Scenario validation, `quorate search` and the simulated cluster all take these rules from
-    /// here.
+    /// Validation, the search and the clusters all take these rules from here.
     #[must_use]
     pub fn transition(&self) -> Transition {
-        // The sets of permitted states. A paused corosync still runs, but answers no request.
+        // A paused corosync still runs, but answers no request.
         const ANY: &[DaemonState] = DaemonState::ALL;
         const RUNNING: &[DaemonState] = &[Up, Leaving, Paused];
         const ANSWERING: &[DaemonState] = &[Up, Leaving];
-        // Each case gives the nodes, the states that they must be in, and their new state if any.
         let (nodes, from, to): (_, &[_], _) = match self {
             Self::Up(nodes) | Self::PowerOn(nodes) => (nodes.clone(), &[Down], Some(Up)),
             Self::Kill(nodes) => (nodes.clone(), RUNNING, Some(Down)),
@@ -140,7 +129,7 @@ impl Operation {
             Self::Resume(nodes) => (nodes.clone(), &[Paused], Some(Up)),
             Self::FlowControl(fault) => (fault.node.clone(), RUNNING, None),
             Self::Partition(groups) => {
-                // `NodeId::QDEVICE` stands for the server corosync-qnetd, which is no node.
+                // `NodeId::QDEVICE` stands for corosync-qnetd, which is no node.
                 let nodes = groups
                     .iter()
                     .flatten()
@@ -173,8 +162,8 @@ impl Operation {
         Transition { nodes, from, to }
     }
 
-    /// Returns the mutable list of nodes of an operation that treats each node alike, such as
-    /// `kill = [2, 3]`. Returns `None` for other operations, such as `partition`.
+    /// Returns the nodes of an operation that treats each node alike, such as `kill = [2, 3]`.
+    /// Returns `None` for other operations, such as `partition`.
     pub fn nodes_mut(&mut self) -> Option<&mut Vec<NodeId>> {
         match self {
             Self::Up(nodes)
@@ -190,9 +179,7 @@ impl Operation {
         }
     }
 
-    /// Returns whether the operation needs the programs to run in virtual time, under the
-    /// simulator's clock. That is true of `lose_writes`, `disk_error` and `clock_step`. Programs
-    /// that run in real time would not notice these faults of disks and dates.
+    /// Programs that run in real time would not notice these faults of disks and dates.
     #[must_use]
     pub fn requires_virtual_time(&self) -> bool {
         matches!(
@@ -207,8 +194,7 @@ impl Operation {
         self.to_string().chars().take_while(|c| *c != ' ').collect()
     }
 
-    /// Returns the programs that the operation signals or starts, so that the caller can check that
-    /// they exist. Returns `None` for all other operations.
+    /// Returns the programs that the operation signals or starts.
     #[must_use]
     pub fn target(&self) -> Option<Target> {
         match self {
@@ -225,20 +211,17 @@ impl fmt::Display for Operation {
     }
 }
 
-/// The argument of `set_votes`, which changes the votes of a node or of the quorum device.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 1, votes = 2 }"
 )]
 pub struct Votes {
-    /// The node whose votes are changed. The id 0 stands for the quorum device.
+    /// The id 0 stands for the quorum device.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The new number of votes.
     pub votes: u32,
-    /// The node that calls `votequorum_setvotes` to make the change, or `None` if the node whose
-    /// votes change makes the call itself.
+    /// The node that calls `votequorum_setvotes`, or `None` if `node` makes the call itself.
     #[serde(
         default,
         with = "optional_node",
@@ -248,15 +231,12 @@ pub struct Votes {
 }
 
 impl Votes {
-    /// Returns the node that calls `votequorum_setvotes` for this change of votes. That is `on` if
-    /// the scenario gives it, and otherwise the node whose votes change.
     #[must_use]
     pub fn sender(&self) -> NodeId {
         self.on.unwrap_or(self.node)
     }
 }
 
-/// The argument of `set_expected`, which changes the expected votes of the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -266,41 +246,32 @@ pub struct ExpectedVotes {
     /// The node that sends the request to votequorum.
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The new number of expected votes.
     pub votes: u32,
 }
 
-/// The argument of `ring_seq`, which raises the membership counter (ring sequence number) that a
-/// node's corosync has stored on disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table like { node = 1, seq = 96 }")]
 pub struct RingSeq {
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The new value for the membership counter (ring sequence number) on the node's disk. A
-    /// counter that is already higher is not lowered.
+    /// A stored number that is already higher is not lowered.
     #[serde(alias = "number")]
     pub seq: u64,
 }
 
-/// The argument of `flow_control`, which makes nodes behave for some time as if their send queues
-/// were full.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
     expecting = "a table like { node = 1, for = \"10s\" }"
 )]
 pub struct FlowControl {
-    /// The nodes whose flow control is turned on. The key is `node`, although it can be a list.
+    /// The key is `node`, although it can be a list.
     #[serde(with = "nodes")]
     pub node: Vec<NodeId>,
-    /// How long, in virtual time, the nodes behave as if their send queues were full, and refuse
-    /// the programs' multicasts.
     #[serde(rename = "for", with = "crate::time")]
     pub time: Duration,
 }
 
-/// The argument of `own_config`, which gives one node a different corosync.conf from the others.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -309,29 +280,23 @@ pub struct FlowControl {
 pub struct OwnConfig {
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The name of the file that replaces the node's corosync.conf.
     pub file: String,
-    /// The parsed content of the file. It is `None` until the operation has been validated.
+    /// This is `None` until the operation has been validated.
     #[serde(skip)]
     pub loaded: Option<Box<ClusterConfig>>,
 }
 
-/// The argument of `reload`, which gives all nodes a new corosync.conf.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Reload {
-    /// The name of the file that replaces corosync.conf.
     pub file: String,
-    /// The id of the node that triggers the cluster-wide reload, and the parsed new corosync.conf.
-    /// It is `None` until the scenario's validation fills it in. If that node is down, the file is
-    /// replaced but nothing is reloaded.
+    /// The node that requests the reload, and the parsed file. This is `None` until the operation
+    /// has been validated. If that node is down, the file is replaced but nothing is reloaded.
     #[serde(skip)]
     pub loaded: Option<(NodeId, Box<ClusterConfig>)>,
 }
 
 impl Reload {
-    /// Creates the argument of a `reload` operation that replaces corosync.conf by `file`. The file
-    /// is not read yet; that happens when the operation is validated.
     #[must_use]
     pub fn of(file: impl Into<String>) -> Self {
         let file = file.into();
@@ -362,8 +327,8 @@ pub struct Key {
 }
 
 impl Key {
-    /// Creates a change that sets a cmap key to `value`, or with `None` deletes the key. A value
-    /// that can be parsed as an integer becomes a number.
+    /// A `value` of `None` deletes the key. A value that can be parsed as an integer becomes a
+    /// number.
     #[must_use]
     pub fn new(node: NodeId, key: &str, value: Option<&str>) -> Self {
         let literal = |text: &str| {

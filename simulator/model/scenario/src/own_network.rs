@@ -9,7 +9,6 @@ use crate::check::Place;
 use crate::operation::Operation;
 use crate::scenario::Scenario;
 
-/// The reason why a scenario cannot have the network that its key `own_network` asks for.
 #[derive(Debug, thiserror::Error)]
 #[error("{place}: own_network: {reason}")]
 pub struct OwnNetworkError {

@@ -13,53 +13,46 @@ use crate::check::Place;
 use crate::error::ScenarioErrorKind;
 use crate::toml_values::node;
 
-/// How long the shell commands of the properties `progress` and `eventually` are each retried, if
-/// the scenario has no key `within`.
+/// The default of the key `within`.
 const WITHIN: Duration = Duration::from_secs(60);
 
-/// A program that a run starts on some of its nodes, as a table `[[program]]` describes it.
+/// A table `[[program]]`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Program {
     /// The name by which steps and the output refer to the program.
     pub name: String,
     /// The executable and its arguments.
     pub words: Vec<OsString>,
-    /// The nodes on which the program runs, with one instance on each.
+    /// Each of these nodes runs one instance.
     pub nodes: Vec<NodeId>,
     /// How long after a failure the program is started again, or `None` if it is not restarted.
     pub restart_after: Option<Duration>,
     /// How long the program may take to end after the SIGTERM at the end of the run, before it gets
     /// SIGKILL. `None` selects the default.
     pub stop_timeout: Option<Duration>,
-    /// The directories of which the program's node needs its own copy, such as `/run`, and the user
-    /// accounts that must exist there. If this is set, the program's nodes get Linux namespaces of
-    /// their own.
+    /// If this is set, the program's nodes are private.
     pub private: Option<Private>,
-    /// Whether the program is only a helper of the test, such as a load generator, and is not
-    /// itself under test. `quorate search` sends no signals to a helper, and its use of corosync is
-    /// not checked.
+    /// Whether the program is only a helper of the test, such as a load generator. A search sends
+    /// no signals to a helper, and its use of corosync is not checked.
     pub is_client: bool,
-    /// Whether `words` is only a default, which the user can override by giving a program on the
-    /// command line of `quorate` (the key `replaceable`).
+    /// Whether a program on the command line of `quorate` overrides `words`.
     pub is_replaceable: bool,
 }
 
-/// A scenario's table `[main]`: the command that `quorate run` tests if its command line names
-/// none, and the node on which that command runs.
+/// The table `[main]`, which gives the main program if the command line names none.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Main {
-    /// The executable and its arguments.
     pub words: Vec<OsString>,
-    /// The node on which the main program runs, or `None` for the first node.
+    /// `None` means the scenario's `default_node`, or else the first node.
     pub node: Option<NodeId>,
 }
 
-/// The directories and accounts that a node has in its own Linux namespaces, in place of the
-/// machine's. With these, several instances of a daemon can each use a fixed path such as `/run`.
-/// They apply to all programs and checks on the node.
+/// The directories and accounts that a private node has in place of the machine's. With these,
+/// several instances of a daemon can each use a fixed path such as `/run`. They apply to all
+/// programs and checks on the node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Private {
-    /// The absolute paths of the directories of which the node has a private copy.
+    /// The absolute paths of the directories of which the node has its own copy.
     pub paths: Vec<PathBuf>,
     /// The accounts that exist on the node as aliases of root, each written as `USER` or
     /// `USER:GROUP`.
@@ -67,9 +60,8 @@ pub struct Private {
 }
 
 impl Private {
-    /// Returns the private directories (such as an own `/run`) and the user accounts that `node`
-    /// needs, by merging the requests of all `programs` that run there. Returns `None` if none of
-    /// them asks for any, so that the node needs no Linux namespaces.
+    /// Merges the requests of all `programs` that run on `node`. Returns `None` if the node is not
+    /// private.
     #[must_use]
     pub fn of_node(programs: &[Program], node: NodeId) -> Option<Self> {
         let here = programs
@@ -86,8 +78,7 @@ impl Private {
 }
 
 impl Program {
-    /// Creates a program with default settings: it is named after its executable, and is not
-    /// restarted.
+    /// Creates a program that is named after its executable.
     #[must_use]
     pub fn new(words: Vec<OsString>, nodes: Vec<NodeId>) -> Self {
         let name = words.first().and_then(|word| Path::new(word).file_name());
@@ -105,22 +96,18 @@ impl Program {
     }
 }
 
-/// The shell commands that state what the programs of a scenario must achieve. A property holds if
-/// its command exits with 0.
+/// A property holds if its command exits with 0.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Properties {
-    /// The shell commands of the scenario's key `invariant`, which must succeed whenever they are
-    /// run. They run after each step, and at random times in between.
+    /// These run after each step and at random times in between, and must hold every time.
     pub invariants: Vec<Property>,
-    /// The shell commands of the scenario's key `progress`, which check that the programs still
-    /// work while parts of the cluster are down. After the last step, they are retried on the
-    /// quorate nodes until they succeed. Partitions and dead nodes are not repaired before that.
+    /// After the last step, these are retried on the quorate nodes until they hold. Partitions and
+    /// dead nodes are not repaired before that.
     pub progress: Vec<Property>,
-    /// The shell commands that check that the programs recover. They are retried until they succeed
-    /// at the end of the run, once the network is healed and all nodes run again.
+    /// These are retried until they hold, once the network is healed and all nodes run again.
     pub eventually: Vec<Property>,
-    /// The time limit, in virtual time, for retrying the shell commands in `progress` until they
-    /// succeed. Those in `eventually` get the same limit. The run fails if it is exceeded.
+    /// How long, in virtual time, `progress` and `eventually` are each retried before the run
+    /// fails.
     pub within: Duration,
 }
 
@@ -136,21 +123,17 @@ impl Default for Properties {
 }
 
 impl Properties {
-    /// Returns whether the scenario has no property of any kind.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.invariants.is_empty() && !self.follow_repairs()
     }
 
-    /// Returns whether the scenario has shell commands that check the programs' recovery after the
-    /// last step (the keys `progress` and `eventually`). If so, the run first repairs damage that
-    /// the steps have done, such as a failing disk.
+    /// Returns whether there are properties that the run tries after its repairs.
     #[must_use]
     pub fn follow_repairs(&self) -> bool {
         !(self.progress.is_empty() && self.eventually.is_empty())
     }
 
-    /// Returns the three lists of properties, each with its key in a scenario.
     #[must_use]
     pub fn lists(&self) -> [(&'static str, &[Property]); 3] {
         [
@@ -161,35 +144,27 @@ impl Properties {
     }
 }
 
-/// One shell command of the key `invariant`, `progress` or `eventually`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Property {
     /// The command line, which is passed to `sh -c`.
     pub command: String,
-    /// The line of the scenario that states the property, or `None` if the property comes from the
-    /// command line.
+    /// `None` means that the property comes from the command line.
     pub place: Option<Place>,
-    /// The nodes on which the command runs.
     pub nodes: PropertyNodes,
 }
 
-/// The nodes on which the command of a property runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum PropertyNodes {
-    /// The scenario names no nodes for the shell command, so the default applies. A `progress`
-    /// command runs on all nodes. An `invariant` or `eventually` command runs on the main program's
-    /// node, even if that node is powered off.
+    /// `progress` runs on all nodes. `invariant` and `eventually` run on the main program's node,
+    /// even if that node is powered off.
     #[default]
     Default,
-    /// `nodes = "all"`: the command runs on every node that is not powered off.
+    /// Nodes that are powered off at the time are skipped, here and in `Listed`.
     All,
-    /// The scenario lists the nodes on which to run the shell command. Nodes that are powered off
-    /// at the time are skipped.
     Listed(Vec<NodeId>),
 }
 
-/// Selects the programs that a step signals or starts: one named program of a node, or all of the
-/// node's programs.
+/// The programs that a step signals or starts.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -198,11 +173,10 @@ pub enum PropertyNodes {
 pub struct Target {
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The name of the selected program, or `None` for all programs of the node.
+    /// `None` selects all programs of the node.
     pub program: Option<String>,
 }
 
-/// The error for an operation that names a program which its node does not have.
 #[derive(Debug, thiserror::Error)]
 pub enum TargetError {
     #[error("node {0} has no program")]
@@ -216,25 +190,23 @@ pub enum TargetError {
 }
 
 impl Target {
-    /// Selects all programs of a node.
     #[must_use]
     pub fn all(node: NodeId) -> Self {
         let program = None;
         Self { node, program }
     }
 
-    /// Returns whether the program with this name on this node is selected.
     #[must_use]
     pub fn includes(&self, node: NodeId, name: &str) -> bool {
         self.node == node && self.program.as_ref().is_none_or(|program| program == name)
     }
 
-    /// Checks that the target selects at least one of the existing `programs`, each of which is
-    /// given as its node and its name.
+    /// Checks the target against the existing `programs`, each of which is given as its node and
+    /// its name.
     ///
     /// # Errors
     ///
-    /// If no program is selected. The error lists the programs that the node has.
+    /// If the target selects no program.
     pub fn find<'a>(
         &self,
         programs: impl Iterator<Item = (NodeId, &'a str)>,
@@ -256,7 +228,6 @@ impl Target {
     }
 }
 
-/// The argument of the operation `signal`, which sends a signal to programs on one node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -266,12 +237,11 @@ pub struct Signalling {
     #[serde(with = "node")]
     pub node: NodeId,
     pub signal: Signal,
-    /// The name of the program that receives the signal, or `None` for all programs of the node.
+    /// `None` selects all programs of the node.
     pub program: Option<String>,
 }
 
 impl Signalling {
-    /// Returns the programs that receive the signal.
     #[must_use]
     pub fn target(&self) -> Target {
         let (node, program) = (self.node, self.program.clone());
@@ -332,19 +302,15 @@ impl TryFrom<String> for Signal {
     }
 }
 
-/// A start, signal or other action that a scenario step orders for the programs of a node. The
-/// cluster does not control processes, so it only queues these actions, and the code that runs the
-/// programs carries them out.
+/// What a step orders for the programs of a node. The cluster does not control processes, so it
+/// only queues these actions, and the code that runs the programs carries them out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ProgramAction {
-    /// Kills all programs of a node at once, because the node has lost power. Their automatic
-    /// restarts are cancelled.
+    /// Kills all programs of a node at once, and cancels their automatic restarts.
     PowerOff,
     /// Starts the programs that are not running.
     Start,
-    /// Sends a signal to the programs that are running.
     Signal(Signal),
-    /// Updates the corosync.conf that a node's programs see, because a scenario step has replaced
-    /// the node's configuration. This affects only a node that has its own mount namespace.
+    /// Updates the corosync.conf that the programs of a private node see.
     Configure,
 }

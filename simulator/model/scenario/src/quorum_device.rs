@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 use crate::error::ScenarioErrorKind;
 use crate::toml_values::node;
 
-/// The argument of `qdevice`: a node, and what to do to that node's quorum device.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(try_from = "DeviceTable", into = "DeviceTable")]
 pub struct Device {
@@ -20,23 +19,18 @@ pub struct Device {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DeviceAction {
     /// Starts and registers the device. If the device already runs, only its vote is changed.
-    Start {
-        /// Whether the device casts its vote for its node.
-        vote: bool,
-    },
-    /// Changes whether a running device casts its vote for its node.
+    Start { vote: bool },
+    /// Changes the vote of a running device.
     Vote(bool),
-    /// Turns votequorum's mode `master_wins` on or off, by having the quorum device call
-    /// `votequorum_qdevice_master_wins`. In that mode, a partition is quorate if the device votes
-    /// for one of its nodes.
+    /// Calls `votequorum_qdevice_master_wins`. With that mode on, a partition is quorate if the
+    /// device votes for one of its nodes.
     MasterWins(bool),
-    /// With `true`, freezes the quorum device as SIGSTOP would, so that it stops polling. With
-    /// `false`, lets the device continue.
+    /// With `true`, freezes the device as SIGSTOP would, so that it stops polling. With `false`,
+    /// lets the device continue.
     Hang(bool),
-    /// Kills the node's quorum device as if it had crashed. It stops polling, but stays registered
-    /// with votequorum.
+    /// Kills the device as if it had crashed. It stays registered with votequorum.
     Stop,
-    /// Removes the node's quorum device cleanly: it unregisters from votequorum and stops.
+    /// Unregisters the device and stops it.
     Unregister,
     /// Enables and starts the service `corosync-qdevice` if true. Disables the service and stops it
     /// cleanly if false.
@@ -44,9 +38,9 @@ pub enum DeviceAction {
 }
 
 impl DeviceAction {
-    /// Returns whether this action controls a quorum device's vote or registration directly.
-    /// Normally the simulated server `corosync-qnetd` decides how the devices vote. A scenario with
-    /// any such action takes over that job, for all devices.
+    /// Returns whether this action controls a device's vote or registration directly. Normally the
+    /// simulated `corosync-qnetd` decides how the devices vote. A scenario with any such action
+    /// takes over that job, for all devices.
     #[must_use]
     pub fn replaces_qnetd(self) -> bool {
         !matches!(self, Self::Hang(_) | Self::Stop | Self::Enabled(_))
@@ -112,8 +106,6 @@ impl From<Device> for DeviceTable {
     }
 }
 
-/// The argument of `heuristics`, which sets the result of the health checks (heuristics) that a
-/// node's quorum device runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -122,6 +114,5 @@ impl From<Device> for DeviceTable {
 pub struct Heuristics {
     #[serde(with = "node")]
     pub node: NodeId,
-    /// Whether the node's heuristics pass from this step on.
     pub pass: bool,
 }

@@ -2,8 +2,8 @@
 //! repair them.
 //!
 //! Programs can only be expected to recover once the faults have ended. So a run makes repairs
-//! before it checks the properties `progress` and `eventually`, and a search makes them after each
-//! group of failures that it generates.
+//! before it checks `progress` and `eventually`, and a search makes them after each group of
+//! failures that it generates.
 //!
 //! Whether corosync itself runs on a node is not tracked here. That follows from
 //! [`Operation::transition`].
@@ -15,28 +15,20 @@ use quorate_engine::NodeId;
 
 use crate::{DaemonState, Device, DeviceAction, DiskError, Errno, Link, Operation};
 
-/// The faults that a scenario's steps have caused and not yet undone, such as partitions, failing
-/// disks, frozen quorum devices and errors injected into calls. The run derives from this what it
-/// must repair before it expects the programs to recover.
 #[derive(Clone, Debug, Default)]
 pub struct OutstandingFaults {
-    /// The names of the `[[fault]]` tables that steps have activated with `fault_on` and not yet
-    /// ended with `fault_off`, the oldest first.
+    /// The names of the `[[fault]]` tables that steps have switched on, the oldest first.
     pub faults: Vec<String>,
     /// The nodes that have had a `disk_error`. Its duration is not tracked, so the disk may still
     /// fail.
     pub failing_disks: BTreeSet<NodeId>,
-    /// Whether corosync-qnetd has been killed.
     pub is_qnetd_down: bool,
-    /// The nodes whose quorum device is frozen.
     pub hung_devices: BTreeSet<NodeId>,
-    /// The network links that scenario steps have cut with `link_down` and not yet restored, in the
-    /// order in which they were cut.
+    /// The links are in the order in which `link_down` has cut them.
     pub links_down: Vec<Link>,
     /// The groups of nodes that the last `partition` or `cut` has separated. The list is empty if
     /// there was none since the last `heal`.
     pub groups: Vec<Vec<NodeId>>,
-    /// Whether any node loses a share of its packets.
     pub loses_packets: bool,
 }
 
@@ -48,7 +40,6 @@ impl OutstandingFaults {
                 self.faults.push(name.clone())
             }
             Operation::FaultOff(name) => self.faults.retain(|other| other != name),
-            // A disk error ends by itself after some time, which is not tracked here.
             Operation::DiskError(error) => {
                 self.failing_disks.insert(error.node);
             }
@@ -91,8 +82,7 @@ impl OutstandingFaults {
     }
 
     /// Returns the operations that end all errors injected into the programs' corosync calls and
-    /// disk writes. These are a `fault_off` for each active `[[fault]]`, and a `disk_error` of zero
-    /// duration for each failing disk.
+    /// disk writes.
     pub fn call_repairs(&self) -> impl Iterator<Item = Operation> {
         // A disk error with a duration of 0 ends the previous error.
         let disks = self.failing_disks.iter().map(|&node| DiskError {
@@ -104,12 +94,10 @@ impl OutstandingFaults {
         faults.chain(disks.map(Operation::DiskError))
     }
 
-    /// Returns the operation that starts corosync-qnetd, if that server is down.
     pub fn server_repair(&self) -> Option<Operation> {
         self.is_qnetd_down.then_some(Operation::QnetdUp)
     }
 
-    /// Returns the operations that let frozen quorum devices continue.
     pub fn device_repairs(&self) -> impl Iterator<Item = Operation> {
         let action = DeviceAction::Hang(false);
         self.hung_devices
@@ -117,8 +105,6 @@ impl OutstandingFaults {
             .map(move |&node| Operation::Qdevice(Device { node, action }))
     }
 
-    /// Returns the operations that end all partitions, cuts and packet losses, and restore all
-    /// links.
     pub fn network_repairs(&self) -> impl Iterator<Item = Operation> {
         let heal = (self.loses_packets || !self.groups.is_empty()).then_some(Operation::Heal);
         heal.into_iter()

@@ -132,9 +132,8 @@ pub struct Scenario {
     pub warnings: Vec<String>,
 }
 
-/// The default of [`Scenario::settle`], the virtual time that programs get to react to a change in
-/// the cluster. It is long enough for a program's attempt to reconnect or retry, which commonly
-/// comes after one or a few seconds.
+/// The default of [`Scenario::settle`]. It is long enough for a program's attempt to reconnect or
+/// retry, which commonly comes after one or a few seconds.
 pub const SETTLE: Duration = Duration::from_secs(5);
 
 /// An entry of a scenario's key `allow`: a behaviour of a program or of the cluster that the run
@@ -147,24 +146,23 @@ pub enum Allowed {
     LostConnection,
     /// A program reads none of the events that it is sent, or stops reading them.
     UnreadEvents,
-    /// Tolerates that a program exits with an error, provided that its key `restart_after` starts
-    /// it again.
+    /// A program exits with an error, and its `restart_after` starts it again.
     Restart,
     /// Two partitions are both quorate for a while, because one of them still counts an outdated
     /// vote of the quorum device until that vote expires.
     DeviceOverlap,
     /// One process of a program crashes while the rest of the program continues.
     WorkerCrash,
-    /// A cluster with votequorum's option `two_node` splits into two quorate nodes, and reunites
-    /// before the programs have had time to fence one of them.
+    /// A cluster with `two_node` splits into two quorate nodes, and reunites before the programs
+    /// have had time to fence one of them.
     BriefSplit,
     /// A program ends by SIGABRT, as some do on purpose when they lose quorum.
     Abort,
 }
 
 impl Allowed {
-    /// Returns the misbehaviours that a run tolerates if the user has given no scenario file, and
-    /// hence no key `allow`. The programs may then use corosync in any way, but must not crash.
+    /// Returns what a run allows if the user has given no scenario file. The programs may then use
+    /// corosync in any way, but must not crash.
     #[must_use]
     pub fn without_scenario() -> Vec<Self> {
         Self::ALL
@@ -173,21 +171,18 @@ impl Allowed {
             .collect()
     }
 
-    /// Returns the misbehaviours that `quorate serve` silently tolerates if the user has given no
-    /// scenario file. The only one is a brief split brain that a quorum device causes. A program's
+    /// Returns what a served cluster allows if the user has given no scenario file. A program's
     /// misuse of corosync is left out, so that the user sees the warnings about it.
     #[must_use]
     pub fn served_without_scenario() -> Vec<Self> {
         vec![Self::DeviceOverlap]
     }
 
-    /// Returns the advice that tells the user how to allow this behaviour in a scenario.
     #[must_use]
     pub fn advice(self) -> String {
         format!("add `allow = [\"{}\"]` to `[expect]`", self.name())
     }
 
-    /// Every behaviour that a scenario can allow.
     pub const ALL: [Self; 8] = [
         Self::NoConnection,
         Self::LostConnection,
@@ -199,7 +194,6 @@ impl Allowed {
         Self::Abort,
     ];
 
-    /// Returns the word for this behaviour in a scenario's key `allow`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -215,26 +209,23 @@ impl Allowed {
     }
 }
 
-/// One step of a scenario: a time, an optional operation, and what is expected afterwards.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Step {
     /// The line of the scenario at which the step begins.
     pub line: usize,
-    /// The time, call or event at which the step runs.
     pub when: When,
-    /// What the step does to the cluster or its programs, such as `kill = 3`, or `None` if the step
-    /// only checks or waits.
+    /// `None` means that the step only checks or waits.
     pub operation: Option<Operation>,
     /// The states that nodes are expected to be in after the operation.
     pub expect: Vec<Expectation>,
-    /// The step's expectations about the events that programs have received, and the callbacks that
-    /// have run.
+    /// The events that programs are expected to have received, and the callbacks that are expected
+    /// to have run.
     pub received: Vec<EventExpectation>,
     /// The conditions that the step waits for, in this order, before the next step can run.
     pub conditions: Vec<Condition>,
 }
 
-/// Says when a step runs. `Display` writes the value as in a scenario, like `after = "1s"`.
+/// `Display` writes the value as in a scenario, like `after = "1s"`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum When {
@@ -242,20 +233,16 @@ pub enum When {
     At(#[serde(with = "time")] Duration),
     /// The step runs this long after the previous step.
     After(#[serde(with = "time")] Duration),
-    /// The step runs when the cluster and all programs are idle, that is, when they have finished
-    /// reacting to the previous steps.
+    /// The step runs when the cluster is idle and the programs have settled.
     #[serde(rename = "pace", serialize_with = "idle")]
     Idle,
     /// The step runs when a program calls a function, before corosync handles the call.
     #[serde(rename = "on_call")]
     Call(Trigger),
-    /// The step runs when an event such as a delivery or a new membership happens on a node.
     #[serde(rename = "on_event")]
     Event(EventTrigger),
 }
 
-/// Serializes the string "idle". Serde uses this to write `When::Idle` as a scenario step's
-/// `pace = "idle"`.
 fn idle<S: Serializer>(to: S) -> Result<S::Ok, S::Error> {
     to.serialize_str("idle")
 }
@@ -267,7 +254,6 @@ impl fmt::Display for When {
 }
 
 impl Step {
-    /// Creates a step without expectations and conditions.
     #[must_use]
     pub fn new(line: usize, when: When, operation: Option<Operation>) -> Self {
         Self {
@@ -292,34 +278,27 @@ impl Step {
     }
 }
 
-/// Says whether the kernel or the seed decides the order in which the programs' threads run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Schedule {
-    /// The kernel schedules the programs' threads as usual, and the simulated corosync answers
-    /// requests as they arrive. The order can differ between runs.
+    /// The kernel schedules the programs' threads, and the daemons answer requests as they arrive.
+    /// The order can differ between runs.
     #[default]
     Plain,
-    /// The simulator runs the programs' threads in an order that follows from the scenario's random
-    /// seed, so that a run can be repeated exactly:
+    /// The seed decides the order of the programs' threads, so that a run can be repeated exactly:
     ///
-    /// * In virtual time, the simulation acts only while all programs are blocked, and wakes one
-    ///   thread at a time (lockstep).
+    /// * In virtual time, the simulation and the programs run in lockstep.
     /// * Programs start, receive signals and end one at a time. They have the host name of their
     ///   node, and their starts, ends and output are events of the log.
-    /// * When a membership breaks apart, the seed also decides which nodes still receive the last
+    /// * When a ring breaks apart, the seed also decides which nodes still receive the last
     ///   messages, and when they notice the break.
-    /// * `quorate search` varies the kinds of steps, their timing and the seed between runs.
+    /// * A search varies the kinds of steps, their timing and the seed between runs.
     Seeded,
-    /// Threads run in a repeatable order that follows from the scenario's seed, as with `Seeded`.
-    /// In addition, a thread is now and then delayed (stalled) at a lock, a `fork` or a call of
-    /// corosync, to expose races.
+    /// In addition to what `Seeded` does, threads stall now and then at a lock, a `fork` or a call
+    /// of corosync, to expose races.
     SeededWithStalls,
 }
 
 impl Schedule {
-    /// Returns whether the simulator, and not the kernel, orders the programs' threads. The order
-    /// then follows from the scenario's random seed, and is the same in every run. This includes
-    /// the variant that also delays threads at random (stalls).
     #[must_use]
     pub fn is_seeded(self) -> bool {
         self != Self::Plain

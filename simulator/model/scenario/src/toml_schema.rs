@@ -2,9 +2,9 @@
 //!
 //! Each `Raw` struct is one table, and each field is a key of quorate-scenario(5), where its
 //! meaning is described. A struct's `expecting` is the text that the user sees if the value is not
-//! a table. Little is checked here. Many values stay `Spanned` (paired with their byte range in the
-//! file), an unparsed `Word` or even an untyped `Value`, so that the module `validate` can report
-//! an error in the user's terms and at the right line and column.
+//! a table. Little is checked here. Many values stay `Spanned`, an unparsed `Word` or even an
+//! untyped `Value`, so that the module `validate` can report an error in the user's terms and at
+//! the right line and column.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,15 +20,14 @@ use crate::disk_and_date::Losses;
 use crate::operation::Operation;
 use crate::toml_values::{Id, Ids, Word};
 
-/// The names that some scenario keys had in earlier releases, such as `before` for `setup`. They
-/// are still accepted as aliases, but error messages do not suggest them.
+/// The names that some keys had in earlier releases, such as `before` for `setup`. They are still
+/// accepted as aliases, but error messages do not suggest them.
 pub(super) const OLD_KEYS: [&str; 4] = ["before", "number", "ring_number", "running"];
 
 /// The table of one expected event, such as `{ event = "quorum", quorate = false }`. It is a map
 /// because the permitted keys depend on the event.
 pub(super) type RawEvent = BTreeMap<String, Spanned<Value>>;
 
-/// The top-level keys and tables of a scenario file, before validation.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "tables")]
 pub(super) struct RawScenario {
@@ -64,8 +63,7 @@ pub(super) struct RawScenario {
     #[serde(default)]
     pub(super) step: Vec<Spanned<RawStep>>,
     pub(super) expect: Option<RawFinalExpectations>,
-    /// The table `[files]`, with the content of files that the scenario names. These take
-    /// precedence over files on disk.
+    /// The content of files that the scenario names. These take precedence over files on disk.
     #[serde(default)]
     pub(super) files: BTreeMap<String, RawFile>,
 }
@@ -114,14 +112,9 @@ pub(super) struct RawCluster {
     pub(super) compat: Vec<Spanned<Word>>,
     #[serde(default)]
     pub(super) quorum: BTreeMap<String, Spanned<Value>>,
-    /// The name of a file in the form of `/etc/hosts`, which resolves the host names in `config`.
     pub(super) hosts: Option<Spanned<String>>,
-    /// Whether the corosync.conf in `config` was written for other machines than this one. Its
-    /// unknown host names then get made-up addresses, and the files that it names are assumed to
-    /// exist.
     #[serde(default)]
     pub(super) other_machine: bool,
-    /// Whether corosync starts on all nodes as soon as the cluster is created. The default is true.
     pub(super) start: Option<bool>,
 }
 
@@ -187,13 +180,11 @@ pub(super) struct RawStep {
     pub(super) expect: Option<Spanned<RawExpectations>>,
     pub(super) connected: Option<Spanned<Value>>,
     pub(super) check: Option<Spanned<String>>,
-    /// The node on which the command of `check` runs.
     pub(super) node: Option<Spanned<Id>>,
-    /// How long the step waits for `connected` and `check` to hold.
     pub(super) within: Option<Spanned<Word>>,
-    /// The changes that this scenario step makes to the cluster, such as `kill = 3`. A valid step
-    /// has at most one. The field's TOML name is `""`, because `gather_operations` moves all such
-    /// keys into a list of that name before serde reads the step.
+    /// A valid step has at most one operation. The field's TOML name is `""`, because
+    /// `gather_operations` moves all operations into a list of that name before serde reads the
+    /// step.
     #[serde(default, rename = "")]
     pub(super) operations: Vec<Spanned<Operation>>,
 }
@@ -237,9 +228,8 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
     step.insert(Spanned::new(0..0, "".into()), operations);
 }
 
-/// The keys that a scenario file may have only before its first table header. They are listed so
-/// that a misplaced one can be reported. TOML would assign it to the table above it, and
-/// `[cluster.quorum]` and `[files]` would silently accept it.
+/// The keys that are reported if they stand below a table header. TOML would assign such a key to
+/// that table, so that `[files]` could silently accept it, and other tables would call it unknown.
 const TOP_LEVEL_KEYS: [&str; 16] = [
     "default_node",
     "invariant",
@@ -259,8 +249,7 @@ const TOP_LEVEL_KEYS: [&str; 16] = [
     "date",
 ];
 
-/// Looks for a key that belongs at the top of a scenario file, such as `invariant`, but stands
-/// below a table header by mistake. Returns the key's byte range in `text` and its name.
+/// Returns the byte range and the name of a top-level key that stands below a table header.
 pub(super) fn misplaced_key(text: &str) -> Option<(Range<usize>, &'static str)> {
     fn find_in(value: &DeValue<'_>) -> Option<(Range<usize>, &'static str)> {
         match value {
@@ -284,8 +273,6 @@ pub(super) fn misplaced_key(text: &str) -> Option<(Range<usize>, &'static str)> 
         .find_map(|value| find_in(value.get_ref()))
 }
 
-/// Prepares a parsed scenario for deserialization: in each `[[step]]` and `[[setup]]`,
-/// [`gather_operations`] moves the keys that are operations into one list.
 pub(super) fn gather_operations_of_steps(scenario: &mut DeTable<'_>) {
     for (key, steps) in scenario.iter_mut() {
         if let ("step" | "setup" | "before", DeValue::Array(steps)) =

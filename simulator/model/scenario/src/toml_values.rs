@@ -14,17 +14,17 @@ use toml::Value;
 
 use super::error::ScenarioErrorKind;
 
-/// A string from a scenario file that is interpreted later, such as a keyword or a duration.
-/// Deserializing it accepts any TOML value, and turns one that is no string into "". The user then
-/// gets validation's error, which lists the permitted values, instead of a type error.
+/// A string that is interpreted later, such as a keyword or a duration. A TOML value that is no
+/// string becomes "". The user then gets validation's error, which lists the permitted values,
+/// instead of a type error.
 #[derive(Debug)]
 pub struct Word(String);
 
-/// A node id in a scenario. It is a type of its own so that it can be wrapped in `Spanned`.
+/// A node id. It is a type of its own so that it can be wrapped in `Spanned`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Id(pub(super) NodeId);
 
-/// A list of node ids in a scenario. A single id without brackets is refused.
+/// A list of node ids. A single id without brackets is refused.
 #[derive(Debug)]
 pub(super) struct Ids(pub(super) Vec<NodeId>);
 
@@ -101,7 +101,6 @@ macro_rules! serde_module {
     };
 }
 
-// The arguments are `module: type, reader, error variant, writer`. A node is written as its id.
 serde_module!(node: NodeId, read_id, Id, |node| node.0.into());
 // A field that uses this module must be skipped if it is `None`, or it is written as the id 0.
 serde_module!(optional_node: Option<NodeId>, |value| read_id(value).map(Some), Id, |node| {
@@ -154,8 +153,6 @@ pub(super) fn write_key(variant: &impl Serialize, f: &mut fmt::Formatter<'_>) ->
     f.write_str(key.ok_or(fmt::Error)?.trim())
 }
 
-/// Deserializes any TOML value and converts it with `read`. Fails with `error` if `read` returns
-/// `None`.
 fn read_value<'de, D: Deserializer<'de>, T>(
     deserializer: D,
     read: impl Fn(&Value) -> Option<T>,
@@ -165,7 +162,6 @@ fn read_value<'de, D: Deserializer<'de>, T>(
     read(&value).ok_or_else(|| D::Error::custom(error))
 }
 
-/// Reads a TOML integer, or returns `None` if the value is no integer or does not fit a `u32`.
 pub(super) fn number(value: &Value) -> Option<u32> {
     u32::try_from(value.as_integer()?).ok()
 }
@@ -178,16 +174,13 @@ fn read_id_list(value: &Value) -> Option<Vec<NodeId>> {
     value.as_array()?.iter().map(read_id).collect()
 }
 
-/// The word that stands for the server `corosync-qnetd` in a group of a partition.
 pub(crate) const QNETD: &str = "qnetd";
 
-/// Reads the groups of a partition, such as `[[1, "qnetd"], [2, 3]]`.
 fn read_groups(value: &Value) -> Option<Vec<Vec<NodeId>>> {
     value.as_array()?.iter().map(read_group).collect()
 }
 
-/// Reads the nodes on one side of a network partition, such as `[1, "qnetd"]`. The server of the
-/// quorum device must be written as "qnetd", and not as the id 0 that represents it.
+/// corosync-qnetd must be written as "qnetd", and not as the id 0 that represents it.
 fn read_group(value: &Value) -> Option<Vec<NodeId>> {
     let member = |value: &Value| match value.as_str() {
         Some(QNETD) => Some(NodeId::QDEVICE),

@@ -25,12 +25,11 @@ use crate::protocol::{self, Version};
 use crate::summary::Summary;
 use quorate_scenario::message::{Refusal, Reply, Request, Status};
 
-/// The maximum length of a reply that the client accepts, in bytes.
 const MAX_REPLY: usize = 64 << 20;
 
 /// How long a client without a timeout of its own keeps waiting for the reply to `Request::Wait` or
-/// `Request::WaitConnected`, after the limit in that request has expired. It keeps such a call from
-/// blocking for ever if the server is suspended.
+/// `Request::WaitConnected`, after the limit in that request has expired. This keeps such a call
+/// from blocking for ever if the server is suspended.
 const GRACE: Duration = Duration::from_secs(30);
 
 /// How long to wait before you call [`Client::try_connect`] again, after it has found the server's
@@ -74,21 +73,15 @@ pub struct Client {
     pub(crate) directory: PathBuf,
     /// The time that the caller allows for each reply, in addition to a request's own duration.
     timeout: Option<Duration>,
-    /// The time limit of the request in progress.
     deadline: Deadline,
-    /// The protocol version in which requests are sent. It drops to 0 once the server has turned
-    /// out to be that old.
+    /// This drops to 0 once the server has turned out to be that old.
     version: Version,
-    /// The request in progress, which is kept in case it must be repeated in an older protocol
-    /// version.
+    /// The request in progress, which is kept in case it must be repeated in an older version.
     request: Option<Request>,
-    /// The bytes of the request in progress that the socket has not yet accepted.
     unsent: Vec<u8>,
-    /// The bytes of the reply that have arrived so far.
     received: Vec<u8>,
-    /// Whether the reply to the last request has arrived.
     is_answered: bool,
-    /// The cluster's failures and warnings, from the reply to [`Request::Stop`].
+    /// The summary from the reply to [`Request::Stop`].
     summary: Summary,
     /// The connection on which the status was requested at the last timeout of [`Request::Stop`].
     probe: Option<Box<Client>>,
@@ -235,8 +228,7 @@ impl Client {
     ///
     /// Fails for the same reasons as [`Self::ask`].
     pub fn advance(&mut self) -> Result<Option<Reply>, ClientError> {
-        // Send the rest of the request, and then read the reply. `advanced` is true once the whole
-        // reply is there. An error closes the connection.
+        // `advanced` is true once the whole reply is there.
         let advanced = self.send().and_then(|sent| Ok(sent && self.receive()?));
         if !advanced.inspect_err(|_| self.close())? {
             return Ok(None);
@@ -247,7 +239,6 @@ impl Client {
         }
         let reply = protocol::parse_reply(&line, self.version);
         let reply = reply.inspect_err(|_| self.close())?;
-        // If the server only knows version 0 of the protocol, repeat the request in that version.
         let is_too_new = self.version == Version::Current && protocol::requires_version_0(&reply);
         match self.request.take() {
             Some(request) if is_too_new => {
@@ -286,8 +277,7 @@ impl Client {
     }
 
     /// Continues a [`Request::Stop`] as [`Self::advance_stop`] does, and in the end returns the
-    /// cluster's failures and warnings. This method is internal to Quorate, because `Summary` is
-    /// not stable.
+    /// summary. This method is internal to Quorate, because `Summary` is not stable.
     #[doc(hidden)]
     pub fn advance_judged_stop(&mut self) -> Result<Option<Summary>, ClientError> {
         Ok(self.advance_stop()?.map(|()| self.summary.clone()))
@@ -311,8 +301,6 @@ impl Client {
         self.deadline.check().unwrap_or(Some(Duration::ZERO))
     }
 
-    /// Calls the non-blocking function `advance` until it returns a result, and waits for the
-    /// socket between the calls.
     fn block_on<T>(
         &mut self,
         advance: impl Fn(&mut Self) -> Result<Option<T>, ClientError>,
@@ -336,8 +324,7 @@ impl Client {
         let _ = self.socket.shutdown(Shutdown::Both);
     }
 
-    /// Writes the unsent part of the request to the socket. Returns false if the socket has no room
-    /// for all of it.
+    /// Returns false if the socket has no room for the rest of the request.
     fn send(&mut self) -> Result<bool, ClientError> {
         while !self.unsent.is_empty() {
             match send(&self.socket, &self.unsent, SendFlags::NOSIGNAL) {
@@ -348,8 +335,7 @@ impl Client {
         Ok(true)
     }
 
-    /// Reads the bytes of the reply that have arrived. Returns whether the reply is complete, which
-    /// a newline marks.
+    /// Returns whether the reply is complete.
     fn receive(&mut self) -> Result<bool, ClientError> {
         let mut part = [0; 4096];
         while self.received.last() != Some(&b'\n') {
@@ -397,8 +383,8 @@ impl Client {
         Some(())
     }
 
-    /// Returns how long the reply to a request may take, or `None` if there is no limit. A request
-    /// that waits or advances time gets its own duration on top of the client's timeout.
+    /// `None` means that there is no limit. A request that waits or advances time gets its own
+    /// duration on top of the client's timeout.
     fn reply_timeout(&self, request: &Request) -> Option<Duration> {
         let own = match request {
             Request::Wait { limit_ms } | Request::WaitConnected { limit_ms, .. } => *limit_ms,
@@ -455,9 +441,8 @@ impl Client {
         self.judged_stop(timeout).map(drop)
     }
 
-    /// Stops the cluster as [`Self::stop`] does, and returns the cluster's failures and warnings.
-    /// `timeout` replaces the client's timeout. This method is internal to Quorate, because
-    /// `Summary` is not stable.
+    /// Stops the cluster as [`Self::stop`] does, and returns the summary. `timeout` replaces the
+    /// client's timeout. This method is internal to Quorate, because `Summary` is not stable.
     #[doc(hidden)]
     pub fn judged_stop(mut self, timeout: Option<Duration>) -> Result<Summary, ClientError> {
         self.timeout = timeout;

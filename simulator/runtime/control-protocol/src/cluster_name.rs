@@ -29,9 +29,7 @@ pub const SOCKET: &str = "control";
 /// name.
 pub(crate) const PREFIX: &str = "quorate-";
 
-/// The character between the name and the process id in a directory name such as
-/// `quorate-served-1000-default,4711`. The id is appended only if another user owns the cluster's
-/// usual directory. A cluster's name cannot contain this character.
+/// The character between the name and the process id. A cluster's name cannot contain it.
 const SEPARATOR: char = ',';
 
 /// The name by which clients find a running cluster. It is unique among the clusters of one user.
@@ -78,8 +76,7 @@ impl ClusterName {
     }
 
     /// Returns the file name for this cluster's new directory, without the prefix `quorate-`. The
-    /// server for corosync's IPC takes this name, adds the prefix, and creates the directory. If
-    /// another user owns the usual path, a comma and this process's id are appended.
+    /// IPC server adds the prefix, and creates the directory.
     #[doc(hidden)]
     #[must_use]
     pub fn server_name(&self) -> String {
@@ -94,7 +91,6 @@ impl ClusterName {
     }
 }
 
-/// Lists the name and the directory of each of the current user's clusters below `base`.
 fn directories(base: &Path) -> impl Iterator<Item = (ClusterName, PathBuf)> {
     let prefix = user_prefix();
     let entries = std::fs::read_dir(base).into_iter().flatten().flatten();
@@ -106,13 +102,11 @@ fn directories(base: &Path) -> impl Iterator<Item = (ClusterName, PathBuf)> {
     })
 }
 
-/// Returns the text that precedes a cluster's name in the directory names of the current user.
 fn user_prefix() -> String {
     format!("{PREFIX}served-{}-", geteuid().as_raw())
 }
 
-/// Returns whether a file is a directory that belongs to the current user or to root. Root is
-/// accepted because all files seem to be root's under fakeroot.
+/// Root's directories count too, because all files seem to be root's under fakeroot.
 pub(crate) fn is_own(meta: &std::fs::Metadata) -> bool {
     meta.is_dir() && (meta.uid() == geteuid().as_raw() || meta.uid() == 0)
 }

@@ -1,8 +1,7 @@
 //! The protocol by which tests and `quorate ctl` control a simulated cluster, with its client and
 //! its server.
 //!
-//! A *served* cluster is one that runs under a name, in `quorate serve` or in a thread of a test.
-//! Clients find the cluster's control socket by that name.
+//! Clients find the control socket of a served cluster by the cluster's name.
 //!
 //! Internal to Quorate, except what `quorate-control` exports: any release may change the rest.
 //!

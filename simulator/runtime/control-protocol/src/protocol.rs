@@ -31,21 +31,16 @@ use quorate_scenario::message::{Connection, ErrorKind, Reply, Request, Status};
 
 use crate::summary::{Note, Summary};
 
-/// The newest version of the control protocol, which this release speaks.
 const VERSION: u64 = 1;
 
 type Object = Map<String, Value>;
 
-/// The version of the control protocol in which a client sends its requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Version {
-    /// The original protocol, to which a client falls back if the server knows no other.
     Zero,
     Current,
 }
 
-/// A message that contains a cluster's status, extended for old clients by `quiet` and `connected`.
-/// Version 0 of the protocol had those two keys in place of `idle` and `connections`.
 #[derive(Serialize)]
 struct WithOldKeys<'a, T> {
     #[serde(flatten)]
@@ -61,8 +56,6 @@ pub fn with_old_keys(status: &Status) -> impl Serialize {
     add_old_keys(status, status)
 }
 
-/// Wraps `message` so that it serializes with the old keys `quiet` and `connected`, whose values
-/// come from `status`.
 fn add_old_keys<'a, T>(status: &'a Status, message: &'a T) -> WithOldKeys<'a, T> {
     WithOldKeys {
         message,
@@ -84,14 +77,11 @@ fn rename_key(object: &mut Object, from: &str, to: &str) {
     }
 }
 
-/// Returns the part of an error message that names the protocol versions of the client and the
-/// server.
 fn mismatch(client: u64, server: u64) -> String {
     format!("the client has version {client} of the control protocol, the server version {server}")
 }
 
-/// Encodes a request as a line of JSON in this version of the protocol. Fails if the request
-/// contains a file that is not UTF-8, and the version is 0.
+/// Fails if the request contains a file that is not UTF-8, and the version is 0.
 pub(crate) fn request_line(request: &Request, version: Version) -> io::Result<Vec<u8>> {
     if version == Version::Current {
         return Ok(json_line(request));
@@ -111,7 +101,6 @@ pub(crate) fn request_line(request: &Request, version: Version) -> io::Result<Ve
     Ok(json_line(&object))
 }
 
-/// Encodes the request `judge`, with a [`Note`] that the test has not seen these programs end.
 pub(crate) fn judge_line(unseen: &[u32]) -> Vec<u8> {
     let note = |id| json!({ "process": id, "is_unseen": true });
     json_line(&json!({ "request": "judge", "programs": Vec::from_iter(unseen.iter().map(note)) }))
@@ -125,8 +114,8 @@ pub(crate) fn requires_version_0(reply: &Reply) -> bool {
         if refusal.kind == ErrorKind::Invalid && refusal.text.contains("missing field `ask`"))
 }
 
-/// Parses the reply to a request that was sent in this version of the protocol. The reply of a
-/// newer server is accepted if it can be parsed; otherwise the error names both versions.
+/// `version` is the version in which the request was sent. The reply of a newer server is accepted
+/// if it can be parsed; otherwise the error names both versions.
 pub(crate) fn parse_reply(line: &[u8], version: Version) -> io::Result<Reply> {
     let mut object: Object = serde_json::from_slice(line)?;
     if version == Version::Zero {
@@ -153,26 +142,22 @@ pub(crate) fn parse_reply(line: &[u8], version: Version) -> io::Result<Reply> {
     Ok(reply)
 }
 
-/// Extracts the cluster's failures and warnings from the reply to `stop`. If the reply has no
-/// summary, the result warns that the server is too old.
+/// `line` is the reply to `stop` or `judge`. If it has no summary, the result warns that the server
+/// is too old.
 pub(crate) fn parse_summary(line: &[u8]) -> Summary {
     serde_json::from_slice(line).unwrap_or_else(|_| Summary::of_old_server())
 }
 
-/// What a control client asks of the server: either a [`Request`], whose variants are public
-/// interface and cannot be extended, or the internal request `judge`, which asks for the programs'
-/// failures so far.
+/// What a client asks of the server. `judge` is no [`Request`], because that type is stable and
+/// cannot be extended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
     Request(Request),
-    /// Asks the server for the programs' crashes and sanitizer reports that it has not reported
-    /// yet, without stopping the cluster. Each `Note` adds what only the test knows about one of
-    /// its child processes, such as its exit status.
+    /// Asks for the programs' crashes and sanitizer reports that the server has not reported yet,
+    /// without stopping the cluster.
     Judge(Vec<Note>),
 }
 
-/// The reason why the server cannot parse a line from a control client. The error's message becomes
-/// the text of the refusal.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RequestError {
     #[error("invalid request: {0}")]
@@ -183,7 +168,6 @@ pub(crate) enum RequestError {
     TooLong,
 }
 
-/// Parses a line of JSON from a client, in any version of the protocol up to the server's own.
 pub(crate) fn parse_request(line: &[u8]) -> Result<Message, RequestError> {
     let mut object: Object = serde_json::from_slice(line)?;
     if let Some(version) = object.remove("version") {
@@ -209,8 +193,7 @@ pub(crate) fn parse_request(line: &[u8]) -> Result<Message, RequestError> {
     Ok(Message::Request(serde_json::from_value(object.into())?))
 }
 
-/// Encodes a reply, and optionally a summary, as one line of JSON. The line has the keys of all
-/// protocol versions, which works because clients ignore unknown keys.
+/// The line has the keys of all protocol versions, which works because clients ignore unknown keys.
 pub(crate) fn reply_line(reply: &Reply, summary: Option<&Summary>) -> Vec<u8> {
     #[derive(Serialize)]
     struct Versioned<'a> {

@@ -29,49 +29,38 @@ use quorate_scenario::message::{ErrorKind, Reply};
 /// The maximum length of a request in bytes, which is enough for the corosync.conf of 2,000 nodes.
 const MAX_REQUEST: usize = 1 << 20;
 
-/// The most clients that can be connected to the control socket at once. A further client makes the
-/// server close an old connection.
 const MAX_CONNECTIONS: usize = 64;
 
-/// The most new clients that the control socket accepts in a row, so that a flood of connections
-/// cannot keep the server from answering the existing ones.
+/// The most clients that are accepted in a row, so that a flood of connections cannot keep the
+/// server from answering the existing ones.
 const ACCEPT_BATCH: usize = 16;
 
 /// How long the server waits before it retries a failed `accept`, for example when descriptors have
 /// run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// The number that identifies a client's connection to the control socket. Numbers are never
-/// reused.
+/// Ids are never reused.
 pub type ConnectionId = u64;
 
-/// The listening control socket of a cluster, with the connections of all its clients. No method
-/// blocks.
 #[derive(Debug)]
 pub struct ControlSocket {
     listener: UnixListener,
     /// An edge-triggered epoll descriptor that watches the listener and all connections.
     poller: OwnedFd,
     connections: BTreeMap<ConnectionId, Connection>,
-    /// The id that the next accepted connection gets.
     next: ConnectionId,
     /// The time at which [`Self::requests`] must be called even without a new event. Edge-triggered
     /// polling does not report work that an earlier call has left undone.
     retry_at: Option<Instant>,
 }
 
-/// The server's state for one client of the control socket.
 #[derive(Debug)]
 struct Connection {
     stream: UnixStream,
-    /// The client's process id, from the socket's peer credentials.
     process: u32,
-    /// The bytes that have been received, but not yet parsed as a request.
     input: Vec<u8>,
-    /// The bytes of replies that the socket has not yet accepted.
     output: Vec<u8>,
-    /// Whether a request is waiting for its reply. The connection's next request is not read
-    /// meanwhile.
+    /// Whether a request is waiting for its reply.
     busy: bool,
     /// Whether the client has stopped sending, or has sent a request that is too long. The
     /// connection is closed once all its requests are answered and its output is written.
@@ -79,8 +68,7 @@ struct Connection {
 }
 
 impl ControlSocket {
-    /// Creates the control socket in a cluster's directory, and listens on it. The directory must
-    /// be closed to other users.
+    /// The directory must be closed to other users.
     pub fn open(directory: &Path) -> io::Result<Self> {
         let handle = std::fs::File::open(directory)?;
         // A socket's path is limited to 108 bytes, so name the directory by its descriptor.
@@ -99,14 +87,13 @@ impl ControlSocket {
         })
     }
 
-    /// Returns a descriptor for the event loop to poll. It becomes readable when [`Self::requests`]
-    /// must be called.
+    /// The descriptor becomes readable when [`Self::requests`] must be called.
     pub fn fd(&self) -> BorrowedFd<'_> {
         self.poller.as_fd()
     }
 
     /// Returns the time after which [`Self::requests`] must be called even if [`Self::fd`] is not
-    /// readable, or `None` if there is no such deadline.
+    /// readable.
     pub fn next_timeout(&self) -> Option<Duration> {
         let at = self.retry_at?;
         Some(at.saturating_duration_since(Instant::now()))
@@ -129,7 +116,6 @@ impl ControlSocket {
         let _ = epoll::wait(&self.poller, spare_capacity(&mut events), Some(&at_once));
         self.retry_at = self.accept().map(|pause| Instant::now() + pause);
         let mut requests = Vec::new();
-        // Serve every connection, and drop those that have failed or are finished.
         self.connections.retain(|&id, connection| {
             match connection.flush().and_then(|()| connection.next_request()) {
                 Ok(Some(Ok(request))) => requests.push((id, connection.process, request)),
@@ -147,14 +133,11 @@ impl ControlSocket {
         requests
     }
 
-    /// Sends the reply to a connection's pending request. Does nothing if the client has
-    /// disconnected.
+    /// Does nothing if the client has disconnected.
     pub fn reply(&mut self, id: ConnectionId, reply: &Reply) {
         self.reply_with(id, reply, None);
     }
 
-    /// Sends the reply to a connection's pending request, and adds the cluster's failures and
-    /// warnings if `summary` is given. Does nothing if the client has disconnected.
     pub fn reply_with(&mut self, id: ConnectionId, reply: &Reply, summary: Option<&Summary>) {
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.queue(reply, summary);
@@ -165,13 +148,12 @@ impl ControlSocket {
         }
     }
 
-    /// Returns whether the connection with this id still exists.
     pub fn has(&self, id: ConnectionId) -> bool {
         self.connections.contains_key(&id)
     }
 
-    /// Accepts up to [`ACCEPT_BATCH`] waiting connections. If more may be waiting, returns the time
-    /// after which to call this function again.
+    /// If more connections may be waiting, returns the time after which to call this function
+    /// again.
     fn accept(&mut self) -> Option<Duration> {
         for _ in 0..ACCEPT_BATCH {
             match self.listener.accept() {
@@ -184,8 +166,6 @@ impl ControlSocket {
         Some(Duration::ZERO)
     }
 
-    /// Adds an accepted connection if the client runs as this user or as root. Otherwise closes the
-    /// connection.
     fn admit(&mut self, stream: UnixStream) {
         let Ok(peer) = peer_credentials(stream.as_fd()) else {
             return;
@@ -212,8 +192,8 @@ impl ControlSocket {
         self.next += 1;
     }
 
-    /// Closes one connection to make room for a new client: the oldest connection that is not
-    /// waiting for a reply, or the oldest of all if every connection is waiting.
+    /// Closes the oldest connection that is not waiting for a reply, or the oldest of all if every
+    /// connection is waiting.
     fn evict_oldest(&mut self) {
         // Read first, because a request may have arrived since the last call of `requests`. The
         // next call removes a connection that cannot be read.
@@ -228,22 +208,20 @@ impl ControlSocket {
     }
 }
 
-/// Adds a descriptor to the epoll instance `poller`, edge-triggered for input and output.
 fn watch(poller: &OwnedFd, fd: impl AsFd) -> io::Result<()> {
     let events = EventFlags::IN | EventFlags::OUT | EventFlags::ET;
     Ok(epoll::add(poller, fd, EventData::new_u64(0), events)?)
 }
 
 impl Connection {
-    /// Returns whether the client is waiting for a reply: a request is in progress, or a complete
-    /// request is the next thing to handle.
+    /// Returns whether a request is in progress, or a complete request is the next thing to handle.
     fn awaits_reply(&self) -> bool {
         self.busy || (self.output.is_empty() && self.input.contains(&b'\n'))
     }
 
-    /// Reads and parses the client's next request. Returns `None` if the request is incomplete, or
-    /// the previous reply has not been sent yet. The inner error means that the request is invalid,
-    /// and the outer error that the connection has failed.
+    /// Returns `None` if the request is incomplete, or the previous reply has not been sent yet.
+    /// The inner error means that the request is invalid, and the outer error that the connection
+    /// has failed.
     fn next_request(&mut self) -> io::Result<Option<Result<Message, protocol::RequestError>>> {
         if self.busy {
             return self.check_hangup().map(|()| None);
@@ -266,8 +244,6 @@ impl Connection {
         Ok(Some(request))
     }
 
-    /// Reads from the socket until `input` holds a complete line, the size limit is reached, the
-    /// input ends, or reading would block.
     fn read(&mut self) -> io::Result<()> {
         let mut part = [0; 16 << 10];
         while !self.closing && !self.input.contains(&b'\n') && self.input.len() < MAX_REQUEST {
@@ -294,13 +270,11 @@ impl Connection {
         }
     }
 
-    /// Appends a reply to the output buffer, which ends the request in progress.
     fn queue(&mut self, reply: &Reply, summary: Option<&Summary>) {
         self.busy = false;
         self.output.extend(protocol::reply_line(reply, summary));
     }
 
-    /// Writes as much of the output buffer as the socket accepts without blocking.
     fn flush(&mut self) -> io::Result<()> {
         while !self.output.is_empty() {
             match self.stream.write(&self.output) {
@@ -314,8 +288,6 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns whether the connection can be closed: its input has ended, and every request has
-    /// been answered.
     fn is_done(&self) -> bool {
         self.closing && !self.busy && self.output.is_empty() && !self.input.contains(&b'\n')
     }

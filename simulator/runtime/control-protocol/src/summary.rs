@@ -1,5 +1,4 @@
-//! The messages by which a test learns its cluster's verdict: whether programs have crashed, and
-//! whether the scenario's expectations have held.
+//! The messages by which a test learns its cluster's verdict.
 //!
 //! The types `Request` and `Reply` are stable, and cannot get new variants or fields. So a
 //! [`Summary`] travels as additional JSON keys in the reply to `stop`, which older clients ignore.
@@ -10,27 +9,21 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// The failures and warnings of a simulated cluster, as messages for the user. The server sends a
-/// summary when the cluster stops, and in reply to the request `judge`.
+/// A verdict as messages for the user. The server sends a summary in reply to `stop` and `judge`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
-    /// A message for each problem that fails the test, such as a crash or an expectation that did
-    /// not hold.
     pub failures: Vec<String>,
     /// A message for each thing that the test may not have intended, or that the cluster could not
     /// check.
     pub warnings: Vec<String>,
     /// The text that explains the crashes among `failures`, ready to be printed.
     pub evidence: String,
-    /// Whether a failure is serious enough to make `quorate ctl stop` fail: a crash, a sanitizer's
-    /// report, or an expectation that the user has written. A script may provoke other failures on
-    /// purpose.
+    /// Whether a failure makes `quorate ctl stop` fail: a crash, a sanitizer's report, or an
+    /// expectation that the user has written. A script may provoke other failures on purpose.
     pub is_decisive: bool,
 }
 
 impl Summary {
-    /// Returns the summary to use if the server is too old to send one. Its only content is a
-    /// warning that the cluster's end was not checked.
     pub(crate) fn of_old_server() -> Self {
         let warning = "not examined: the end of this cluster: the command quorate is too old to \
             judge it; use release 0.1.4 or later";
@@ -41,8 +34,8 @@ impl Summary {
     }
 }
 
-/// The facts about a test's child process that the server cannot observe itself. A test sends them
-/// with the request `judge`, so that the server can decide whether the process has failed.
+/// The facts about a test's child process that the server cannot observe itself, and needs to
+/// decide whether the process has failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Note {
@@ -56,9 +49,9 @@ pub struct Note {
     /// The program's exit status as a shell shows it (128 plus the number of a fatal signal), if
     /// the status has been collected.
     pub status: Option<i32>,
-    /// Whether the test's child process was reaped without the test's code looking at its exit
-    /// status, for example during cleanup. If the child has crashed, the server then warns of it,
-    /// because the test cannot have noticed.
+    /// Whether the child was reaped without the test's code looking at its exit status, for example
+    /// during cleanup. If the child has crashed, the server then warns of it, because the test
+    /// cannot have noticed.
     pub is_unseen: bool,
     /// Whether the test has sent its child a signal, which excuses an error status.
     pub is_signalled: bool,

@@ -10,32 +10,25 @@ use quorate_ipc::server::ClientInfo;
 use quorate_ipc::server::read_proc_file;
 use quorate_scenario::{CorosyncLibraryUsers, Vendor};
 
-/// The size limit of the cache that remembers whose client library, Quorate's or corosync's, each
-/// process uses. With more entries than this, the cache is emptied.
+/// With more entries than this, `by_process` is emptied.
 const MAX_CACHED: usize = 1000;
 
-/// Identifies whose client library, Quorate's or corosync's, a process uses, and caches the
-/// results.
 #[derive(Debug)]
 pub struct ClientLibraries {
     /// The cluster's list of the programs that have used corosync's original libraries.
     originals: CorosyncLibraryUsers,
-    /// A cache of whether each shared library file, such as a libcpg.so, is Quorate's or
-    /// corosync's, by path. `None` if that could not be determined.
+    /// A cache by the path of the library. `None` means that the vendor could not be determined.
     by_file: BTreeMap<String, Option<Vendor>>,
-    /// The vendor (Quorate or corosync) of the client library of each newly accepted client, by
-    /// process id and service. An entry is made during the handshake, in the last poll of the
-    /// sockets, and kept until the connection is logged.
+    /// The vendor for each client of the last poll, by process id and service. An entry is kept
+    /// from the handshake until the connection is logged.
     admitted: BTreeMap<(i32, &'static str), Vendor>,
-    /// A cache of whose client library, Quorate's or corosync's, a process uses, by the process's
-    /// [`identity`] and the service. Some programs connect for each request, and their
-    /// `/proc/PID/maps` is too long to read each time.
+    /// A cache by the process's [`identity`] and the service. Some programs connect for each
+    /// request, and their `/proc/PID/maps` is too long to read each time.
     by_process: BTreeMap<(String, String), Option<Vendor>>,
 }
 
 impl ClientLibraries {
-    /// Creates the detector of whose client library, Quorate's or corosync's, each process uses. It
-    /// knows no process yet. `cluster` is the simulated cluster's directory.
+    /// `cluster` is the cluster's directory.
     #[must_use]
     pub fn new(cluster: &Path) -> Self {
         Self {
@@ -46,9 +39,7 @@ impl ClientLibraries {
         }
     }
 
-    /// Finds out whether a connecting client uses Quorate's library or corosync's, and keeps the
-    /// result for [`Self::admitted_vendor`]. Must be called before the handshake is answered,
-    /// because the process may exit afterwards.
+    /// Must be called before the handshake is answered, because the process may exit afterwards.
     pub(crate) fn admit(&mut self, client: &ClientInfo) {
         let process = client.credentials.pid;
         let service = client.service.name();
@@ -77,22 +68,16 @@ impl ClientLibraries {
         vendor
     }
 
-    /// Returns whether a client that has just connected uses Quorate's library or corosync's, as
-    /// [`Self::admit`] has found during the handshake.
     pub(crate) fn admitted_vendor(&self, client: &ClientInfo) -> Option<Vendor> {
         let key = (client.credentials.pid, client.service.name());
         self.admitted.get(&key).copied()
     }
 
-    /// Discards the library vendors (Quorate or corosync) that `admit` has noted for new clients in
-    /// the previous poll of the sockets. They serve only to log the connections, which is done by
-    /// now.
+    /// Must be called before each poll, when the connections of the previous poll have been logged.
     pub(crate) fn clear_admitted(&mut self) {
         self.admitted.clear();
     }
 
-    /// Reads a process's memory map, and returns the vendor of the library that it has loaded for a
-    /// service.
     fn read_vendor(&mut self, process: &Path, service: &str) -> Option<Vendor> {
         let maps = read_proc_file(process.join("maps"))?;
         let maps = String::from_utf8_lossy(&maps);
@@ -120,8 +105,6 @@ impl ClientLibraries {
 }
 
 /// Returns a text that tells a process from other processes, and from itself before an `execve`.
-/// The text consists of the process's id, name and start time, and the addresses of its code and
-/// stack.
 fn identity(process: &Path) -> Option<String> {
     let stat = read_proc_file(process.join("stat"))?;
     let stat = String::from_utf8_lossy(&stat);

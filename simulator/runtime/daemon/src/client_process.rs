@@ -10,28 +10,24 @@ use quorate_scenario::client_event::NCSSDK;
 
 use crate::{Connection, SimDaemons};
 
-/// How many send times of cpg messages are remembered for each connection. A run reports programs
-/// that leave events unread, and needs these times to leave out messages that have only just
-/// arrived.
+/// How many send times of cpg messages are remembered for each connection.
 const RECENT_MESSAGES: usize = 4096;
 
 /// How one process has used one service of its node, over all its connections to that service. All
 /// times are virtual.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ClientProcess {
-    /// The process id.
     pub id: u32,
     /// The name of the service. The connections that libncssdk opens for itself count as one
     /// service, named after that library.
     pub service: &'static str,
-    /// When the process last connected to the service.
+    /// When the process last connected.
     pub connected: Duration,
-    /// When the node's corosync last stopped while the process was connected to the service.
+    /// When the node's corosync last stopped while the process was connected.
     pub lost: Option<Duration>,
-    /// When the process last subscribed to the service's events.
+    /// When the process last subscribed to events.
     pub subscribed: Option<Duration>,
-    /// When the node's corosync last stopped while the process was subscribed to the service's
-    /// events.
+    /// When the node's corosync last stopped while the process was subscribed.
     pub subscription_lost: Option<Duration>,
     /// The number of events that the service has sent to the process. This leaves out those that it
     /// had no reason to read: cpg's events before it joined a group, and the events for libncssdk
@@ -47,29 +43,20 @@ pub struct ClientProcess {
 /// A process that has connected to a daemon for the first time.
 #[derive(Clone, Debug)]
 pub struct NewProcess {
-    /// The process id.
     pub id: u32,
     /// The ids of the process and its ancestors, at the moment when the process connected.
     pub lineage: Vec<u32>,
 }
 
-/// Records how each connecting process uses each service, so that a run can detect programs that do
-/// not reconnect, subscribe again or read their events.
 #[derive(Debug, Default)]
 pub(crate) struct ClientProcesses {
-    /// One record for each pair of process and service. `None` until
-    /// [`SimDaemons::record_client_processes`] turns recording on.
+    /// This is `None` until [`SimDaemons::record_client_processes`] turns recording on.
     all: Option<Vec<ClientProcess>>,
-    /// The function that returns the ids of a process and its ancestors.
     lineage_of: Option<fn(u32) -> Vec<u32>>,
-    /// For each process that is connecting for the first time, its own id and those of its
-    /// ancestors, by process id. They are read before the handshake is answered, because the
-    /// process may exit afterwards.
+    /// The lineage of each process that is connecting for the first time, by process id.
     admitted: BTreeMap<u32, Vec<u32>>,
     /// The command name of each process, which may be gone when a message needs the name.
     names: BTreeMap<u32, String>,
-    /// The processes that have connected for the first time since the last
-    /// [`SimDaemons::take_new_processes`].
     new: Vec<NewProcess>,
     /// The virtual times at which cpg's messages were sent on each open connection, the latest
     /// first. The key is the connection's number.
@@ -117,7 +104,6 @@ impl ClientProcesses {
         }
     }
 
-    /// Records that a connection has ended with `unread` events that its process had not read.
     pub(crate) fn closed(&mut self, connection: &Connection, unread: usize) {
         self.message_times.remove(&connection.number);
         if let Some(process) = self.record_of(connection) {
@@ -125,8 +111,7 @@ impl ClientProcesses {
         }
     }
 
-    /// Records that a process has lost a connection, with `unread` events in it, because the node's
-    /// corosync has stopped.
+    /// Records that a connection has ended because the node's corosync has stopped.
     pub(crate) fn lost(&mut self, connection: &Connection, unread: usize, now: Duration) {
         self.closed(connection, unread);
         if let Some(process) = self.record_of(connection) {
@@ -149,7 +134,6 @@ impl ClientProcesses {
         }
     }
 
-    /// Records the time at which a multicast message of cpg was sent on a connection.
     pub(crate) fn message_sent(&mut self, connection: &Connection, now: Duration) {
         if self.all.is_some() {
             let times = self.message_times.entry(connection.number).or_default();
@@ -164,9 +148,6 @@ impl ClientProcesses {
 }
 
 impl Connection {
-    /// Returns the name of the API that the program uses through this connection. That is the
-    /// corosync service, such as cpg, or libncssdk if that library has opened the connection for
-    /// itself.
     fn api_name(&self) -> &'static str {
         if self.is_internal {
             NCSSDK
@@ -176,8 +157,7 @@ impl Connection {
     }
 
     /// Returns `events` if the program is expected to read the events on this connection, and
-    /// otherwise 0. It need not read a connection that libncssdk has opened for itself, nor one to
-    /// cpg before it has joined a group.
+    /// otherwise 0.
     fn events_to_read(&self, events: usize) -> usize {
         if self.expects_events && !self.is_internal {
             events
@@ -187,7 +167,6 @@ impl Connection {
     }
 }
 
-/// Returns the record of the process and the service to which a connection belongs.
 fn find<'a>(
     all: &'a mut [ClientProcess],
     connection: &Connection,
@@ -197,9 +176,7 @@ fn find<'a>(
 }
 
 impl SimDaemons {
-    /// Starts to record the processes that connect, for
-    /// [`client_processes`](Self::client_processes). `lineage_of` must return the ids of a process
-    /// and its ancestors.
+    /// `lineage_of` must return the ids of a process and its ancestors.
     pub fn record_client_processes(&mut self, lineage_of: fn(u32) -> Vec<u32>) {
         self.processes.lineage_of = Some(lineage_of);
         self.processes.all.get_or_insert_default();

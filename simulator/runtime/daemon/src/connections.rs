@@ -10,16 +10,14 @@ use zerocopy::IntoBytes;
 
 use crate::{Client, Connection, SimDaemons, query_rate_limit};
 
-/// Returns whether libncssdk has opened a connection for its own use. The library marks such
-/// connections by the message size that it requests in the handshake.
+/// libncssdk marks its own connections by the message size that it requests in the handshake.
 pub(crate) fn is_opened_by_ncssdk(client: &ClientInfo) -> bool {
     [MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE].contains(&client.requested_size)
 }
 
-/// Returns a copy of a cpg join or leave request with the group renamed to `quorate.probe.N`, where
-/// N is the connection's number. This applies only to the group with which libncssdk tests that
-/// corosync's ring works: its random name would make the log of each run different. Returns `None`
-/// for any other request.
+/// On a connection with `is_probe`, returns a copy of a cpg join or leave request with the group
+/// renamed to `quorate.probe.N`, where N is the connection's number. The random name that libncssdk
+/// gives the group would make the log of each run different. Returns `None` for any other request.
 pub(crate) fn with_repeatable_probe_name(connection: &Connection, bytes: &[u8]) -> Option<Vec<u8>> {
     if !connection.is_probe {
         return None;
@@ -34,7 +32,6 @@ pub(crate) fn with_repeatable_probe_name(connection: &Connection, bytes: &[u8]) 
 }
 
 impl SimDaemons {
-    /// Registers and logs a connection whose handshake has succeeded.
     pub(crate) fn connected(&mut self, conn: ConnId, info: &ClientInfo) {
         let (listener, service) = (info.listener, info.service);
         let mut nodes = self.nodes.iter();
@@ -43,7 +40,6 @@ impl SimDaemons {
             self.server.close(conn);
             return;
         };
-        // The cluster model implements votequorum and cpg, so it must know their clients.
         let client = match service {
             Service::VoteQuorum => self.cluster.connect(node).ok(),
             Service::Cpg => self.cluster.connect_cpg(node).ok(),
@@ -88,15 +84,14 @@ impl SimDaemons {
         self.cluster.record_on(node, event);
     }
 
-    /// Returns the process id of a connection's client, or 0 if the id is unknown.
+    /// Returns 0 if the id is unknown.
     fn process_of(&self, conn: ConnId) -> u32 {
         let info = self.server.client_info(conn);
         info.and_then(|info| u32::try_from(info.credentials.pid).ok())
             .unwrap_or(0)
     }
 
-    /// Forgets a connection, with the faults, retries and flow control that apply to it, and
-    /// returns its last state. `unread` is the number of events that the client has not read.
+    /// `unread` is the number of events that the client has not read.
     pub(crate) fn remove_connection(&mut self, conn: ConnId, unread: usize) -> Option<Connection> {
         let connection = self.connections.remove(&conn)?;
         if let Some(deliveries) = &mut self.deliveries {
@@ -109,7 +104,7 @@ impl SimDaemons {
     }
 
     /// Logs that a connection to a running node has ended, and removes the client from the node's
-    /// services. `unread` is the number of events that the client has not read.
+    /// services.
     pub(crate) fn disconnected(&mut self, conn: ConnId, unread: usize) {
         self.trace_sent();
         let Some(connection) = self.remove_connection(conn, unread) else {
@@ -156,14 +151,13 @@ impl SimDaemons {
         of_cpg.map(|connection| connection.process).collect()
     }
 
-    /// Sets whether the daemons delay the requests of busy-looping clients, which repeat a refused
-    /// request or a query without a pause. The delay blocks such a client, so that virtual time can
-    /// advance.
+    /// Sets whether the daemons delay the requests of clients that repeat a refused request or a
+    /// query without a pause. The delay blocks such a client, so that virtual time can advance.
     pub fn throttle_busy_loops(&mut self, on: bool) {
         self.retries.are_delayed = on;
     }
 
-    /// Returns all open connections of clients, the oldest first.
+    /// Returns the open connections, the oldest first.
     #[must_use]
     pub fn clients(&self) -> Vec<Client> {
         let client = |conn: ConnId| {

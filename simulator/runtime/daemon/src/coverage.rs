@@ -16,48 +16,37 @@ use quorate_scenario::{Behaviour, Counts, Coverage};
 use crate::coverage_feedback::Behaviours;
 use crate::{Connection, SimDaemons};
 
-/// The library and event name under which the coverage report counts libncssdk's callbacks for a
-/// new membership. That library calls a membership an epoch.
+/// The library and the event name under which libncssdk's membership callbacks are counted.
 const EPOCH: (&str, &str) = (NCSSDK, "epoch");
-/// The library and event name under which the coverage report counts evictions. An eviction is a
-/// membership callback of libncssdk with no members, which tells a program that it is out of the
-/// cluster.
+/// An eviction is a membership callback with no members, which tells a program that it is out of
+/// the cluster.
 const EVICTION: (&str, &str) = (NCSSDK, "epoch (Members == 0)");
 
-/// Counts the calls, errors and events of the programs on all nodes, to show what a run has
-/// exercised. Traffic on the connections that libncssdk opens for itself is not counted as the
-/// program's, but still helps `quorate search` to recognize new behaviour.
+/// Traffic on the connections that libncssdk opens for itself is not counted as the program's, but
+/// still enters `behaviours`.
 #[derive(Debug, Default)]
 pub(crate) struct CallCounts {
-    /// The programs' calls of corosync's functions, by name.
+    /// The programs' calls of corosync's functions.
     calls: BTreeMap<&'static str, u64>,
     /// The calls of corosync's functions that libncssdk has made for itself.
     internal_calls: Counts,
     /// The programs' calls of libncssdk's functions.
     ncs_calls: Counts,
-    /// The number of events that programs were sent, by the names of the service and the callback.
+    /// The keys are the names of the service and the callback.
     events: BTreeMap<(&'static str, &'static str), u64>,
     errors: Counts,
-    /// Hashes of the short sequences of calls, errors and events that programs have gone through.
-    /// From a new hash, `quorate search` learns that a run has made the programs do something new.
-    /// `None` unless a search has asked for the hashes.
+    /// This is `None` unless a search has asked for the behaviours.
     behaviours: Option<Behaviours>,
-    /// Tells from a process id whether the process is the command of a scenario's check or
-    /// property, whose calls are not counted. [`SimDaemons::ignore_checks`] sets it.
     is_check: Option<fn(u32) -> bool>,
 }
 
 impl CallCounts {
-    /// Returns whether a process is the command of a scenario's check or property, rather than a
-    /// program under test.
     pub(crate) fn belongs_to_check(&self, process: u32) -> bool {
         self.is_check.is_some_and(|is_check| is_check(process))
     }
 
     pub(crate) fn call(&mut self, connection: Connection, function: Function) {
         let node = connection.node;
-        // A call that subscribes or unsubscribes also enters the search's separate sequence of
-        // changes.
         let is_change = function.subscribes().is_some();
         match &mut self.behaviours {
             Some(behaviours) if is_change => behaviours.add_change(node, function.name),
@@ -137,39 +126,30 @@ impl CallCounts {
 }
 
 impl SimDaemons {
-    /// Runs the closure `count` on the counters of the calls, errors and events that programs have
-    /// exercised. Does nothing if the connection's client is a command that checks the scenario's
-    /// expectations or properties, rather than a program under test.
+    /// Runs `count` unless the connection belongs to a check or property.
     pub(crate) fn count(&mut self, connection: Connection, count: impl FnOnce(&mut CallCounts)) {
         if !connection.is_check {
             count(&mut self.counters);
         }
     }
 
-    /// Sets the test by which the daemons recognize, from a process id, the commands of a
-    /// scenario's checks and properties. Their calls are left out of [`Self::coverage`] and
-    /// [`Self::behaviours`], and neither slow starts nor the rate limit of queries hold them up.
+    /// Sets the test by which the daemons recognize, from a process id, the commands of checks and
+    /// properties. Their calls are left out of [`Self::coverage`] and [`Self::behaviours`], and
+    /// neither slow starts nor the rate limit of queries hold them up.
     pub fn ignore_checks(&mut self, is_check: fn(u32) -> bool) {
         self.counters.is_check = Some(is_check);
     }
 
-    /// Starts to record a hash for each short sequence of the programs' calls, errors and events.
-    /// `quorate search` reads them through `behaviours`, to tell whether a run has done something
-    /// new.
     pub fn record_behaviours(&mut self) {
         self.counters.behaviours.get_or_insert_default();
     }
 
-    /// Returns a hash for each distinct short sequence of calls, errors and events that programs
-    /// have gone through since [`Self::record_behaviours`]. A search compares the hashes to tell
-    /// whether a run has reached something new.
+    /// Returns the distinct behaviours since [`Self::record_behaviours`].
     pub fn behaviours(&self) -> impl Iterator<Item = Behaviour> {
         let seen = self.counters.behaviours.iter().flat_map(|all| &all.seen);
         seen.copied()
     }
 
-    /// Returns how often programs have called each function, and received each error and event, so
-    /// far.
     #[must_use]
     pub fn coverage(&self) -> Coverage {
         let counters = &self.counters;

@@ -23,32 +23,24 @@ use quorate_scenario::Behaviour;
 use quorate_scenario::api::Argument;
 use quorate_scenario::client_event::ClientEvent;
 
-/// Collects a hash for each distinct short sequence of calls, errors and events on a node. A search
-/// tells from a new hash that a run has made the programs do something new.
 #[derive(Debug, Default)]
 pub(crate) struct Behaviours {
     pub(crate) seen: BTreeSet<Behaviour>,
     nodes: BTreeMap<NodeId, RecentHistory>,
 }
 
-/// What has happened last to the programs of one node. Each array holds hashes, the latest first.
+/// Each array holds hashes, the latest first.
 #[derive(Debug, Default)]
 struct RecentHistory {
-    /// The hashes of the last two calls, errors or events of the node's programs, the latest first.
-    /// An immediate repetition is not stored.
+    /// The last two calls, errors or events.
     order: [u32; 2],
-    /// The hashes of the last two changes of membership, quorum or event subscription that the
-    /// node's programs have seen or made, the latest first.
+    /// The last two changes.
     changes: [u32; 2],
-    /// The number of events, such as cpg messages, sent to the node's programs since the last
-    /// change of a membership, of quorum or of an event subscription.
+    /// The number of events, such as cpg messages, since the last change.
     messages: u32,
 }
 
 impl Behaviours {
-    /// Hashes `what`, a program's call, error or event, together with the two before it on this
-    /// node, and adds the hash to the set by which `quorate search` recognizes new behaviour. An
-    /// immediate repetition is ignored.
     pub(crate) fn add(&mut self, node: NodeId, what: impl Hash) {
         let what = hash(what);
         let order = &mut self.nodes.entry(node).or_default().order;
@@ -58,9 +50,7 @@ impl Behaviours {
         }
     }
 
-    /// Adds an event that a node has sent to a program to the hashes by which `quorate search`
-    /// recognizes new behaviour. Details that differ between runs, such as a message's content, are
-    /// left out. An event that lists nodes counts as a change of membership.
+    /// An event that lists nodes counts as a change.
     pub(crate) fn add_event(&mut self, node: NodeId, event: &ClientEvent) {
         // The shape says whether a message is the node's own, its group and rough size, the flags,
         // and for a list of nodes its length and whether this node is the lowest.
@@ -84,10 +74,6 @@ impl Behaviours {
         }
     }
 
-    /// Records that a node's programs have seen or made a change of membership, quorum or event
-    /// subscription. The change is hashed together with the changes before it, and with the rough
-    /// number of messages since the previous one. From a new hash, `quorate search` learns that the
-    /// run has done something new.
     pub(crate) fn add_change(&mut self, node: NodeId, what: impl Hash) {
         let what = hash(what);
         self.add(node, what);

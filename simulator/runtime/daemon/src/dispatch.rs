@@ -21,15 +21,15 @@ use crate::services::votequorum;
 use crate::{Connection, DaemonError, SimDaemons};
 use quorate_cluster::{Output, OutputKind, with_event};
 
-/// The number of a node's votequorum messages that may wait for the ring's token, which permits
-/// sending, before further requests get `CS_ERR_NO_RESOURCES`. While programs run, virtual time may
-/// stand still, and the token with it, so the queue could otherwise grow without limit.
+/// The number of a node's votequorum messages that may wait for the token, before requests that
+/// would add another get `CS_ERR_NO_RESOURCES`. While programs run, virtual time may stand still,
+/// and the token with it, so the queue could otherwise grow without limit.
 const MAX_BACKLOG: usize = 4096;
 
 impl SimDaemons {
-    /// Sends clients all replies and events that the cluster model has produced, and handles the
-    /// requests whose delay by flow control or a fault is over. Each request can cause new outputs,
-    /// so this repeats until nothing is left.
+    /// Sends clients all replies and events that the model has produced, and handles the requests
+    /// whose delay by flow control or a fault is over. Each request can cause new outputs, so this
+    /// repeats until nothing is left.
     pub(crate) fn dispatch_all(&mut self) -> Result<(), DaemonError> {
         loop {
             self.dispatch_outputs()?;
@@ -57,8 +57,6 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Applies one output of the cluster model to the services of its node, or sends it to the
-    /// client that it is meant for.
     fn dispatch(&mut self, output: Output) -> Result<(), DaemonError> {
         let node = output.node;
         match output.kind {
@@ -69,7 +67,6 @@ impl SimDaemons {
             }
             _ => {}
         }
-        // All other outputs concern a running node.
         let Some(services) = self.nodes.get_mut(&node) else {
             return Ok(());
         };
@@ -138,8 +135,6 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Opens the sockets of a node whose corosync has started, and decides whether the start is
-    /// slow, so that the node refuses its first connection.
     fn start_node(&mut self, node: NodeId) -> Result<(), DaemonError> {
         let dir = self.run_dir(node);
         let config = self.cluster.running_config(node);
@@ -152,7 +147,6 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Closes the sockets and all connections of a node whose corosync has stopped.
     fn stop_node(&mut self, node: NodeId) {
         self.trace_sent();
         let Some(services) = self.nodes.remove(&node) else {
@@ -173,8 +167,7 @@ impl SimDaemons {
             .retain(|_, conn| self.connections.contains_key(conn));
     }
 
-    /// Calls a function with a node's cfg service and the context that the service needs. Returns
-    /// `None` if the node is down.
+    /// Returns `None` if the node is down.
     pub(crate) fn with_cfg<R>(
         &mut self,
         node: NodeId,
@@ -194,8 +187,6 @@ impl SimDaemons {
         Some(call(cfg, &mut context))
     }
 
-    /// Handles a request, unless flow control or a pause of the node makes it wait, or flow control
-    /// refuses it with `CS_ERR_TRY_AGAIN`.
     pub(crate) fn handle_or_queue(
         &mut self,
         conn: ConnId,
@@ -229,8 +220,8 @@ impl SimDaemons {
         match self.dispatch_to_service(conn, connection, bytes) {
             Ok(None) => {}
             Ok(Some(change)) => {
-                // The client has changed a key that the cluster model uses. The model's output then
-                // updates cmap.
+                // The client has changed a key that the model uses. The model's output then updates
+                // cmap.
                 let result = self
                     .cluster
                     .set_key(connection.node, &change.key, change.value);
@@ -247,8 +238,8 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Answers a request to votequorum with an error without passing it to the cluster model, and
-    /// logs the refusal. The model logs only the requests that reach it.
+    /// Answers a request to votequorum with an error, and logs the refusal, because the model logs
+    /// only the requests that reach it.
     fn refuse(&mut self, conn: ConnId, connection: Connection, bytes: &[u8], error: CsError) {
         self.server.reply(conn, status(0, error));
         if let Some(function) = Function::of_request(connection.service, bytes) {
@@ -257,8 +248,8 @@ impl SimDaemons {
         }
     }
 
-    /// Passes a request to the service of its connection. If the request changes a cmap key that
-    /// the cluster model uses, returns that change, which the caller must apply and answer.
+    /// If the request changes a cmap key that the model uses, returns that change, which the caller
+    /// must apply and answer.
     fn dispatch_to_service(
         &mut self,
         conn: ConnId,
@@ -272,8 +263,6 @@ impl SimDaemons {
         match (connection.service, connection.client) {
             (Service::VoteQuorum, Some(client)) => {
                 let request = votequorum::decode(bytes)?;
-                // Versions of votequorum before 8.1 lack the calls for a quorum device's extra
-                // information.
                 let lacks_8_1 = self.cluster.compat().no_extra_info;
                 let is_full = self.cluster.backlog(connection.node) >= MAX_BACKLOG;
                 if lacks_8_1 && votequorum::requires_8_1(&request) {

@@ -23,29 +23,20 @@ use zerocopy::{FromBytes as _, IntoBytes as _};
 
 use crate::{Connection, SimDaemons};
 
-/// Records the events that were sent to programs, and in which step of the scenario each event was
-/// read, so that a scenario can expect a callback to have run.
 #[derive(Debug, Default)]
 pub(crate) struct Deliveries {
-    /// The record against which a scenario's expectations about callbacks are checked: all events
-    /// sent to programs so far, and the services to which programs have connected. Every service is
-    /// marked `Usage::Closed` here. `SimDaemons::client_trace` returns a copy with the state of the
-    /// open connections filled in from `receivers`.
+    /// Every service is marked `Usage::Closed` here. `SimDaemons::client_trace` returns a copy with
+    /// the state of the open connections filled in from `receivers`.
     trace: ClientTrace,
     receivers: BTreeMap<ConnId, Receiver>,
 }
 
-/// A client's open connection, with what is needed to tell which of the events sent on it have run
-/// a callback of the program.
 #[derive(Debug)]
 struct Receiver {
     node: NodeId,
     service: &'static str,
-    /// The event callbacks for which the program has passed a function rather than NULL. Quorate's
-    /// client library reports them when it connects.
+    /// The callbacks for which the program has passed a function rather than NULL.
     callbacks: CallbackSet,
-    /// What the client has asked for on this connection: no events, the current state once, or all
-    /// events.
     usage: Usage,
     /// The events that the client is not yet known to have read, the oldest first.
     unread: VecDeque<UnreadEvent>,
@@ -53,8 +44,7 @@ struct Receiver {
 
 #[derive(Debug)]
 struct UnreadEvent {
-    /// The index of this event in `ClientTrace::events`, the list of all events sent to programs.
-    /// That entry is updated when the client reads the event.
+    /// The index of this event in `ClientTrace::events`.
     position: usize,
     /// For an event of cmap, the number by which the client identifies the tracker that has caused
     /// the event.
@@ -85,8 +75,6 @@ impl Deliveries {
         self.receivers.insert(conn, receiver);
     }
 
-    /// Records that a client has subscribed to events, asked once for the current state, or
-    /// unsubscribed, if its `request` does one of these.
     pub(crate) fn requested(&mut self, conn: ConnId, service: Service, request: &[u8]) {
         let subscribes = Function::of_request(service, request).and_then(Function::subscribes);
         let Some((receiver, subscribes)) = self.receivers.get_mut(&conn).zip(subscribes) else {
@@ -103,8 +91,8 @@ impl Deliveries {
         };
     }
 
-    /// Inspects a reply of cmap. If it confirms that a tracker (a subscription to changes of keys)
-    /// is deleted, notes that the tracker's unread events will run no callback.
+    /// If the reply confirms that a tracker is deleted, notes that the tracker's unread events will
+    /// run no callback.
     pub(crate) fn cmap_replied(&mut self, conn: ConnId, reply: &[u8]) {
         let Some((receiver, cookie)) = self.receivers.get(&conn).zip(deleted_tracker(reply)) else {
             return;
@@ -116,8 +104,6 @@ impl Deliveries {
         }
     }
 
-    /// Records an event that was sent to a client, and what the client's library will do when it
-    /// reads the event.
     pub(crate) fn sent(&mut self, connection: &Connection, sent: &Sent, event: ClientEvent) {
         let Some(receiver) = self.receivers.get_mut(&sent.conn) else {
             return;
@@ -151,9 +137,8 @@ impl Deliveries {
         });
     }
 
-    /// Records that libncssdk has begun to run a program's callback for an epoch (a new membership)
-    /// during the scenario step with the number `step`. The library reports that itself, because
-    /// epochs are not events of a daemon.
+    /// Records that libncssdk has begun to run a program's callback for an epoch. The library
+    /// reports that itself, because epochs are not events of a daemon.
     pub(crate) fn called_back(&mut self, node: NodeId, event: ClientEvent, step: usize) {
         self.trace.events.push(Delivered {
             node,
@@ -163,8 +148,7 @@ impl Deliveries {
         });
     }
 
-    /// Stops following a connection that has ended in scenario step `step`. The client has read all
-    /// events but the last `unread`.
+    /// The client has read all events but the last `unread`.
     pub(crate) fn closed(&mut self, conn: ConnId, unread: usize, step: usize) {
         if let Some(mut receiver) = self.receivers.remove(&conn) {
             receiver.mark_read(&mut self.trace, unread, step);
@@ -173,8 +157,7 @@ impl Deliveries {
 }
 
 impl Receiver {
-    /// Records in `trace` that the client has read its pending events during the scenario step with
-    /// the number `step`. The newest `unread` events are still waiting, and stay pending.
+    /// Marks all events but the last `unread` as read in `step`.
     fn mark_read(&mut self, trace: &mut ClientTrace, unread: usize, step: usize) {
         let count = self.unread.len().saturating_sub(unread);
         for read in self.unread.drain(..count) {
@@ -183,7 +166,6 @@ impl Receiver {
     }
 }
 
-/// Returns the `CS_TRACK_*` flags if the request is a `trackstart` of votequorum or quorum.
 fn track_flags(service: Service, request: &[u8]) -> Option<u32> {
     match service {
         Service::VoteQuorum => match votequorum::Request::decode(request) {
@@ -198,15 +180,13 @@ fn track_flags(service: Service, request: &[u8]) -> Option<u32> {
     }
 }
 
-/// Returns the client's number for the deleted tracker, if `reply` answers a successful
-/// `cmap_track_delete`.
+/// Returns the cookie of the deleted tracker, if `reply` answers a successful `cmap_track_delete`.
 fn deleted_tracker(reply: &[u8]) -> Option<u64> {
     let cookie = HandleReply::read_from_bytes(reply).ok()?.handle;
     let success = HandleReply::new(cmap::reply_id::TRACK_DELETE, CsError::CS_OK, cookie);
     (success.as_bytes() == reply).then_some(cookie)
 }
 
-/// Returns whether an event of cpg is a fragment of a long message, other than the last fragment.
 fn is_early_fragment(event: &[u8]) -> bool {
     matches!(
         cpg::Event::decode(event),
@@ -220,8 +200,8 @@ impl SimDaemons {
         self.deliveries.get_or_insert_default();
     }
 
-    /// Marks the events that clients have read by now as read in the scenario's current step. Call
-    /// this before the next step begins.
+    /// Marks the events that clients have read by now as read in the current step. Call this before
+    /// the next step begins.
     pub fn note_read_events(&mut self) {
         let Some(Deliveries { trace, receivers }) = &mut self.deliveries else {
             return;
@@ -236,9 +216,7 @@ impl SimDaemons {
         }
     }
 
-    /// Returns the record of all events sent to programs since `trace_clients`, with the scenario
-    /// step in which each was read. For each node and service, it also says whether a program is
-    /// connected, has asked once for the state, or is subscribed.
+    /// Returns the record of all events that were sent to programs since `trace_clients`.
     pub fn client_trace(&mut self) -> ClientTrace {
         self.handle_ncs_reports();
         self.note_read_events();

@@ -6,11 +6,6 @@
 //! The queue of delayed requests also serves `retries` and `query_rate_limit`, which slow down busy
 //! loops. A request that arrives while an earlier request of its connection is delayed waits behind
 //! that request.
-//!
-//! A *fault* is a rule of the scenario that makes the calls of a client function misbehave: it can
-//! return an error, delay the request, close the connection before or after the service has handled
-//! it, withhold the reply (a *stall*), withhold events, or repeat the last events (a *burst*). A
-//! fault acts only while the scenario has it switched *on*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,36 +20,30 @@ use quorate_scenario::log::LogEvent;
 use crate::{Connection, DaemonError, SimDaemons};
 use quorate_cluster::Cluster;
 
-/// What the daemons must remember to inject a scenario's faults into clients' calls: the delayed
-/// requests, the connections whose replies are withheld, and the last events, which a fault can
-/// send again.
 #[derive(Debug, Default)]
 pub(crate) struct FaultInjector {
     /// The delayed requests, by the virtual time at which they are due and then by a serial number,
     /// which keeps requests with equal times in order.
     delayed: BTreeMap<(Duration, u64), DelayedRequest>,
     last_serial: u64,
-    /// The connections whose replies a fault withholds, each with that fault's index among the
-    /// scenario's faults. The replies are sent once the scenario switches the fault off.
+    /// The connections whose replies a fault with `stall` withholds until it is switched off, each
+    /// with that fault's index.
     stalled: BTreeMap<ConnId, usize>,
     /// The connections that a fault will close in place of sending their next reply.
     dropping: BTreeSet<ConnId>,
     /// The value of the cluster's `faults.changes` when the daemons last adjusted which replies and
-    /// events they withhold. That counter rises whenever the scenario switches a fault on or off.
+    /// events they withhold.
     applied_changes: u64,
     /// The last event of each kind on each connection, which [`Action::Burst`] sends again.
     last_events: BTreeMap<ConnId, Vec<Vec<u8>>>,
 }
 
-/// A client's request that its service will see only at a later virtual time.
 #[derive(Debug)]
 struct DelayedRequest {
     conn: ConnId,
     bytes: Vec<u8>,
-    /// Whether the scenario's injected faults have already been applied to the request, so that it
-    /// goes straight to its service when it is due. That is so if a fault has caused the delay. If
-    /// false, the request is rate-limited or waits behind another request, and a fault can still
-    /// hit it then.
+    /// Whether the request goes straight to its service when it is due. If false, a rate limit or
+    /// an earlier request has delayed it, and a fault can still hit it then.
     is_fault_applied: bool,
 }
 
@@ -66,8 +55,6 @@ impl FaultInjector {
         self.last_events.remove(&conn);
     }
 
-    /// Keeps an event that was sent to a client, in place of the connection's previous event of the
-    /// same kind, so that a `burst` fault can send it again.
     pub(crate) fn remember_event(&mut self, sent: &Sent) {
         let last = self.last_events.entry(sent.conn).or_default();
         // The first four bytes of an event are the id of its kind.
@@ -85,7 +72,6 @@ impl FaultInjector {
         taken.map(|request| request.bytes).collect()
     }
 
-    /// Returns the virtual time at which the last delayed request of a connection is due.
     fn last_due(&self, conn: ConnId) -> Option<Duration> {
         let mut latest_first = self.delayed.iter().rev();
         let ((at, _), _) = latest_first.find(|(_, request)| request.conn == conn)?;
@@ -103,9 +89,9 @@ impl FaultInjector {
     }
 }
 
-/// Returns the scenario's injected fault that hits this call of a client, if any, as its index and
-/// its action. Logs a hit under the connection number `client`. Each call is also counted, because
-/// a fault may apply only to certain calls in a series.
+/// Returns the index and the action of the fault that hits this call, and logs the hit under the
+/// connection number `client`. Also counts the call, because a fault may apply only to certain
+/// calls in a series.
 fn find_fault(cluster: &mut Cluster, call: Call, client: Option<u64>) -> Option<(usize, Action)> {
     let (fault, action) = cluster.faults.apply(&call)?;
     let text = format!("{} {action}", call.function.name);
@@ -123,8 +109,6 @@ pub(crate) fn connect_error(cluster: &mut Cluster, node: NodeId, service: Servic
     }
 }
 
-/// Returns the name of the error that a call of libncssdk must return, if a fault applies to the
-/// call.
 pub(crate) fn sdk_error(cluster: &mut Cluster, call: Call) -> Option<&'static str> {
     match find_fault(cluster, call, None)?.1 {
         Action::SdkError(error) => Some(error),
@@ -133,16 +117,12 @@ pub(crate) fn sdk_error(cluster: &mut Cluster, call: Call) -> Option<&'static st
 }
 
 impl SimDaemons {
-    /// Handles a client's request that has just arrived. Delays it if the client is in a busy loop,
-    /// or if an earlier request of the connection is still delayed. Otherwise applies any fault
-    /// that the scenario injects, and passes the request to its service, such as cpg.
     pub(crate) fn receive_request(
         &mut self,
         conn: ConnId,
         bytes: &[u8],
     ) -> Result<(), DaemonError> {
         let now = self.cluster.now();
-        // Slow down a busy loop of retries, or else one of queries.
         let delay = self
             .retries
             .delay(conn, now)
@@ -157,10 +137,8 @@ impl SimDaemons {
         self.apply_fault(conn, bytes)
     }
 
-    /// Counts a query (a request that only reads state) towards its node's rate limit, which slows
-    /// down busy loops. Returns a delay if the node is over the limit, or if the connection is too
-    /// new to get answers. Other requests are free, as are the queries of a scenario's check
-    /// commands.
+    /// Counts a query towards its node's rate limit. Returns a delay if the node is over the limit,
+    /// or if the connection is too new to get answers.
     fn charge_query(&mut self, conn: ConnId, bytes: &[u8]) -> Option<Duration> {
         let connection = self.connections.get(&conn)?;
         let is_free = connection.is_check || !self.retries.are_delayed;
@@ -176,17 +154,14 @@ impl SimDaemons {
         self.query_limit.charge(connection.node, now)
     }
 
-    /// Returns the virtual time at which the last of all delayed requests is due, or `None` if no
-    /// request is delayed.
+    /// Returns the virtual time at which the last of all delayed requests is due.
     #[must_use]
     pub fn delayed_until(&self) -> Option<Duration> {
         let ((at, _), _) = self.injector.delayed.last_key_value()?;
         Some(*at)
     }
 
-    /// Injects the scenario's fault into a client's request, if one matches: for example an error
-    /// reply, a delay or a closed connection. Passes the request to its service, such as cpg,
-    /// unless the fault fails, delays or drops it.
+    /// Passes a request to its service, unless a fault fails, delays or drops it.
     fn apply_fault(&mut self, conn: ConnId, bytes: &[u8]) -> Result<(), DaemonError> {
         let Some(connection) = self.connections.get(&conn).copied() else {
             return Ok(());
@@ -194,7 +169,6 @@ impl SimDaemons {
         let Some(function) = Function::of_request(connection.service, bytes) else {
             return self.handle_or_queue(conn, bytes);
         };
-        // Faults do not apply to the connection on which libncssdk tests the ring.
         if connection.is_probe {
             return self.handle_or_queue(conn, bytes);
         }
@@ -238,9 +212,9 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Passes a request on to its service, or queues it behind an earlier request of the same
-    /// connection that an injected fault is still delaying. Only a multicast can be that earlier
-    /// request, since other calls wait for their reply.
+    /// Passes a request on to its service, or queues it behind a delayed request of the same
+    /// connection. Only a multicast can be that earlier request, since other calls wait for their
+    /// reply.
     fn handle_in_order(&mut self, conn: ConnId, bytes: &[u8]) -> Result<(), DaemonError> {
         match self.injector.last_due(conn) {
             Some(at) if at > self.cluster.now() => self.injector.delay(at, conn, bytes, true),
@@ -249,8 +223,8 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Carries out a `burst` fault, which floods clients with duplicate events: sends every client
-    /// of this connection's service and node its last event of each kind again, `times` times.
+    /// Sends every client of this connection's service and node its last event of each kind again,
+    /// `times` times.
     fn burst(&mut self, connection: Connection, times: u32) {
         for (conn, other) in &self.connections {
             if other.node != connection.node || other.service != connection.service {
@@ -264,13 +238,10 @@ impl SimDaemons {
         }
     }
 
-    /// Does the pending work of the scenario's injected faults. Withholds or releases replies and
-    /// events for faults that were switched on or off, and closes the connections whose reply a
+    /// Follows the faults that were switched on or off, and closes the connections whose reply a
     /// fault drops. Then handles at most one delayed request that is due. Returns whether it has
     /// handled a request; the caller must then call it again.
     pub(crate) fn advance_faults(&mut self) -> Result<bool, DaemonError> {
-        // If a fault was switched on or off since the last call, update whose events are withheld,
-        // and send the replies that are no longer withheld.
         let changes = self.cluster.faults.changes;
         if std::mem::replace(&mut self.injector.applied_changes, changes) != changes {
             for conn in self.connections.keys().copied().collect::<Vec<_>>() {
@@ -283,14 +254,11 @@ impl SimDaemons {
                 self.server.hold_replies(conn, false);
             }
         }
-        // Close the connections whose reply is to be dropped, once the service has produced that
-        // reply.
         for conn in self.injector.dropping.clone() {
             if self.server.has_held_reply(conn) {
                 self.close(conn);
             }
         }
-        // Handle the earliest delayed request if it is due. The first part of its key is its time.
         let due = self.injector.delayed.first_entry();
         let Some(due) = due.filter(|next| next.key().0 <= self.cluster.now()) else {
             return Ok(false);
@@ -305,9 +273,7 @@ impl SimDaemons {
         Ok(true)
     }
 
-    /// Withholds a connection's events from its client while the scenario has a fault switched on
-    /// that holds the events of this node and service. Otherwise lets them through, including those
-    /// withheld so far.
+    /// Withholds or releases a connection's events, according to the faults that are switched on.
     pub(crate) fn hold_events_of(&mut self, conn: ConnId) {
         if let Some(Connection { node, service, .. }) = self.connections.get(&conn) {
             let hold = self.cluster.faults.holds_events(*node, *service);
@@ -315,7 +281,6 @@ impl SimDaemons {
         }
     }
 
-    /// Closes a connection from the daemon's side, because a fault drops a request or a reply.
     fn close(&mut self, conn: ConnId) {
         self.activity = true;
         let unread = self.server.unread_events(conn);

@@ -26,28 +26,19 @@ use quorate_cluster::Cluster;
 const ON: u32 = 2;
 const OFF: u32 = 0;
 
-/// A set of connections for which flow control begins and ends together: the connections to some
-/// services of one node.
+/// The connections for which flow control begins and ends together.
 type Scope = (NodeId, Services);
 
-/// Divides a node's services into two groups with separate flow control. While the node
-/// synchronizes after a change of membership, flow control applies only to the services other than
-/// votequorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Services {
     Others,
     VoteQuorum,
 }
 
-/// Simulates corosync's flow control, by which a node stops reading requests while it synchronizes
-/// after a change of membership, or while its send queue is full. Holds the state of all nodes, and
-/// the requests that have to wait.
 #[derive(Debug, Default)]
 pub(crate) struct FlowControl {
-    /// The open connections of each scope (a node and a group of its services). A scope without
-    /// connections has no entry.
+    /// A scope without connections has no entry.
     connections: BTreeMap<Scope, BTreeSet<ConnId>>,
-    /// The nodes and groups of services for which flow control is in force.
     active: BTreeSet<Scope>,
     /// How often flow control has begun on a node that had clients of services other than
     /// votequorum.
@@ -55,13 +46,11 @@ pub(crate) struct FlowControl {
     /// The connections that were open when flow control began, and whose requests wait until it
     /// ends.
     held: BTreeSet<ConnId>,
-    /// The clients' connections to nodes whose corosync the scenario has paused. Their requests
-    /// wait in `queued`. Connections to votequorum are left out, because the cluster model queues
-    /// their requests itself.
+    /// The connections to paused nodes. Connections to votequorum are left out, because the model
+    /// queues their requests itself.
     paused: BTreeSet<ConnId>,
-    /// The clients' requests that a node may not handle yet, each with its connection, the oldest
-    /// first. They were sent before flow control or a pause of the node began, and wait for its
-    /// end.
+    /// The requests that were sent before flow control or a pause began, and wait for its end, the
+    /// oldest first.
     queued: VecDeque<(ConnId, Vec<u8>)>,
 }
 
@@ -99,8 +88,7 @@ impl FlowControl {
         }
     }
 
-    /// Queues a request for later and returns true, if the node is not reading from this connection
-    /// because of flow control or a pause. Returns false if the request can be handled now.
+    /// Queues the request and returns true if flow control or a pause holds its connection.
     pub(crate) fn try_queue(&mut self, conn: ConnId, bytes: &[u8]) -> bool {
         let is_held = self.waits(conn);
         if is_held {
@@ -113,10 +101,7 @@ impl FlowControl {
         self.held.contains(&conn) || self.paused.contains(&conn)
     }
 
-    /// Records that a node's corosync is paused, as by SIGSTOP, or runs again. During a pause,
-    /// requests that were already read from the node's sockets are queued instead of being handled.
     pub(crate) fn pause(&mut self, node: NodeId, is_paused: bool) {
-        // The model of votequorum queues the requests to a paused node itself.
         let connections = self.connections.get(&(node, Services::Others));
         for conn in connections.into_iter().flatten() {
             if is_paused {
@@ -127,9 +112,8 @@ impl FlowControl {
         }
     }
 
-    /// Returns whether a request must be refused with `CS_ERR_TRY_AGAIN`: it needs a message to
-    /// other nodes, and flow control is in force on its node. This concerns connections that were
-    /// opened during flow control; the requests of older connections wait instead.
+    /// Returns whether a request on a connection that is not held must be refused with
+    /// `CS_ERR_TRY_AGAIN`.
     pub(crate) fn refuses(&self, node: NodeId, service: Service, bytes: &[u8]) -> bool {
         self.active.contains(&(node, Services::Others))
             && Function::of_request(service, bytes).is_some_and(Function::is_flow_controlled)
@@ -147,9 +131,8 @@ impl FlowControl {
         self.queued.remove(found?)
     }
 
-    /// Switches flow control on and off for all connections, as the state of each node in the
-    /// cluster model requires. Returns whether it has ended for any connection, which may wake a
-    /// client.
+    /// Switches flow control on and off as the model requires. Returns whether it has ended for any
+    /// connection, which may wake a client.
     pub(crate) fn update(&mut self, server: &mut Server, cluster: &Cluster) -> bool {
         let mut has_ended = false;
         self.active
@@ -178,14 +161,11 @@ impl FlowControl {
         has_ended
     }
 
-    /// Returns the connections whose requests wait for flow control to end.
     pub(crate) fn held(&self) -> impl Iterator<Item = ConnId> {
         self.held.iter().copied()
     }
 }
 
-/// Returns whether a node must hold back the requests to a group of its services now: because its
-/// send queue is full or, except for votequorum, because it is synchronizing.
 fn is_flow_controlled(cluster: &Cluster, (node, services): Scope) -> bool {
     match services {
         Services::VoteQuorum => cluster.has_full_queue(node),

@@ -61,10 +61,9 @@ impl SimDaemons {
         }
     }
 
-    /// Logs the next event that is held back on a connection, just before it is delivered. In a run
-    /// that a seed makes repeatable, events are held back and reordered, and the log must show them
-    /// in the order in which the program gets them. Returns `None` if the connection's next held
-    /// message is not an event that can be decoded.
+    /// Logs the next event that is held on a connection, just before it is released, because the
+    /// log must show the events in the order in which the program gets them. Returns `None` if the
+    /// connection's next held output is not an event that can be decoded.
     pub(crate) fn trace_release(&mut self, conn: ConnId) -> Option<()> {
         let connection = self.connections.get(&conn)?;
         let bytes = self.server.held_event(conn)?;
@@ -103,8 +102,6 @@ impl SimDaemons {
         self.trace_call(connection, LogEvent::Request { client, request });
     }
 
-    /// Records whether the client is subscribed to events, if this request subscribes or
-    /// unsubscribes.
     pub(crate) fn record_subscription(&mut self, conn: ConnId, bytes: &[u8]) {
         let Some(connection) = self.connections.get_mut(&conn) else {
             return;
@@ -122,8 +119,7 @@ impl SimDaemons {
         }
     }
 
-    /// Logs a request or a reply, except on a connection to votequorum, whose calls the cluster
-    /// model logs itself.
+    /// The model logs the calls of votequorum itself.
     fn trace_call(&mut self, connection: Connection, event: LogEvent) {
         if connection.service != Service::VoteQuorum {
             self.cluster.record_on(connection.node, event);
@@ -159,7 +155,6 @@ fn describe_request(service: Service, bytes: &[u8]) -> String {
     }
 }
 
-/// Returns the key or the prefix that a request to cmap names.
 fn cmap_key(bytes: &[u8]) -> Option<String> {
     use cmap::Request;
     let key = match Request::decode(bytes).ok()? {

@@ -56,9 +56,8 @@
 //! never change by themselves. The map `stats` has all of corosync's keys; `docs/model.md` says
 //! which of its counters rise. `runtime.services.*.rx` and `tx` are always 0.
 //!
-//! **cfg.** Links go up and down with the simulated network at once; corosync first waits for
-//! missing replies. Their MTU is that of Ethernet without encryption. `cfg.shutdown_timeout` counts
-//! virtual time. There are no log files to reopen.
+//! **cfg.** `docs/model.md` says when links go up and down, and which MTU they have.
+//! `cfg.shutdown_timeout` counts virtual time. There are no log files to reopen.
 #![forbid(unsafe_code)]
 
 mod access_control;
@@ -122,45 +121,39 @@ pub use slow_starts::SlowStarts;
 /// cause this error.
 #[derive(Debug, Error)]
 pub enum DaemonError {
-    /// A directory for sockets could not be created or read.
     #[error("{}: {error}", path.display())]
     Directory { path: PathBuf, error: io::Error },
-    /// A socket or its shared memory failed.
     #[error(transparent)]
     Server(#[from] Error),
 }
 
-/// Describes an open connection of a client to a service of a simulated node.
+/// An open connection to a service of a simulated node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Client {
-    /// The node to which the client has connected.
     pub node: NodeId,
     pub service: Service,
     /// The client's process id, or 0 if the client is in another PID namespace.
     pub pid: u32,
 }
 
-/// The state that the daemons keep for an open connection of a client.
 #[derive(Clone, Copy, Debug)]
 struct Connection {
     node: NodeId,
     service: Service,
     /// The number by which the log names the connection. Later connections have higher numbers.
     number: u64,
-    /// The connection's id in the cluster model. Only connections to votequorum and cpg have one,
-    /// because the model implements these services.
+    /// The connection's id in the model, which implements only votequorum and cpg.
     client: Option<ClientId>,
     /// The client's process id, or 0 if the client is in another PID namespace.
     process: u32,
-    /// Whether the client is the command of a scenario's check or property, rather than a program
-    /// under test.
+    /// Whether the client is the command of a check or property.
     is_check: bool,
     /// Whether libncssdk has opened the connection for its own use, without the program knowing of
     /// it.
     is_internal: bool,
-    /// Whether libncssdk uses the connection only to test that corosync's ring works. A scenario's
-    /// faults and `on_call` steps ignore the calls on such a connection, so that they hit the calls
-    /// that the scenario's author knows of.
+    /// Whether libncssdk uses the connection only to test that the ring works. Faults and `on_call`
+    /// steps ignore the calls on such a connection, so that they hit the calls that the scenario's
+    /// author knows of.
     is_probe: bool,
     /// Whether the client has asked for events (by tracking, or by joining a group), and has not
     /// cancelled that since.
@@ -168,18 +161,14 @@ struct Connection {
     /// Whether the client has a reason to read the connection's events. A client of cpg has none
     /// before it joins a group, although corosync already sends it the changes of the ring.
     expects_events: bool,
-    /// The virtual time before which the node does not answer the client's queries, so that
-    /// messages in flight when it connected arrive first; see
+    /// The virtual time before which the client's queries are delayed; see
     /// [`query_rate_limit::first_answer_time`].
     answers_from: Duration,
-    /// The number of requests that were handled on the connection, for cmap's map `stats`.
+    /// This and `events` are counted for cmap's map `stats`.
     requests: u64,
-    /// The number of events that were sent on the connection, for cmap's map `stats`.
     events: u64,
 }
 
-/// The corosync daemons of all nodes of a simulated cluster. They serve real programs over real
-/// sockets, and take their answers from the cluster model.
 #[derive(Debug)]
 pub struct SimDaemons {
     cluster: Cluster,
@@ -187,58 +176,43 @@ pub struct SimDaemons {
     /// The services of each node whose corosync is running or paused.
     nodes: BTreeMap<NodeId, NodeServices>,
     connections: BTreeMap<ConnId, Connection>,
-    /// The connections that have ended, each with the number of events that its client left unread.
-    /// They wait here until `reap_closed` removes them in the order in which they were opened, so
-    /// that the kernel's order of closing does not affect the run.
+    /// The connections that have ended and wait for `reap_closed`, each with the number of events
+    /// that its client left unread.
     closed: Vec<(ConnId, usize)>,
     /// The first connection that was closed because its send queue was full.
     overflow: Option<Overflow>,
-    /// The connection of each client that the cluster model knows, for the model's replies and
-    /// events.
     client_conns: BTreeMap<ClientId, ConnId>,
     flow_control: FlowControl,
     retries: Retries,
     query_limit: QueryRateLimit,
-    /// The nodes that will refuse the first connection after their start.
     pub slow_starts: SlowStarts,
-    /// The random generator that decides whether a starting corosync refuses its first connection,
-    /// and whether the last multicasts of a client that hangs up are lost. It is separate from the
-    /// cluster's generator, so that clients do not change the cluster's random draws.
+    /// Decides slow starts and lost multicasts. It is separate from the cluster's generator, so
+    /// that clients do not change the cluster's random draws.
     rng: Rng,
-    /// The name of the first counter in cmap's map `stats` that a program has asked for although
-    /// the simulation does not measure it.
     unmeasured_key: Option<String>,
-    /// The replies, events and disconnects that were held back from clients since the last
-    /// [`Self::take_outputs`], which hands them to the scheduler. The scheduler chooses from the
-    /// run's seed when each is sent.
     held_outputs: Vec<HeldOutput>,
-    /// Whether anything has happened since the last [`Self::take_activity`] that may have woken a
-    /// client.
+    /// Whether anything may have woken a client since the last [`Self::take_activity`].
     activity: bool,
     /// Whether a node has refused a client's connection during the last poll of the sockets. The
     /// IPC server reports no event for that, so this flag tells the caller of `serve` that
     /// something has happened and may have been logged.
     has_refused: bool,
-    /// Whether a node has begun to accept clients since the last `take_readiness`. This concerns
-    /// only a node that imitates a slowly starting corosync, by refusing the first connection.
+    /// Whether a refused connection has ended a slow start since the last `take_readiness`.
     has_become_ready: bool,
     /// A message for the user about the last time that a node dropped multicasts because their
     /// sender had closed its connection.
     pub last_loss: Option<String>,
     injector: FaultInjector,
     counters: CallCounts,
-    /// The record of the events sent to programs, and of whether each has run a callback. `None`
-    /// unless the scenario has expectations about events.
+    /// This is `None` unless the scenario has expectations about events.
     deliveries: Option<Deliveries>,
     ncs_reports: NcsReports,
     sdk_calls: SdkCalls,
     processes: ClientProcesses,
     libraries: ClientLibraries,
-    /// The id of the user who runs the simulation, who may always connect.
+    /// The id of the user who runs the simulation.
     owner: u32,
-    /// Whether other users can enter the nodes' directories.
     admits_others: bool,
-    /// The corosync.conf that nodes read on a reload.
     config_file: Option<PathBuf>,
     /// The date that the programs' wall clock shows at virtual time 0.
     start_date: SystemTime,
@@ -266,10 +240,8 @@ impl SimDaemons {
     }
 
     fn with_server(cluster: Cluster, mut server: Server) -> Result<Self, DaemonError> {
-        // Make the server keep a copy of each reply and event, for the log and the coverage counts.
         server.record_sent();
         let owner = server.user_id();
-        // Create the FIFO to which libncssdk reports, and poll it along with the clients' sockets.
         let path = server.runtime_dir().to_owned();
         let ncs_reports =
             NcsReports::create(&path).map_err(|error| DaemonError::Directory { path, error })?;
@@ -306,14 +278,11 @@ impl SimDaemons {
             config_file: None,
             start_date: SystemTime::now(),
         };
-        // Create the directories of the nodes that the cluster has from the start.
         daemons.prepare_new_nodes()?;
         Ok(daemons)
     }
 
-    /// Prepares the nodes that were added to the cluster since the last call: creates each node's
-    /// directory for sockets, and subscribes to the node in the cluster model, so that the daemons
-    /// learn of its changes.
+    /// Prepares the nodes that were added to the cluster since the last call.
     fn prepare_new_nodes(&mut self) -> Result<(), DaemonError> {
         for node in self.cluster.take_new_nodes() {
             let path = self.run_dir(node);
@@ -329,8 +298,7 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Gives the directory of a node's sockets the mode 0711, so that programs of other users can
-    /// connect to the sockets, but cannot list them.
+    /// Lets programs of other users connect to a node's sockets, but not list them.
     fn make_traversable(&self, node: NodeId) -> Result<(), DaemonError> {
         let path = self.run_dir(node);
         let traversable = std::fs::Permissions::from_mode(0o711);
@@ -352,19 +320,17 @@ impl SimDaemons {
     }
 
     /// Sets the corosync.conf that nodes read on a reload (`corosync-cfgtool -R`). Without such a
-    /// file, a reload uses the configuration that the cluster model holds.
+    /// file, a reload uses the configuration that the model holds.
     pub fn set_config_file(&mut self, file: &Path) {
         self.config_file = Some(file.to_path_buf());
     }
 
-    /// Returns the directory of a node's sockets, which is `QUORATE_RUN_DIR` of the programs on
-    /// that node.
+    /// Returns the `QUORATE_RUN_DIR` of the programs on a node.
     #[must_use]
     pub fn run_dir(&self, node: NodeId) -> PathBuf {
         run_dir(self.server.runtime_dir(), node)
     }
 
-    /// Returns the cluster model for reading. To change it, use [`Self::with_cluster`].
     #[must_use]
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
@@ -384,14 +350,12 @@ impl SimDaemons {
         self.unmeasured_key.as_deref()
     }
 
-    /// Returns the IPC server that has the sockets and connections of all nodes.
     #[must_use]
     pub fn server(&self) -> &Server {
         &self.server
     }
 
-    /// Lets `act` change the cluster model, and then sends clients the resulting replies and
-    /// events.
+    /// Lets `act` change the model, and then sends clients the resulting replies and events.
     ///
     /// # Errors
     ///
@@ -407,7 +371,6 @@ impl SimDaemons {
     }
 }
 
-/// Returns the directory of a node's sockets, given the directory of the whole cluster.
 #[must_use]
 pub fn run_dir(cluster: &Path, node: NodeId) -> PathBuf {
     cluster.join(format!("node{node}"))

@@ -4,8 +4,8 @@
 //! not yet read. Only multicasts can be among these requests, because every other call waits for
 //! its reply. So nothing is lost after `cpg_finalize` or `cpg_leave`.
 //!
-//! In a seeded run, the seed decides how far corosync had read. In other runs, corosync has always
-//! read everything.
+//! In lockstep, the seed decides how far corosync had read. Otherwise corosync has always read
+//! everything.
 
 use quorate_ipc::server::{ConnId, ServerEvent};
 use quorate_scenario::fault::Function;
@@ -17,10 +17,8 @@ use crate::{DaemonError, SimDaemons};
 const LOSS_PERCENT: usize = 50;
 
 impl SimDaemons {
-    /// Simulates that corosync may never read the last cpg multicasts of a client that hangs up.
-    /// Returns the `events` of one poll of the sockets, without the multicasts chosen to be lost.
-    /// Only a run that a seed makes repeatable loses any; there, a connection's last requests come
-    /// right before its disconnect.
+    /// Returns the `events` of one poll without the multicasts that are lost. In lockstep, a
+    /// connection's last requests come right before its disconnect.
     pub(crate) fn drop_lost_multicasts(&mut self, events: Vec<ServerEvent>) -> Vec<ServerEvent> {
         let mut kept = Vec::with_capacity(events.len());
         for event in events {
@@ -37,9 +35,8 @@ impl SimDaemons {
         kept
     }
 
-    /// Handles at once the requests that a client had sent before it closed its connection, and
-    /// that flow control or an injected fault is still delaying. The last multicasts may be dropped
-    /// at random instead, because corosync reads nothing more from a closed connection.
+    /// Handles at once the requests of a closed connection that flow control or a fault is still
+    /// delaying. The last multicasts may be lost instead.
     pub(crate) fn flush_delayed_requests(&mut self, conn: ConnId) -> Result<(), DaemonError> {
         let mut unread = Vec::new();
         while let Some((_, bytes)) = self.flow_control.take_next(Some(conn)) {
@@ -53,9 +50,8 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Decides at random how many of a closed connection's last requests corosync never reads, and
-    /// logs the loss. `newest_first` yields the unread requests, of which only the multicasts at
-    /// the end can be lost.
+    /// Decides how many of a closed connection's last requests corosync never reads, and logs the
+    /// loss. `newest_first` yields the unread requests.
     fn draw_loss<'a>(
         &mut self,
         conn: ConnId,
@@ -64,23 +60,19 @@ impl SimDaemons {
         let Some(connection) = self.connections.get(&conn) else {
             return 0;
         };
-        // Count the multicasts at the end of the unread requests. They are the only requests
-        // without a reply.
+        // Multicasts are the only requests without a reply.
         let multicasts = newest_first
             .map_while(|bytes| Function::of_request(connection.service, bytes))
             .take_while(|function| !function.has_reply())
             .count();
-        // Only a run in lockstep, which its seed can repeat, loses multicasts.
         if multicasts == 0 || !self.server.is_in_lockstep() {
             return 0;
         }
-        // Decide whether any are lost, and then how many: from one to all.
         let is_lossy = self.rng.chance(LOSS_PERCENT);
         if !is_lossy {
             return 0;
         }
         let lost = 1 + self.rng.below(multicasts);
-        // Warn in the log, and keep the text as a message for the user.
         let what = match lost {
             1 => "the last multicast".to_owned(),
             _ => format!("the last {lost} multicasts"),

@@ -1,10 +1,10 @@
 //! Reads the [reports](quorate_proto::ncs_report) in which libncssdk describes a program's calls
 //! and callbacks.
 //!
-//! libncssdk implements Novell's Cluster Services SDK on corosync. Its locks and epochs (numbered
-//! memberships) exist only inside the library, so the daemons cannot see them in its requests. The
-//! library therefore writes a line for each call, return and callback into a FIFO of the cluster.
-//! The lines feed the log, the scenario's expectations and the summary of a search.
+//! libncssdk's locks and epochs (numbered memberships) exist only inside the library, so the
+//! daemons cannot see them in its requests. The library therefore writes a line for each call,
+//! return and callback into a FIFO of the cluster. The lines feed the log, the scenario's
+//! expectations and the summary of a search.
 
 use std::collections::BTreeMap;
 use std::fs::{File, Permissions};
@@ -22,7 +22,6 @@ use rustix::fs::{CWD, Mode, mkfifoat};
 
 use crate::SimDaemons;
 
-/// What libncssdk is doing in one process, according to the library's reports.
 #[derive(Debug)]
 pub struct NcsProcess {
     /// The calls of libncssdk that have not returned, by thread id, each with the virtual time of
@@ -33,16 +32,13 @@ pub struct NcsProcess {
     pub busy: BTreeMap<u32, Instant>,
     /// Whether `NCS_Register` has succeeded, and `NCS_Deregister` has not been called since.
     pub is_registered: bool,
-    /// The virtual time at which libncssdk told the process that it is out of the cluster, by a
-    /// membership callback with `Members == 0`. `None` before that, and once the process has
-    /// registered again.
+    /// The virtual time at which an epoch with `Members == 0` told the process that it is out of
+    /// the cluster. `None` before that, and once the process has registered again.
     pub evicted_at: Option<Duration>,
     /// The real time at which the process's latest report was handled.
     pub reported_at: Instant,
 }
 
-/// The FIFO to which libncssdk writes its reports, and the state of the processes that have
-/// reported.
 #[derive(Debug)]
 pub(crate) struct NcsReports {
     fifo: File,
@@ -53,8 +49,7 @@ pub(crate) struct NcsReports {
 }
 
 impl NcsReports {
-    /// Creates the FIFO in the cluster's directory to which libncssdk writes a line for each call
-    /// and callback of a program, and opens it without blocking.
+    /// `cluster` is the cluster's directory.
     pub(crate) fn create(cluster: &Path) -> io::Result<Self> {
         let path = cluster.join(FIFO);
         mkfifoat(CWD, &path, Mode::RUSR | Mode::WUSR)?;
@@ -81,8 +76,7 @@ impl NcsReports {
         !self.unhandled.is_empty()
     }
 
-    /// Reads all pending report lines of libncssdk from the FIFO, and buffers them to be handled
-    /// later. The library writes each line with a single call, so no partial line is read.
+    /// The library writes each line with a single call, so no partial line is read.
     pub(crate) fn read(&mut self) {
         let mut buffer = [0; 1024];
         while let Ok(length @ 1..) = self.fifo.read(&mut buffer) {
@@ -98,7 +92,7 @@ impl SimDaemons {
         &mut self.ncs_reports.processes
     }
 
-    /// Reads and handles libncssdk's new reports. Returns whether there were any.
+    /// Returns whether there were any new reports.
     pub(crate) fn handle_ncs_reports(&mut self) -> bool {
         self.ncs_reports.read();
         let lines = std::mem::take(&mut self.ncs_reports.unhandled);
@@ -109,13 +103,9 @@ impl SimDaemons {
         !lines.is_empty()
     }
 
-    /// Handles one report in which libncssdk tells what it does in a program: updates the record of
-    /// that process, and counts and logs a call, a return, or the callback for a new membership (an
-    /// epoch).
     fn handle_ncs_report(&mut self, report: Report) {
         let node = NodeId(report.node);
         let now = Instant::now();
-        // Find the record of the process, or create it at the process's first report.
         let entry = self.ncs_reports.processes.entry((node, report.process));
         let process = entry.or_insert(NcsProcess {
             calls: BTreeMap::new(),
@@ -151,12 +141,10 @@ impl SimDaemons {
                 }
             }
             ReportKind::Epoch([epoch, members, failed, master]) => {
-                // An epoch is a new membership. One without members tells the process that it is
-                // out of the cluster.
                 if members == 0 {
                     process.evicted_at = Some(self.cluster.now());
                 }
-                // The library reports nodes as bit masks. The master is 0 if its mask is empty.
+                // The master is 0 if its mask is empty.
                 let epoch = Epoch {
                     epoch,
                     members: nodes_of(members),
@@ -164,21 +152,19 @@ impl SimDaemons {
                     master: nodes_of(master).pop().unwrap_or(0),
                 };
                 self.counters.epoch(&epoch);
-                // Record the callback for the scenario's expectations.
                 if let Some(deliveries) = &mut self.deliveries {
                     let event = ClientEvent::from(&epoch);
                     deliveries.called_back(node, event, self.cluster.steps_begun);
                 }
                 self.cluster.record_on(node, LogEvent::Epoch(epoch));
             }
-            // One of the library's own threads has begun or finished some work.
             ReportKind::Busy => drop(process.busy.insert(report.thread, now)),
             ReportKind::Idle => drop(process.busy.remove(&report.thread)),
         }
     }
 }
 
-/// Returns the node ids in a bit mask of Novell's SDK, whose lowest bit stands for node 1.
+/// The lowest bit of the mask stands for node 1.
 fn nodes_of(mask: u32) -> Vec<u32> {
     (1..=u32::BITS)
         .filter(|node| mask & (1 << (node - 1)) != 0)

@@ -19,8 +19,6 @@ use crate::services::cmap::Cmap;
 use crate::services::cmap::runtime_keys as keys;
 use crate::services::quorum::Quorum;
 
-/// The sockets of a running node, and the state of its services cmap, quorum and cfg. The state of
-/// votequorum and cpg belongs to the cluster model.
 #[derive(Debug, Default)]
 pub(crate) struct NodeServices {
     pub(crate) cmap: Cmap,
@@ -29,8 +27,8 @@ pub(crate) struct NodeServices {
     listeners: Vec<ListenerId>,
     /// The number of connections that have ended since the node's start, for cmap's map `stats`.
     pub(crate) closed_connections: u64,
-    /// The virtual time at which the node completed its first synchronization, the exchange of
-    /// state that follows each new membership. Until then, connecting fails with `EAGAIN`.
+    /// The virtual time at which the node completed its first synchronization. Until then,
+    /// connecting fails with `EAGAIN`.
     pub(crate) ready_since: Option<Duration>,
     /// The members of the node's latest ring, even if the services have not yet synchronized on
     /// that ring.
@@ -63,7 +61,7 @@ impl NodeServices {
         Ok(services)
     }
 
-    /// Closes the node's listening sockets. The caller closes the connections.
+    /// The caller closes the connections.
     pub(crate) fn stop(self, server: &mut Server) {
         for listener in self.listeners {
             server.unbind(listener);
@@ -74,7 +72,6 @@ impl NodeServices {
         self.listeners.contains(&listener)
     }
 
-    /// Stops reading from the node's sockets while its corosync is paused, or resumes reading.
     pub(crate) fn pause(&self, server: &mut Server, paused: bool) -> Result<(), Error> {
         let mut listeners = self.listeners.iter();
         listeners.try_for_each(|listener| server.set_paused(*listener, paused))
@@ -105,8 +102,8 @@ impl NodeServices {
         self.members = members;
     }
 
-    /// Passes votequorum's decision whether the `members` of a ring are quorate on to the node's
-    /// quorum service. After the first decision with members, the node accepts connections.
+    /// Passes votequorum's decision on to the quorum service. After the first decision with
+    /// members, the node accepts connections.
     pub(crate) fn update_quorum(
         &mut self,
         server: &mut Server,
@@ -130,11 +127,9 @@ impl NodeServices {
         self.quorum.update(server, ring, members, quorate);
     }
 
-    /// Updates cmap after a reload of corosync.conf.
-    ///
-    /// `keys` are the keys of the file, or `None` if the node could not parse it. `accepted` says
-    /// whether the node has accepted the file, and `position` is then the node's own index in the
-    /// nodelist.
+    /// `keys` are the keys of the reloaded corosync.conf, or `None` if the node could not parse the
+    /// file. `accepted` says whether the node has accepted the file, and `position` is then the
+    /// node's own index in the nodelist.
     pub(crate) fn update_config(
         &mut self,
         server: &mut Server,
@@ -149,7 +144,7 @@ impl NodeServices {
         // set first, and cleared last.
         let map = &mut self.cmap.map;
         map.set(server, TOTEM.as_bytes(), Some(Value::U8(1)));
-        // As in corosync 3.1.7, the key `TOTEM` stays 1 if the file is invalid.
+        // As in corosync 3.1.7, the key `TOTEM` stays 1 if the file cannot be parsed.
         let Some(keys) = keys else { return };
         map.set(server, RELOADING.as_bytes(), Some(Value::U8(1)));
         let new = keys::reloaded(keys, config);
@@ -165,7 +160,6 @@ impl NodeServices {
                 last = Some(name);
             }
         }
-        // Set the new keys and the node's position, and then the result of the reload.
         let status = if accepted {
             CS_OK
         } else {

@@ -1,8 +1,9 @@
 //! Lets virtual time pass for programs that query corosync in a busy loop.
 //!
 //! Virtual time advances only while programs are blocked, so a loop that polls for a change would
-//! wait for ever. A node therefore answers queries at a limited rate, after a burst that is free.
-//! The delays depend only on the number of queries, so a seed still repeats its run.
+//! wait for ever. A node therefore answers *queries*, the requests that only read state, at a
+//! limited rate, after a burst that is free. The delays depend only on the number of queries, so a
+//! seed still repeats its run.
 //!
 //! The limit is a leaky bucket. Each query adds [`QUERY_COST`] to its node's debt, and the passing
 //! of virtual time pays the debt off:
@@ -21,35 +22,28 @@ use quorate_ipc::Service;
 
 use quorate_cluster::Cluster;
 
-/// The virtual time for which a node delays the queries (read-only requests) of a client that has
-/// connected while messages between nodes were in flight. The client then sees the effect of these
-/// messages, as on a real node: starting and connecting takes a process about this long, and the
-/// ring's token rotates many times meanwhile.
+/// How long the queries of a client wait if it has connected while messages were in flight. The
+/// client then sees the effect of these messages, as on a real node: starting and connecting takes
+/// a process about this long, and the token rotates many times meanwhile.
 const CONNECT_TIME: Duration = Duration::from_millis(2);
 
-/// The virtual time that the rate limit charges for one query. It is several times the real time of
-/// a query, so that busy loops on several nodes keep up with the clock.
+/// This is several times the real time of a query, so that busy loops on several nodes keep up with
+/// the clock.
 const QUERY_COST: Duration = Duration::from_micros(500);
 
-/// The size of the burst of queries (read-only requests) that a node answers before its rate limit
-/// delays any. Each query uses up `QUERY_COST` of this virtual time, which allows 10,000 queries in
-/// a row.
+/// The debt up to which queries are answered at once.
 const BURST_ALLOWANCE: Duration = Duration::from_secs(5);
 
-/// The virtual time by which a node delays a query (a request that only reads state) once its
-/// clients exceed the rate limit. Simulating a delay takes more real time than a query, so one long
-/// delay is used in place of many short ones.
+/// Simulating a delay takes more real time than a query, so one long delay is used in place of many
+/// short ones.
 const DELAY: Duration = Duration::from_millis(10);
 
-/// Limits the rate at which nodes answer queries (requests that only read state), so that a program
-/// that polls in a busy loop blocks and lets virtual time pass. Each query adds a fixed time to its
-/// node's debt. The map holds the virtual time at which each node's debt is paid off.
+/// The virtual time at which each node's debt is paid off.
 #[derive(Debug, Default)]
 pub(crate) struct QueryRateLimit(BTreeMap<NodeId, Duration>);
 
 impl QueryRateLimit {
-    /// Counts one query (a request that only reads state) towards a node's rate limit. Returns the
-    /// virtual time by which to delay the query if the node is over the limit.
+    /// Counts one query. Returns the query's delay if the node is over the limit.
     pub(crate) fn charge(&mut self, node: NodeId, now: Duration) -> Option<Duration> {
         let paid_off = self.0.entry(node).or_default();
         *paid_off = now.max(*paid_off) + QUERY_COST;

@@ -13,15 +13,13 @@ use crate::toml_schema::RawCluster;
 use crate::toml_values::number;
 use quorate_conf::{ClusterConfig, Machine, is_quorum_key};
 
-/// Validates the table `[cluster]`, and returns a scenario in which only the cluster's fields are
-/// set.
+/// Returns a scenario in which only the cluster's fields are set.
 pub(super) fn cluster(
     source: &Source<'_>,
     raw: &Spanned<RawCluster>,
 ) -> Result<Scenario, ScenarioError> {
     let cluster = raw.get_ref();
     let mut warnings = Vec::new();
-    // The configuration is either generated for the given nodes, or read from a corosync.conf.
     let mut config = match (&cluster.nodes, &cluster.config) {
         (Some(nodes), None) => {
             let ids = node_ids(nodes.get_ref());
@@ -34,7 +32,6 @@ pub(super) fn cluster(
         }
         _ => return source.fail(raw, "requires either nodes or config"),
     };
-    // The key `votes` and the table `[cluster.quorum]` override that configuration.
     if let Some(votes) = &cluster.votes {
         let count = config.nodes().len();
         let reason = format!(
@@ -46,7 +43,6 @@ pub(super) fn cluster(
         let result = set_quorum_key(&mut config, name, value.get_ref());
         result.map_err(|text| source.error(value.span(), ScenarioErrorKind::Key(text)))?;
     }
-    // Turn on the defects and version-specific behaviours of corosync that the scenario names.
     let mut compat = Compat::default();
     for word in &cluster.compat {
         let added = add_compat(&mut compat, word.get_ref());
@@ -63,8 +59,7 @@ pub(super) fn cluster(
 }
 
 /// Returns the `Machine` that resolves the host names and checks the paths in the scenario's
-/// corosync.conf, according to the keys `hosts` and `other_machine`. Warnings about the hosts file
-/// go into `warnings`.
+/// corosync.conf.
 fn machine(
     source: &Source<'_>,
     cluster: &RawCluster,
@@ -110,7 +105,6 @@ fn set_votes(config: &mut ClusterConfig, value: &Value) -> Option<()> {
     Some(())
 }
 
-/// Sets a key of `[cluster.quorum]`, or returns the reason why the key or its value is invalid.
 /// `true` and `false` are stored as 1 and 0, as corosync.conf writes them.
 fn set_quorum_key(config: &mut ClusterConfig, name: &str, value: &Value) -> Result<(), String> {
     if !is_quorum_key(name) {
@@ -128,8 +122,7 @@ fn set_quorum_key(config: &mut ClusterConfig, name: &str, value: &Value) -> Resu
     result.map_err(|error| error.to_string())
 }
 
-/// Turns on the behaviour of corosync that a word of the key `compat` names, such as
-/// `uint8-quorum`. Returns `None` if the word is unknown.
+/// Returns `None` if the word is unknown.
 pub fn add_compat(compat: &mut Compat, word: &str) -> Option<()> {
     match word {
         "uint8-quorum" => compat.uint8_quorum = true,

@@ -12,13 +12,10 @@ use crate::event_expectation::{EventExpectation, EventKey, ExpectedEvent};
 use crate::toml_schema::RawEvent;
 use crate::toml_values::number;
 
-/// The value of `callbacks`, `received` or `received_exactly` before validation, or `None` if the
-/// key is absent.
 pub(super) type RawEventList = Option<Spanned<Vec<Spanned<RawEvent>>>>;
 
-/// Validates the lists `callbacks`, `received` and `received_exactly` of one `expect` table.
-/// `nodes` is the table's key `node`, or is empty for all nodes. `known` contains all nodes of the
-/// cluster.
+/// `nodes` is the key `node` of the `expect` table, or is empty for all nodes. `known` contains all
+/// nodes of the cluster.
 pub(super) fn event_expectations(
     source: &Source<'_>,
     known: &NodeStates,
@@ -63,7 +60,6 @@ pub(super) fn event_expectations(
     Ok(all)
 }
 
-/// Validates one expected event, such as `{ event = "quorum", quorate = false }`.
 fn expected_event(
     source: &Source<'_>,
     known: &NodeStates,
@@ -102,8 +98,6 @@ fn expected_event(
                     Some(argument) if argument_names.contains(&name.as_str()) => argument,
                     _ => return source.fail(value, unknown_argument(&argument_names)),
                 };
-                // `epoch` is libncssdk's callback, whose arguments are easily given with the wrong
-                // type.
                 if expected.event == "epoch" {
                     let result = validate_epoch_argument(name, &argument);
                     result.or_else(|kind| source.fail(value, kind))?;
@@ -135,9 +129,8 @@ fn event_signature(
     Ok((event.to_owned(), names))
 }
 
-/// Checks the type of the value that a scenario expects for the argument `name` of libncssdk's
-/// membership callback (the event `epoch`). The C callback receives its nodes as bit masks, so a
-/// user may well write a mask where a scenario needs a list of ids.
+/// `epoch` is libncssdk's membership callback. It receives its nodes as bit masks, so a user may
+/// well write a mask where a scenario needs a list of ids.
 fn validate_epoch_argument(name: &str, value: &Argument) -> Result<(), ScenarioErrorKind> {
     match (name, value) {
         ("members" | "failed", Argument::Nodes(_)) | ("epoch" | "master", Argument::Number(_)) => {
@@ -156,8 +149,6 @@ fn unknown_argument(known: &[&str]) -> ScenarioErrorKind {
     format!("not an argument of this event, or of the wrong type; expected one of {known}").into()
 }
 
-/// Converts a TOML value to the expected value of a callback's argument. Returns `None` if no
-/// argument can have such a value.
 fn argument(value: &Value) -> Option<Argument> {
     Some(match value {
         Value::Boolean(flag) => Argument::Flag(*flag),

@@ -17,14 +17,12 @@ use crate::scenario::{Allowed, Scenario};
 use crate::toml_schema::{RawExpectation, RawFinalExpectations, RawStep};
 use crate::toml_values::Ids;
 
-/// Validates a step's keys `connected` and `check`, with their `node` and `within`. Returns the
-/// conditions that the step waits for.
+/// Validates a step's keys `connected` and `check`, with their `node` and `within`.
 pub(super) fn conditions(
     source: &Source<'_>,
     situation: &Situation,
     step: &RawStep,
 ) -> Result<Vec<Condition>, ScenarioError> {
-    // Both kinds of condition get the same time limit.
     let within = source.optional_time(&step.within)?.unwrap_or(WITHIN);
     let mut conditions = Vec::new();
     let mut add = |span: Range<usize>, kind| {
@@ -63,10 +61,9 @@ pub(super) fn conditions(
     }
 }
 
-/// Validates one table of a scenario step's key `expect`, such as `{ node = 1, quorate = true }`.
-/// Returns the expected state of the nodes, if the table has one, and its lists of expected
-/// corosync events. `outer` is the byte range of the whole value of `expect`. Errors point there if
-/// the table has no range of its own.
+/// Validates one table of a step's `expect`. Returns the expected state of the nodes, if the table
+/// has one, and its expected events. `outer` is the byte range of the whole value of `expect`.
+/// Errors point there if the table has no range of its own.
 pub(super) fn expectation(
     source: &Source<'_>,
     situation: &Situation,
@@ -120,7 +117,6 @@ pub(super) fn expectation(
     Ok(((!says_nothing).then_some(expectation), events))
 }
 
-/// Validates the table `[expect]`, which applies at the end of a run, and adds it to the scenario.
 pub(super) fn add_final(
     source: &Source<'_>,
     raw: &RawFinalExpectations,

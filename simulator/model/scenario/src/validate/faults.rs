@@ -15,12 +15,9 @@ use crate::toml_schema::{RawCallTrigger, RawEventTrigger, RawFault};
 use crate::toml_values::Word;
 use crate::trigger::{ClusterEvent, EventTrigger, Since, Trigger};
 
-/// The largest value of a fault's key `burst`, which says how often programs are sent their last
-/// events again. More events would overflow any queue.
+/// A larger `burst` would overflow any queue.
 const BURST_MAX: u32 = 10_000;
 
-/// Validates a scenario's tables `[[fault]]` and its steps' keys `on_call` and `on_event`, against
-/// the nodes that the cluster has.
 #[derive(Clone, Copy)]
 pub(super) struct FaultValidator<'a> {
     pub(super) source: &'a Source<'a>,
@@ -28,7 +25,6 @@ pub(super) struct FaultValidator<'a> {
 }
 
 impl FaultValidator<'_> {
-    /// Validates one table `[[fault]]`.
     pub(super) fn fault(&self, raw: &Spanned<RawFault>) -> Result<Fault, ScenarioError> {
         let fault = raw.get_ref();
         let function = fault.function.as_ref();
@@ -57,8 +53,6 @@ impl FaultValidator<'_> {
         })
     }
 
-    /// Looks up the C function with this name. The error suggests what to use instead of a function
-    /// that a scenario cannot name.
     fn function(&self, name: &Spanned<Word>) -> Result<Function, ScenarioError> {
         let advice = suggest_function(name.get_ref());
         let reason = format!("not a function that sends a request{advice}");
@@ -66,8 +60,7 @@ impl FaultValidator<'_> {
         self.source.require(function, name, reason)
     }
 
-    /// Looks up the corosync service with this name, and checks that `function` belongs to it.
-    /// Returns `None` for the name "ncssdk", which stands for Novell's SDK.
+    /// Also checks that `function` belongs to the service. Returns `None` for the name "ncssdk".
     fn service(
         &self,
         name: &Spanned<Word>,
@@ -85,8 +78,6 @@ impl FaultValidator<'_> {
         self.source.fail(name, reason)
     }
 
-    /// Validates a fault's keys `nth`, `every` and `probability`, of which at most one is
-    /// permitted.
     fn call_filter(&self, raw: &Spanned<RawFault>) -> Result<CallFilter, ScenarioError> {
         let fault = raw.get_ref();
         let source = self.source;
@@ -113,14 +104,11 @@ impl FaultValidator<'_> {
         }
     }
 
-    /// Validates the keys that say what a fault does, of which exactly one is required.
     fn action(&self, raw: &Spanned<RawFault>) -> Result<Action, ScenarioError> {
         let fault = raw.get_ref();
-        // Collect an action for each key that is present, and check their number at the end.
         let mut actions = Vec::new();
         if let Some(name) = &fault.error {
-            // The name is an error of corosync or of libncssdk. `CS_OK` is no error, and is
-            // refused.
+            // The name is an error of corosync or of libncssdk.
             let word: &str = name.get_ref();
             let error = CsError::from_name(word).filter(|error| *error != CsError::CS_OK);
             let of_sdk = ncs_report::ERRORS.into_iter().find(|error| *error == word);
@@ -139,7 +127,6 @@ impl FaultValidator<'_> {
                 _ => return self.source.fail(what, "expected \"request\" or \"reply\""),
             });
         }
-        // These two keys are switches that only permit `true`.
         for (value, action) in [
             (&fault.stall, Action::Stall),
             (&fault.hold_events, Action::HoldEvents),
@@ -167,10 +154,8 @@ impl FaultValidator<'_> {
         }
     }
 
-    /// Checks that the error that a fault injects suits the library of the fault's function or
-    /// service. A function of libncssdk (Novell's Cluster Services SDK) accepts only an `NCS_*`
-    /// error that it can return, and no other kind of fault. corosync's functions accept no `NCS_*`
-    /// error.
+    /// A function of libncssdk accepts only an `NCS_*` error that it can return, and no other kind
+    /// of fault. corosync's functions accept no `NCS_*` error.
     fn require_one_library(
         &self,
         raw: &Spanned<RawFault>,
@@ -181,7 +166,6 @@ impl FaultValidator<'_> {
         let Some(name) = fault.function.as_ref().or(fault.service.as_ref()) else {
             return Ok(());
         };
-        // `name` is the function's name, or the service's name if the fault names no function.
         let is_of_sdk = function.map_or(&**name.get_ref() == NCSSDK, Function::is_of_sdk);
         let can_return = |error: &str| function.map_or(is_of_sdk, |named| named.can_return(error));
         let reason = match action {
@@ -197,8 +181,6 @@ impl FaultValidator<'_> {
         self.source.fail(name, reason)
     }
 
-    /// Checks that a fault's action is possible for its function. For example, a reply cannot be
-    /// dropped if the function has no reply.
     fn require_possible(
         &self,
         raw: &Spanned<RawFault>,
@@ -230,7 +212,6 @@ impl FaultValidator<'_> {
         self.source.fail(name, reason)
     }
 
-    /// Validates the value of a step's key `on_call`.
     pub(super) fn trigger(&self, call: &RawCallTrigger) -> Result<Trigger, ScenarioError> {
         let since = call.since.as_ref().map(|word| match &**word.get_ref() {
             "membership" => Ok(Since::Membership),
@@ -248,7 +229,6 @@ impl FaultValidator<'_> {
         })
     }
 
-    /// Validates the value of a step's key `on_event`.
     pub(super) fn event_trigger(
         &self,
         raw: &RawEventTrigger,
@@ -266,7 +246,6 @@ impl FaultValidator<'_> {
         })
     }
 
-    /// Validates a trigger's key `nth`, which is counted from 1 and defaults to 1.
     fn nth(&self, nth: Option<&Spanned<u64>>) -> Result<u64, ScenarioError> {
         match nth {
             Some(nth) if *nth.get_ref() == 0 => self.source.fail(nth, ScenarioErrorKind::Zero),
@@ -275,9 +254,8 @@ impl FaultValidator<'_> {
     }
 }
 
-/// Returns a hint for the error about a C function that is not permitted in `[[fault]]` or
-/// `on_call`. The hint is appended to the message, and says what to write instead, such as
-/// `cmap_get` for `cmap_get_uint32`.
+/// Returns the end of the error message about a function that a scenario cannot name. It says what
+/// to write instead, such as `cmap_get` for `cmap_get_uint32`.
 fn suggest_function(name: &str) -> String {
     let same_request = match name {
         "cpg_model_initialize" => "cpg_initialize",

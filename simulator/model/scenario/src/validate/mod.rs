@@ -72,9 +72,7 @@ impl Scenario {
     }
 }
 
-/// Parses and validates a scenario's TOML text, whose lines must end without carriage returns.
-/// `file` is the name that errors use, and `read` loads the files that the scenario names. This
-/// does the work of `Scenario::parse`.
+/// The lines of `text` must end without carriage returns.
 fn scenario(file: &str, text: &str, read: ReadFile<'_>) -> Result<Scenario, ScenarioError> {
     let source = Source::new(file, text, read);
     if let Some((span, key)) = misplaced_key(text) {
@@ -83,7 +81,6 @@ fn scenario(file: &str, text: &str, read: ReadFile<'_>) -> Result<Scenario, Scen
         return Err(source.error(span, ScenarioErrorKind::Key(reason)));
     }
     let raw: RawScenario = source.parse(gather_operations_of_steps, &STEP_KEYS)?;
-    // The table `[files]` takes precedence over the files on disk.
     let read = |name: &str| match raw.files.get(name) {
         Some(RawFile::Text(text)) => Ok(text.clone().into_bytes()),
         Some(RawFile::Bytes(bytes)) => Ok(bytes.clone()),
@@ -109,21 +106,17 @@ fn scenario(file: &str, text: &str, read: ReadFile<'_>) -> Result<Scenario, Scen
     let faults = raw.fault.iter().map(|fault| validator.fault(fault));
     scenario.faults = faults.collect::<Result<_, _>>()?;
 
-    // Follow the nodes' states through the setup and the steps, to refuse impossible operations.
     let situation = Situation {
         nodes: states.clone(),
         config: scenario.config.clone(),
         faults: scenario.faults.clone(),
     };
     (scenario.setup, scenario.steps) = steps::steps(source, &raw.setup, &raw.step, situation)?;
-    // If any operation sets a quorum device's vote or registration, corosync-qnetd decides no
-    // votes.
     let controls_device = scenario.operations().any(|operation| {
         matches!(operation, Operation::Qdevice(device) if device.action.replaces_qnetd())
     });
     scenario.qnetd = !controls_device;
 
-    // No violation is expected unless `[expect]` says otherwise.
     scenario.violations = Some(0);
     if let Some(expect) = &raw.expect {
         expectations::add_final(source, expect, &states, &mut scenario)?;

@@ -26,22 +26,17 @@ use crate::network_faults::Link;
 use crate::operation::{Operation, Reload, Transition};
 use crate::toml_schema::{RawStep, gather_operations};
 
-/// The facts about a cluster that decide whether an operation is possible: the states of its nodes,
-/// its configuration and its faults.
 #[derive(Clone, Debug)]
 pub struct Situation {
-    /// The state of corosync on each node.
     pub nodes: BTreeMap<NodeId, DaemonState>,
     /// The corosync.conf that was loaded last.
     pub config: ClusterConfig,
-    /// The scenario's faults, whose names `fault_on` and `fault_off` may use.
     pub faults: Vec<Fault>,
 }
 
 impl Situation {
-    /// Parses one operation in the syntax of a scenario, such as `kill = 3`, and checks that it is
-    /// possible with the nodes' present states and configuration. `file` is the name that errors
-    /// use for the text. `read` is called to get the content of a file that the operation names.
+    /// Parses and validates one operation in the syntax of a scenario, such as `kill = 3`. `file`
+    /// is the name that errors use for the text.
     ///
     /// # Errors
     ///
@@ -58,8 +53,7 @@ impl Situation {
         self.only_operation(&source, &step, 0..text.len())
     }
 
-    /// Validates a step that may only change the cluster, such as a `[[setup]]` table, and returns
-    /// its operation. Keys that time the step, expect something or wait for something are errors.
+    /// Validates a step that may have nothing but an operation, such as a `[[setup]]` table.
     /// `whole` is the step's byte range in the text.
     pub(super) fn only_operation(
         &mut self,
@@ -79,9 +73,8 @@ impl Situation {
         operation.ok_or_else(|| source.error(whole, ScenarioErrorKind::Empty))
     }
 
-    /// Validates the operation of a scenario step, and updates the nodes' states and the
-    /// configuration in `self` to what they are after it. Returns `None` if the step has no
-    /// operation.
+    /// Validates the operation of a step, and updates `self` to the situation after it. Returns
+    /// `None` if the step has no operation.
     pub(super) fn operation(
         &mut self,
         source: &Source<'_>,
@@ -111,10 +104,8 @@ impl Situation {
         Ok(Some(operation))
     }
 
-    /// Checks the arguments of a scenario's operation, for example that the link of a `link_down`
-    /// exists. If the operation names a corosync.conf, also parses that file and stores it in
-    /// `operation`. Whether the nodes are up or down is not checked here. `written` is the
-    /// operation with its position in the scenario, at which errors point.
+    /// If the operation names a corosync.conf, this also parses that file and stores it in
+    /// `operation`. The states of the nodes are not checked here. Errors point at `written`.
     fn validate_arguments(
         &mut self,
         source: &Source<'_>,
@@ -204,15 +195,11 @@ impl Situation {
         Ok(())
     }
 
-    /// Returns the state of a node's corosync, or an error if the cluster has no such node.
     pub(super) fn state(&self, node: NodeId) -> Result<DaemonState, ScenarioErrorKind> {
         let state = self.nodes.get(&node).copied();
         state.ok_or(ScenarioErrorKind::UnknownNode(node))
     }
 
-    /// Tracks an operation's effect on its nodes during validation: after `kill = 3`, for example,
-    /// node 3 counts as down. Fails if a node is unknown, is named twice, or is in a state that
-    /// does not permit the operation.
     fn apply_transition(&mut self, transition: &Transition) -> Result<(), ScenarioErrorKind> {
         let mut named = BTreeSet::new();
         for &node in &transition.nodes {
@@ -234,14 +221,12 @@ impl Situation {
         Ok(())
     }
 
-    /// Fails unless the cluster has a quorum device of model `net`, and hence a `corosync-qnetd`.
     fn require_qnetd(&self) -> Result<(), ScenarioErrorKind> {
         let is_net = self.config.keys().str("quorum.device.model") == Some("net");
         let reason = "the cluster has no corosync-qnetd; it requires a quorum device of model net";
         if is_net { Ok(()) } else { Err(reason.into()) }
     }
 
-    /// Fails unless the configuration gives the node a link with this number.
     fn require_link(&self, Link { node, link }: Link) -> Result<(), ScenarioErrorKind> {
         let node_config = self.config.node(node);
         let mut links = node_config.into_iter().flat_map(NodeConfig::links);
@@ -251,9 +236,8 @@ impl Situation {
         Err(format!("node {node} has no link {link}").into())
     }
 
-    /// Validates a scenario's operation `reload`, and switches `self` to the new corosync.conf and
-    /// its node list, so that later steps are checked against them. Also fills in `reload.loaded`
-    /// with the parsed file and the node that will trigger the reload.
+    /// Switches `self` to the new corosync.conf and its node list, so that later steps are checked
+    /// against them, and fills in `reload.loaded`.
     fn apply_reload(
         &mut self,
         source: &Source<'_>,

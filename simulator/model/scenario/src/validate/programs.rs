@@ -24,8 +24,6 @@ use crate::toml_values::{Id, Word, ids};
 /// nanoseconds in 63 bits, which overflow in 2262.
 const LAST_DATE: Duration = Duration::from_secs(7_289_654_400);
 
-/// Validates the tables `[main]` and `[[program]]`, the shell commands in `invariant`, `progress`
-/// and `eventually`, and the top-level keys that say how these run, and adds them to the scenario.
 /// The scenario must already have its cluster and its steps.
 pub(super) fn add(
     source: &Source<'_>,
@@ -40,7 +38,6 @@ pub(super) fn add(
     if let Some(within) = &raw.within {
         scenario.properties.within = source.time(within)?;
     }
-    // The top-level key `lose_writes` becomes the first operation of the setup.
     let lose_writes = raw.lose_writes.as_ref();
     if let Some(raw) = lose_writes.filter(|raw| *raw.get_ref() != Losses::All(false)) {
         let losses = raw.get_ref().clone();
@@ -61,9 +58,6 @@ pub(super) fn add(
     add_programs(source, &raw.program, scenario)
 }
 
-/// Validates the top-level keys that say how programs run, and stores them in `scenario`. They
-/// select the scheduling of threads, the random numbers, the network, the libraries and the date.
-/// `progress_while_stopped`, `progress_while_ended` and `share_log` are stored here too.
 fn set_environment(
     source: &Source<'_>,
     raw: &RawScenario,
@@ -99,14 +93,12 @@ fn set_environment(
     Ok(())
 }
 
-/// Validates and adds the tables `[[program]]`. A program's name must be unique on each node.
 fn add_programs(
     source: &Source<'_>,
     tables: &[Spanned<RawProgram>],
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
     let nodes = scenario.nodes();
-    // Each entry is a node and the name of a program on it.
     let mut named: BTreeSet<(NodeId, String)> = BTreeSet::new();
     for raw in tables {
         let mut program = program(source, raw.get_ref(), &nodes)?;
@@ -135,8 +127,8 @@ fn add_programs(
     Ok(())
 }
 
-/// Validates the key `invariant`, `progress` or `eventually`. Its value is one property or a list
-/// of them, and each is a shell command or a table with `command` and `nodes`.
+/// The value of `invariant`, `progress` or `eventually` is one property or a list of them, and each
+/// is a shell command or a table with `command` and `nodes`.
 fn properties(
     source: &Source<'_>,
     raw: &Option<Spanned<Value>>,
@@ -147,8 +139,7 @@ fn properties(
     };
     let reason = "expected a shell command in quotes, or a list of them; \
                   on several nodes, a table like { command = \"./check\", nodes = \"all\" }";
-    // Validates one entry. Entries have no positions of their own, so errors point at the key's
-    // whole value.
+    // Entries have no positions of their own, so errors point at the key's whole value.
     let property = |value: &Value| {
         // A table with an unknown key takes the second case, and is refused below as no string.
         let (command, nodes) = match value {
@@ -175,7 +166,7 @@ fn properties(
     one_or_more(raw.get_ref()).iter().map(property).collect()
 }
 
-/// Validates one table `[[program]]`. `all` lists every node that the cluster ever has.
+/// `all` lists every node that the cluster ever has.
 fn program(
     source: &Source<'_>,
     raw: &RawProgram,
@@ -198,7 +189,6 @@ fn program(
     Ok(program)
 }
 
-/// Validates an optional key with one node id, which must be among the nodes in `all`.
 fn known_node(
     source: &Source<'_>,
     raw: &Option<Spanned<Id>>,
@@ -212,8 +202,8 @@ fn known_node(
     Ok(Some(node))
 }
 
-/// Validates a key `command`, and returns a program with default settings that runs it. A string is
-/// run by `sh -c`, and a list is the executable with its arguments.
+/// Returns a program with default settings that runs the key `command`. A string is run by `sh -c`,
+/// and a list is the executable with its arguments.
 fn command(
     source: &Source<'_>,
     raw: &Spanned<Value>,
@@ -243,7 +233,6 @@ fn name_of_shell_command(line: &str) -> String {
     name.unwrap_or_default().to_string_lossy().into_owned()
 }
 
-/// Validates an optional duration that must be at least one millisecond.
 fn positive_time(
     source: &Source<'_>,
     text: &Option<Spanned<Word>>,
@@ -256,8 +245,8 @@ fn positive_time(
     }
 }
 
-/// Validates a program's keys `private` (the directories of which its node gets its own copy) and
-/// `users` (the accounts that exist there). Returns `None` if the program needs no namespaces.
+/// Validates a program's keys `private` and `users`. Returns `None` if the program needs no private
+/// node.
 fn private(source: &Source<'_>, raw: &RawProgram) -> Result<Option<Private>, ScenarioError> {
     let Some(raw_paths) = &raw.private else {
         let reason = "users exist only in a node's namespaces; add private = []";
@@ -280,14 +269,12 @@ fn private(source: &Source<'_>, raw: &RawProgram) -> Result<Option<Private>, Sce
     Ok(Some(Private { paths, users }))
 }
 
-/// Reads a string or a list of strings. Returns `None` unless each of them satisfies `is_valid`.
 fn valid_texts(value: &Value, is_valid: fn(&str) -> bool) -> Option<Vec<String>> {
     let checked = |text: &str| is_valid(text).then(|| text.to_owned());
     texts(value)?.into_iter().map(checked).collect()
 }
 
-/// Returns whether a node can have its own copy of this directory. The path must be absolute and
-/// without "..", and must not hide "/", "/dev" or anything in "/proc", which programs need.
+/// A private directory must not hide "/", "/dev" or anything in "/proc", which programs need.
 fn can_be_private(path: &str) -> bool {
     let path = Path::new(path);
     let is_needed =
@@ -295,15 +282,12 @@ fn can_be_private(path: &str) -> bool {
     path.is_absolute() && !is_needed && path.components().all(|part| part != Component::ParentDir)
 }
 
-/// Returns whether the text has the form `USER` or `USER:GROUP`.
 fn is_account(account: &str) -> bool {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-$".contains(letter);
     let mut names = account.splitn(2, ':');
     names.all(|name| !name.is_empty() && name.chars().all(is_plain))
 }
 
-/// Reads a node id or a non-empty list of distinct ids, all of which must be among the nodes in
-/// `all`.
 fn node_list(value: &Value, all: &[NodeId]) -> Result<Vec<NodeId>, ScenarioErrorKind> {
     let nodes = ids(value).filter(|nodes| !nodes.is_empty());
     let nodes = nodes.ok_or("expected \"all\", a node id or a list of node ids")?;
@@ -318,7 +302,6 @@ fn node_list(value: &Value, all: &[NodeId]) -> Result<Vec<NodeId>, ScenarioError
     Ok(nodes)
 }
 
-/// Returns the elements of a TOML list, or any other value as a list of one.
 fn one_or_more(value: &Value) -> &[Value] {
     let list = value.as_array();
     list.map_or(std::slice::from_ref(value), Vec::as_slice)

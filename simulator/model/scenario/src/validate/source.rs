@@ -20,20 +20,17 @@ use crate::time;
 use crate::toml_schema::OLD_KEYS;
 use crate::toml_values::{Word, ids};
 
-/// The state of corosync on each node. The keys are all nodes that a scenario may name at that
-/// point.
+/// The keys are all nodes that a scenario may name at that point.
 pub(super) type NodeStates = BTreeMap<NodeId, DaemonState>;
 
 /// A function that returns the content of the file with a given name, or the reason why it cannot
 /// be read.
 pub(super) type ReadFile<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
 
-/// The name and text of the scenario that is being validated, with access to the files that it
-/// names.
 pub(super) struct Source<'a> {
     file: &'a str,
     text: &'a str,
-    /// The byte offset of each line feed in `text`, for finding line numbers.
+    /// The byte offset of each line feed in `text`.
     line_ends: Vec<usize>,
     pub(super) read: ReadFile<'a>,
 }
@@ -49,8 +46,7 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Creates an error that points at the bytes `span` of the scenario's text. The message is
-    /// prefixed with the TOML key at that position, unless `reason` already names the key.
+    /// The message is prefixed with the TOML key at `span`, unless `reason` already names the key.
     pub(super) fn error(
         &self,
         span: Range<usize>,
@@ -68,8 +64,6 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Rejects the scenario: returns an `Err` with `reason` that points to the line and column of
-    /// the value `at`.
     pub(super) fn fail<T, U>(
         &self,
         at: &Spanned<U>,
@@ -78,8 +72,7 @@ impl<'a> Source<'a> {
         Err(self.error(at.span(), reason))
     }
 
-    /// Turns an `Option` into a `Result`, like `ok_or`. If `read` is `None`, the error has
-    /// `reason`, and points at the value `at` in the scenario's text. `read` is the result of
+    /// Works like `ok_or`, with an error that points at the value `at`. `read` is the result of
     /// converting or looking up that value.
     pub(super) fn require<T, U>(
         &self,
@@ -90,9 +83,8 @@ impl<'a> Source<'a> {
         read.ok_or_else(|| self.error(at.span(), reason))
     }
 
-    /// Parses the scenario's TOML text into a `T`. `prepare` may rearrange the parsed tables before
-    /// serde reads them. If a step has an unknown key, the error lists the valid ones: `more_keys`,
-    /// and then the operations such as `kill`.
+    /// `prepare` may rearrange the parsed tables before serde reads them. If a step has an unknown
+    /// key, the error lists `more_keys` and then the operations.
     pub(super) fn parse<T: DeserializeOwned>(
         &self,
         prepare: fn(&mut DeTable<'_>),
@@ -142,7 +134,6 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Returns the content of a file that the scenario names, or an error that points to the name.
     pub(super) fn content(&self, file: &Spanned<String>) -> Result<Vec<u8>, ScenarioError> {
         let content = (self.read)(file.get_ref());
         content.map_err(|reason| self.error(file.span(), format!("cannot be read: {reason}")))
@@ -203,9 +194,7 @@ fn explain_typo(message: &str, place: &SourceSpan) -> Option<ScenarioErrorKind> 
     Some(reason.into())
 }
 
-/// Rewrites an error message of serde for the author of a scenario, in TOML's terms instead of
-/// Rust's: "a sequence" becomes "a list". If a step has an unknown key, the message lists the valid
-/// ones: `more_keys`, and then the operations such as `kill`.
+/// Rewrites an error message of serde in TOML's terms: "a sequence" becomes "a list".
 fn rephrase_serde_error(message: &str, more_keys: &[&str]) -> ScenarioErrorKind {
     let message = message.replace('`', "").replace('\n', "; ");
     // serde calls an unknown key of a table a "field", and an unknown operation a "variant".

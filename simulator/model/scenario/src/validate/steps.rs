@@ -14,20 +14,15 @@ use crate::operation::Operation;
 use crate::scenario::{Step, When};
 use crate::toml_schema::RawStep;
 
-/// Validates a scenario's tables `[[step]]` in order. It remembers the nodes' states and the time,
-/// because these decide whether the next step is possible.
 struct StepValidator<'a> {
     source: &'a Source<'a>,
-    /// The state of the cluster after the steps that have been validated so far.
     situation: Situation,
-    /// A lower bound for the virtual time of the scenario's next step: the last `at` so far, plus
-    /// each `after` since then. A step whose `at` is earlier than this is refused.
+    /// A lower bound for the virtual time of the next step: the last `at` so far, plus each `after`
+    /// since then. An earlier `at` is refused.
     earliest: Duration,
 }
 
-/// Validates a scenario's tables `[[setup]]` (changes to the cluster before the programs start) and
-/// `[[step]]` (changes and checks while they run). `situation` has the nodes' initial states and
-/// configuration. Returns the operations of the setup, and the steps.
+/// Returns the operations of the setup, and the steps.
 pub(super) fn steps(
     source: &Source<'_>,
     setup: &[Spanned<RawStep>],
@@ -52,9 +47,9 @@ pub(super) fn steps(
     Ok((setup, all))
 }
 
-/// Splits a scenario step that both changes the cluster and checks the programs, so that they have
-/// time to react to the change. The checks of programs move from `step` into a new step, which runs
-/// once the programs are idle. Returns the new step, or `None` if there is nothing to move.
+/// Splits a step that both changes the cluster and checks the programs, so that they have time to
+/// react to the change. The checks of programs move from `step` into a new step with
+/// `pace = "idle"`. Returns the new step, or `None` if there is nothing to move.
 ///
 /// A step with `pace = "idle"` postpones its conditions and all its expected events. A step with a
 /// time or a trigger postpones only `callbacks`. For example:
@@ -110,14 +105,13 @@ impl StepValidator<'_> {
         })
     }
 
-    /// Validates the key that says when a step runs. A step has at most one of `at`, `after`,
-    /// `pace`, `on_call` and `on_event`, and the default is `pace = "idle"`.
+    /// A step has at most one of `at`, `after`, `pace`, `on_call` and `on_event`, and the default
+    /// is `pace = "idle"`.
     fn when(&mut self, raw: &Spanned<RawStep>) -> Result<When, ScenarioError> {
         let step = raw.get_ref();
         let timed = step.at.is_some() || step.after.is_some() || step.pace.is_some();
         let (source, nodes) = (self.source, &self.situation.nodes);
         let validator = FaultValidator { source, nodes };
-        // A step that waits for a call or an event must have no other key about its time.
         match (&step.on_call, &step.on_event, timed) {
             (None, None, _) => {}
             (Some(call), None, false) => return validator.trigger(call.get_ref()).map(When::Call),
@@ -126,8 +120,6 @@ impl StepValidator<'_> {
             }
             _ => return source.fail(raw, ScenarioErrorKind::When),
         }
-        // Otherwise the step has a time, or waits until all is idle. `earliest` adds up the times
-        // that are known in advance, so that an `at` that is certainly too early can be refused.
         match (&step.at, &step.after, &step.pace) {
             (Some(at), None, None) => {
                 let time = self.source.time(at)?;
