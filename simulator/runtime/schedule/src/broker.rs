@@ -41,10 +41,8 @@ impl Message {
     }
 }
 
-/// Receives a new connection to the virtual clock, which a program has passed as a descriptor over
-/// the socket `broker`, and makes it non-blocking. Programs do this if they cannot reach the
-/// clock's socket by path, as after `chroot`. After an error other than `EAGAIN` or `EINTR`, the
-/// caller closes `broker`.
+/// Receives a new connection to the virtual clock, and makes it non-blocking. After an error other
+/// than `EAGAIN` or `EINTR`, the caller closes `broker`.
 pub(crate) fn receive(broker: &OwnedFd) -> Result<OwnedFd, Errno> {
     // A message without a descriptor, as at the end of the stream, counts as a broken pipe.
     let connection = Message::receive(broker, &mut [0])?

@@ -8,8 +8,7 @@ use std::collections::btree_map::Entry;
 use crate::process;
 use crate::thread_state::{Thread, ThreadState};
 
-/// Detects whether selected threads of a process are blocked, and keeps their `/proc` files open
-/// between calls.
+/// Keeps the `/proc` files of the selected threads open between calls.
 #[derive(Debug, Default)]
 pub struct ChosenThreads(BTreeMap<u32, Thread>);
 

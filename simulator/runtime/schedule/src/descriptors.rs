@@ -1,10 +1,10 @@
 //! [Watches](quorate_preload_protocol::waits::WaitKind::Watches) file descriptors on behalf of
 //! waiting threads.
 //!
-//! In a seeded run, threads run one at a time, and the simulation must learn whom each of them has
-//! woken. Checking every waiting thread would be slow. So each thread passes the simulation an
-//! epoll instance that contains its descriptors, tagged with the sequence number of its wait. One
-//! poll then shows which waits can end.
+//! In a seeded run, the simulation rather than the kernel wakes the threads, so it must learn whom
+//! each turn has woken. Checking every waiting thread would be slow. So each thread passes the
+//! simulation an epoll instance that contains its descriptors, tagged with the sequence number of
+//! its wait. One poll then shows which waits can end.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,24 +15,19 @@ use rustix::io::Errno;
 
 use crate::ids::WaitId;
 
-/// Watches the file descriptors on which blocked threads wait, so that the simulation rather than
-/// the kernel decides when to wake them. Each such thread passes in an epoll instance with its
-/// descriptors.
 #[derive(Debug)]
 pub(crate) struct Descriptors {
-    /// An epoll instance that contains the epoll instance of each blocked thread, and so shows
-    /// which threads have a ready descriptor. It is polled separately from the event loop's epoll
-    /// instance, because the kernel limits how deeply they nest.
+    /// An epoll instance that contains all `pollers`. It is polled separately from the event loop's
+    /// epoll instance, because the kernel limits how deeply they nest.
     all: OwnedFd,
-    /// The epoll instance of each thread, by the thread's connection to the virtual clock.
+    /// The epoll instance of each thread.
     pollers: BTreeMap<WaitId, OwnedFd>,
 }
 
 /// A thread's wait that can end, because one of its descriptors has become ready.
 pub(crate) struct ReadyWait {
     pub(crate) id: WaitId,
-    /// The sequence number of the blocking call that the ready descriptor ends. Each thread numbers
-    /// the blocking calls that it reports to the simulation.
+    /// The sequence number of the wait.
     pub(crate) number: u64,
 }
 
@@ -62,12 +57,9 @@ impl Descriptors {
         self.pollers.is_empty()
     }
 
-    /// Returns the threads for which a descriptor has become ready, each with the sequence number
-    /// of the wait that the descriptor ends.
     pub(crate) fn take_ready(&self) -> Vec<ReadyWait> {
         let mut ready = Vec::new();
-        // Find the threads with an event, and then read the events of each. A full batch means that
-        // more events may follow.
+        // A full batch means that more events may follow.
         while !self.is_empty() {
             let threads = pending(&self.all).unwrap_or_default();
             for (id, poller) in threads
@@ -96,7 +88,6 @@ pub(crate) fn watch(poller: &OwnedFd, fd: impl AsFd, data: u64) -> Result<(), Er
     epoll::add(poller, fd, EventData::new_u64(data), EventFlags::IN)
 }
 
-/// The maximum number of events fetched by one `epoll_wait`.
 const BATCH: usize = 64;
 
 /// Polls an epoll instance without blocking, and returns the user data of up to [`BATCH`] events.

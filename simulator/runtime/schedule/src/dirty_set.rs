@@ -4,8 +4,6 @@
 
 use std::collections::BTreeSet;
 
-/// The processes that may have run since all threads were last blocked, and so must be examined
-/// again. A seeded run uses this set to avoid examining every thread.
 #[derive(Debug, Default)]
 pub(crate) struct DirtySet {
     /// The processes that may have run, or may have been woken by another process's exit.
@@ -21,8 +19,7 @@ impl DirtySet {
         self.processes.is_empty() && !self.includes_all && !self.threads_changed
     }
 
-    /// Merges `other` into this set of processes that may have run and must be examined again, and
-    /// leaves `other` empty.
+    /// Merges `other` into this set, and leaves `other` empty.
     pub(crate) fn append(&mut self, other: &mut Self) {
         let other = std::mem::take(other);
         self.processes.extend(other.processes);

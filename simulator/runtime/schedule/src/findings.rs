@@ -5,18 +5,16 @@ use std::time::Duration;
 
 use quorate_ipc::server::Shortage;
 
-/// Diagnostics collected while observing the programs' threads. The default methods report nothing,
-/// which suits programs that cannot be observed.
+/// The default methods report nothing, which suits programs that cannot be observed.
 pub trait Findings {
-    /// Returns the log of when programs have connected, waited and continued, which explains why
-    /// two runs differ. The outer `None` means that the programs cannot be observed. The inner
-    /// option is `None` while logging is off; set it to `Some` to start recording.
+    /// Returns the log of activities. The outer `None` means that the programs cannot be observed.
+    /// The inner option is `None` while logging is off; set it to `Some` to start recording.
     fn activities(&mut self) -> Option<&mut Option<Vec<Activity>>> {
         None
     }
 
-    /// Takes the name of a program in which two threads have multicast on one libcpg handle at
-    /// once, which can corrupt their messages. Each process is reported once.
+    /// Takes the node and name of a program in which two threads have multicast on one libcpg
+    /// handle at once, which can corrupt their messages. Each process is reported once.
     fn take_concurrent_sender(&mut self) -> Option<String> {
         None
     }
@@ -44,28 +42,26 @@ pub trait Findings {
     }
 
     /// Returns the exhausted resource, such as file descriptors, that kept the simulator from
-    /// reading the state of the programs' threads in `/proc`.
+    /// reading `/proc`.
     fn shortage(&self) -> Option<&Shortage> {
         None
     }
 }
 
-/// A log entry of what a program did, used to explain why two runs differ.
+/// A log entry of what a program did at the virtual time `at`, used to explain why two runs differ.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Activity {
-    /// The virtual time at which the program acted.
     pub at: Duration,
     pub program: String,
     pub kind: ActivityKind,
 }
 
-/// The kinds of program behaviour that are [logged](Activity) to compare two runs.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ActivityKind {
     /// The program connected to corosync for the first time.
     Connects,
     /// The program began a wait that ends at this virtual time. Only unseeded runs log this.
     WaitsUntil(Duration),
-    /// The scheduler let a thread continue from the named call. Only seeded runs log this.
+    /// A thread was released from the named call. Only seeded runs log this.
     Continues(String),
 }

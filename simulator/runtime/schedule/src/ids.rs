@@ -2,8 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-/// Identifies a thread's connection to the virtual clock, over which the thread tells the
-/// simulation of all its waits. Ids are never reused.
+/// Identifies a thread's connection to the virtual clock, over which the thread announces all its
+/// waits. Ids are never reused.
 pub(crate) type WaitId = u64;
 
 /// Identifies a thread by the ids that the kernel has given to it and to its process.
@@ -14,7 +14,6 @@ pub(crate) struct ThreadId {
 }
 
 impl ThreadId {
-    /// Returns the main thread of a process, which has the same id as the process.
     pub(crate) fn main_of(process: u32) -> Self {
         Self {
             process,

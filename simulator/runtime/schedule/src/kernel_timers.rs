@@ -23,56 +23,46 @@ use crate::sys::after_each;
 use crate::threads::{Deadlines, WallClockProgram};
 use crate::timers::Timers;
 
-/// How much virtual time may pass before a process that has run is checked again for alarms and
-/// timers that the kernel runs in real time. Virtual time must not skip while such a timer is set.
 const LONGEST_GAP: Duration = Duration::from_secs(5);
 
-/// Tracks which processes have real kernel timers, and when to scan each process again.
 #[derive(Debug, Default)]
 pub(crate) struct KernelTimers {
     processes: BTreeMap<u32, ScannedProcess>,
-    /// The processes that the next search for real-time kernel timers will scan: those that had
-    /// such a timer at their last scan, and those that have run often enough since to be scanned
-    /// again.
+    /// The processes to scan next: those that had a timer at their last scan, and those that have
+    /// run often enough since.
     due: BTreeSet<u32>,
-    /// The processes that have run since they were last scanned for real-time kernel timers, and so
-    /// may have set one. Each entry is the virtual time of that scan and the pid, so the longest
-    /// unscanned sorts first.
+    /// The processes that have run since their last scan. Each entry is the virtual time of that
+    /// scan and the pid, so the longest unscanned sorts first.
     unscanned: BTreeSet<(Duration, u32)>,
 }
 
-/// What the scans for real kernel timers have found out about one process.
 #[derive(Debug, Default)]
 struct ScannedProcess {
-    /// The device and inode of the process's executable. `None` if the process is not checked for
-    /// real-time timers: a zombie, another user's process, or a helper of the simulator.
+    /// This is `None` for a process that is not scanned: a zombie, another user's process, or a
+    /// helper of the simulator.
     program: Option<ExecutableId>,
     is_preloaded: bool,
     can_set_alarm: bool,
-    /// How often the process has been seen to run since it began its current executable. Each of
-    /// the first four runs, and then only the 8th, 16th and so on, triggers a check for timers that
-    /// the kernel runs in real time.
+    /// How often the process has been seen to run since it began its current executable.
     runs: u32,
     scanned_at: Duration,
-    /// A description for the user of the kernel timer that the last scan has found, if any.
+    /// A description for the user of the timer that the last scan has found.
     timer: Option<&'static str>,
 }
 
 impl KernelTimers {
-    /// Returns whether the last scans found a real kernel timer in any process.
+    /// Returns whether the last scans found a timer in any process.
     pub(crate) fn has_any(&self) -> bool {
         !self.due.is_empty()
     }
 
-    /// Stops tracking the kernel timers of a process.
     pub(crate) fn forget(&mut self, id: u32) {
         self.processes.remove(&id);
     }
 
-    /// Records that the process `id` has run, and so may have set a timer that the kernel runs in
-    /// real time, and plans the next scan for such timers. `may_have_executed` says that it may
-    /// have called `exec`, so that its executable is identified again. `is_connected` says that it
-    /// has reported a wait to the simulation, which proves that it has the preload library.
+    /// Records that a process has run, and plans its next scan. `may_have_executed` says that it
+    /// may have called `exec`. `is_connected` says that it has announced a wait, which proves that
+    /// it has the preload library.
     pub(crate) fn has_run(&mut self, id: u32, may_have_executed: bool, is_connected: bool) {
         let process = self.processes.entry(id).or_default();
         if may_have_executed || process.runs == 0 {
@@ -85,18 +75,14 @@ impl KernelTimers {
         self.unscanned.insert((process.scanned_at, id));
     }
 
-    /// Determines whether virtual time may skip from `now` to `until`, by scanning processes for
-    /// alarms and timers that the kernel runs in real time. Returns `Known` if it may, `WallClock`
-    /// for a process with such a timer, and `Awaited` if one may just have expired. All processes
-    /// must be blocked.
+    /// Returns `Known` if virtual time may skip from `now` to `until`, `WallClock` for a process
+    /// with a timer, and `Awaited` if a timer may just have expired. All processes must be blocked.
     pub(crate) fn deadlines(
         &mut self,
         timers: &Timers,
         now: Duration,
         until: Duration,
     ) -> Deadlines {
-        // Add the processes that have run since their last scan, if that scan would be too old at
-        // `until`.
         while let Some(&(scanned_at, id)) = self.unscanned.first() {
             if until <= scanned_at + LONGEST_GAP {
                 break;
@@ -104,7 +90,7 @@ impl KernelTimers {
             self.unscanned.pop_first();
             self.due.insert(id);
         }
-        // Scan the processes that are due. One that has a timer stays due.
+        // A process that has a timer stays due.
         let mut deadlines = Deadlines::Known;
         for id in std::mem::take(&mut self.due) {
             let Some(process) = self.processes.get_mut(&id) else {
@@ -129,8 +115,6 @@ impl KernelTimers {
 }
 
 impl ScannedProcess {
-    /// Determines which executable the process runs, whether the preload library is loaded, and
-    /// whether the process can set a real alarm.
     fn identify(&mut self, id: u32, is_connected: bool) {
         let path = format!("/proc/{id}/exe");
         // The simulator's own helper processes have no timers, and yield `None` here.
@@ -145,11 +129,9 @@ impl ScannedProcess {
         self.program = program;
     }
 
-    /// Checks whether the process `id` has, or may have, an alarm or timer that the kernel runs in
-    /// real time. If so, returns words for the user's warning, such as `a timer`. `timers` are the
-    /// simulated timers, which do not count.
+    /// Returns words for the user's warning if the process has, or may have, a timer. `timers` are
+    /// the simulated timers, which do not count.
     fn scan(&self, id: u32, timers: &Timers) -> Option<&'static str> {
-        // A process without an identified executable is not checked.
         self.program?;
         if let Some(timer) = descriptor_with_timer(id) {
             return Some(timer);
@@ -164,8 +146,8 @@ impl ScannedProcess {
     }
 }
 
-/// Searches a process's descriptors for an armed timerfd, or an io_uring with an unfinished
-/// request, which may be a timeout. Returns a description of the first match.
+/// Describes the first of a process's descriptors that is an armed timerfd, or an io_uring with an
+/// unfinished request, which may be a timeout.
 fn descriptor_with_timer(process: u32) -> Option<&'static str> {
     let directory = fs::File::open(format!("/proc/{process}/fd")).ok()?;
     let entries = Dir::read_from(&directory).ok()?.flatten();
@@ -177,8 +159,7 @@ fn descriptor_with_timer(process: u32) -> Option<&'static str> {
     })
 }
 
-/// Describes a process's descriptor `fd` if it is an armed timerfd or a busy io_uring. `target` is
-/// the text of the descriptor's link in `/proc`.
+/// `target` is the text of the descriptor's link in `/proc`.
 fn describe_timer(process: u32, fd: &str, target: &str) -> Option<&'static str> {
     let field = |name: &str| {
         let info = fs::read_to_string(format!("/proc/{process}/fdinfo/{fd}")).ok()?;

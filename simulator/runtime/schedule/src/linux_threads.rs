@@ -2,10 +2,9 @@
 //! messages of the preload library.
 //!
 //! There are two sources of knowledge. `VirtualClock` has the waits and timers that threads have
-//! *announced* through the preload library. `BlockDetector` reads `/proc`, which is slower, but
-//! also sees the threads that announce nothing. In a seeded run, threads run one at a time, and a
-//! *turn* lasts until that thread blocks. A turn that ends in an announced wait mostly needs no
-//! full examination of `/proc`.
+//! announced. `BlockDetector` reads `/proc`, which is slower, but also sees the threads that
+//! announce nothing. In a seeded run, a turn that ends in an announced wait mostly needs no full
+//! examination of `/proc`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -32,12 +31,11 @@ use crate::virtual_clock::VirtualClock;
 use crate::waits::{Announced, Waits};
 
 /// The CPU time that a thread may use without blocking before the other threads of its process are
-/// let run beside it, because it may be spin-waiting for them. This limit applies until the process
-/// is first caught. The thread may only be computing, so it gets nearly the full second after which
-/// virtual time stops waiting anyway.
+/// released beside it, because it may be spin-waiting for them. This limit applies until the
+/// process is first caught. The thread may only be computing, so it gets nearly the full second
+/// after which virtual time stops waiting anyway.
 const FIRST_PATIENCE: Duration = Duration::from_millis(900);
-/// The least CPU time for which a thread may spin-wait before the other threads of its process are
-/// let run. The allowance shrinks to an eighth each time that the process is caught, down to this
+/// The patience shrinks to an eighth each time that a process is caught spin-waiting, down to this
 /// limit.
 const LEAST_PATIENCE: Duration = Duration::from_millis(2);
 
@@ -46,47 +44,41 @@ const LEAST_PATIENCE: Duration = Duration::from_millis(2);
 /// interrupted by such sleeps would take hours.
 const SHORTEST_PAUSE: Duration = Duration::from_micros(10);
 
-/// Gives the scheduler access to the threads of the Linux programs in a simulated cluster.
 #[derive(Debug)]
 pub struct LinuxThreads {
     pace: Pace,
-    /// Whether the run is seeded, so that threads run one at a time.
+    /// Whether the run is seeded.
     is_in_turns: bool,
     directory: PathBuf,
     detector: BlockDetector,
     kernel_timers: KernelTimers,
-    /// The virtual clock; `None` with [`Pace::Real`], where programs use the host's clocks.
+    /// This is `None` with [`Pace::Real`], where programs use the host's clocks.
     clock: Option<VirtualClock>,
     /// The pids of programs that use a node although the run has not started them, such as a user's
-    /// script. Virtual time waits for them and their descendants to block. They are tracked only if
-    /// a control client advances time (`Pace::Manual`).
+    /// script. Virtual time waits for them and their descendants to block. They are tracked only
+    /// with `Pace::Manual`.
     foreign: BTreeSet<u32>,
     /// The real time at which a program's thread was last woken, or last sent a message to the
     /// virtual clock. Shortly after that, the scheduler waits for the next message instead of
     /// examining all threads.
     active_at: Instant,
-    /// For each process that has been caught spin-waiting, the CPU time for which it may spin
-    /// before its other threads are released again.
+    /// The remaining patience with each process that has been caught spin-waiting.
     spinners: BTreeMap<u32, Duration>,
     /// The last process that was caught spin-waiting, until it is reported to the user.
     last_spinner: Option<u32>,
     /// Whether a thread computes for long or retries in a busy loop, so that virtual time has
-    /// stopped waiting for it to block. Woken threads must then run beside it, rather than one at a
-    /// time.
+    /// stopped waiting for it to block. Woken threads must then run beside it.
     is_one_running: bool,
-    /// Whether the event loop has just started a process. The event loop reports such a start a
-    /// second time, as `Influence::Acted`, which would normally make all threads be examined again.
-    /// This flag suppresses that, because a start wakes no other process. `end_turn` resets it.
+    /// Whether the event loop has just started a process. The loop reports the start a second time,
+    /// as `Influence::Acted`. This flag keeps that from causing an examination of all threads,
+    /// because a start wakes no other process.
     has_started: bool,
-    /// The state of a command that checks a scenario's expectation, while it is the only process
-    /// that can run; otherwise `None`. The programs are known to stay blocked meanwhile, which
-    /// saves examining them in `/proc`.
     lone_check: Option<LoneCheck>,
 }
 
 impl LinuxThreads {
     /// Creates the virtual clock's files in the cluster's directory. `date` is the date that
-    /// programs see at virtual time 0. With `seeded`, threads run one at a time in a seeded order.
+    /// programs see at virtual time 0.
     ///
     /// # Errors
     ///
@@ -145,8 +137,8 @@ impl LinuxThreads {
             self.foreign.retain(|&process| is_running(process));
             roots.extend(self.foreign.iter().copied().filter(counts));
         }
-        // When time skips automatically, a started program counts even while it acts as a control
-        // client, because its other processes may be running.
+        // At the idle pace, a started program counts even while it acts as a control client,
+        // because its other processes may be running.
         let started = processes.started.iter().copied();
         roots.extend(started.filter(|process| self.pace == Pace::Idle || counts(process)));
         roots.sort_unstable();
@@ -154,13 +146,11 @@ impl LinuxThreads {
         roots
     }
 
-    /// Tries to tell whether all threads are blocked without reading all of them in `/proc`. That
-    /// works only if threads run one at a time, from the waits that they have reported to the
-    /// simulation and the state of the few that the kernel may have woken. Returns `None` if all
-    /// threads must be examined.
+    /// Tries to tell whether all threads of a seeded run are blocked, from their announcements and
+    /// the state of the few threads that the kernel may have woken. Returns `None` if all threads
+    /// must be examined.
     fn examine_turn(&mut self, processes: &dyn Fn() -> Processes) -> Option<Examined> {
         let waits = &mut self.clock.as_mut()?.waits;
-        // While a check command runs alone, its own progress gives the answer.
         if let Some(check) = self.lone_check {
             let is_patient = self.active_at.elapsed() < PATIENT_POLL;
             self.lone_check = check.next(waits, is_patient, processes);
@@ -172,9 +162,9 @@ impl LinuxThreads {
         if !self.is_in_turns {
             return None;
         }
-        // The holder is the one thread that may run at present.
         let holder = waits.holder();
-        // The announcements prove nothing until the scheduled thread has announced its next wait.
+        // The announcements prove nothing until the thread whose turn it is has announced its next
+        // wait.
         let is_silent = holder.is_some_and(|holder| waits.announced(holder) == Announced::Nothing);
         if !is_silent {
             match self.detector.is_still_blocked(waits) {
@@ -189,10 +179,9 @@ impl LinuxThreads {
         is_running.then_some(Examined::Running)
     }
 
-    /// Breaks a deadlock of a run whose threads run one at a time, by waking out of order the
-    /// threads that the running thread may be waiting for: its debugger, or the other threads of
-    /// its process if it seems to be spin-waiting. Otherwise each would wait for the other for
-    /// ever.
+    /// Breaks a deadlock of a seeded run, by releasing out of turn the threads that the running
+    /// thread may be waiting for: its debugger, or the other threads of its process if it seems to
+    /// be spin-waiting.
     fn help_running(&mut self) {
         if !self.is_in_turns {
             return;
@@ -222,8 +211,7 @@ impl LinuxThreads {
         }
     }
 
-    /// Returns whether some thread is due to wake in less than `SHORTEST_PAUSE` of virtual time. So
-    /// brief a sleep does not count as a break in a long computation.
+    /// Returns whether some thread is due to wake in less than `SHORTEST_PAUSE` of virtual time.
     fn has_brief_sleep(&self) -> bool {
         self.clock.as_ref().is_some_and(|clock| {
             let soon = clock.page.now().saturating_add(nanoseconds(SHORTEST_PAUSE));
@@ -231,9 +219,8 @@ impl LinuxThreads {
         })
     }
 
-    /// Records that a thread has just been woken, so that it is examined first. If threads are
-    /// meant to run one at a time, but another thread is still running because it never blocks,
-    /// lets the two run concurrently.
+    /// Records that a thread has just been woken, so that it is examined first. Suspends turns if
+    /// another thread never blocks, so that the two run concurrently.
     fn released(&mut self, thread: ThreadId) {
         self.detector.woken(thread);
         self.lone_check = self.lone_check.and_then(|check| check.released(thread));

@@ -12,34 +12,29 @@ use crate::process::parent_of;
 use crate::threads::{Examined, Processes};
 use crate::waits::{Announced, Waits};
 
-/// The progress of a check command, which tests a scenario's expectation or property, as long as no
-/// other process has run since its launch. Meanwhile the programs are known to be blocked, and need
-/// not be examined.
+/// The progress of a check command, as long as no other process has run since its launch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LoneCheck {
-    /// The check command was launched, but has not contacted the simulation yet.
+    /// The command has not contacted the simulation yet.
     Launched,
-    /// The command that checks a scenario's expectation has started with this pid, and is blocked
-    /// until the scheduler lets it run.
+    /// The command has this pid, and waits for its first turn.
     Ready(u32),
-    /// The scheduler has let the command that checks a scenario's expectation, with this pid, begin
-    /// to run. The command has reported no wait since, so it is still running or has just exited.
+    /// The command has been released and has announced no wait since, so it is still running or has
+    /// just exited.
     Released(u32),
 }
 
 impl LoneCheck {
-    /// Returns the new state of a command that checks the scenario's expectations, and that was the
-    /// only process able to run. Returns `None` if another process may have run, or the command
-    /// takes too long; the caller must then examine all threads in `/proc`. `is_patient` is false
-    /// once the command has been silent for too long.
+    /// Returns `None` if another process may have run, or the command takes too long; the caller
+    /// must then examine all threads. `is_patient` is false once the command has been silent for
+    /// too long.
     pub(crate) fn next(
         self,
         waits: &Waits,
         is_patient: bool,
         processes: &dyn Fn() -> Processes,
     ) -> Option<Self> {
-        // These are the processes that may have run since the last call. Only the command itself
-        // may be among them.
+        // Only the command itself may have run since the last call.
         let dirty = &waits.dirty.processes;
         if waits.dirty.includes_all || dirty.len() > 1 {
             return None;
@@ -63,16 +58,12 @@ impl LoneCheck {
         }
     }
 
-    /// Updates the state of a command that checks the scenario's expectations, after the given
-    /// thread was woken. Returns `Released` if this wake-up starts the command. After any other
-    /// wake-up it returns `None`, and all threads must be examined.
+    /// Returns the state after a thread was woken, or `None` unless this wake-up starts the
+    /// command.
     pub(crate) fn released(self, ThreadId { process, .. }: ThreadId) -> Option<Self> {
         (self == Self::Ready(process)).then_some(Self::Released(process))
     }
 
-    /// Returns whether the programs count as blocked or running, judging only by the state of the
-    /// command that checks a scenario's expectation. Nothing else can be running, so `/proc` need
-    /// not be read. The result is `Blocked` only while that command waits for permission to start.
     pub(crate) fn examined(self) -> Examined {
         match self {
             Self::Ready(_) => Examined::Blocked,

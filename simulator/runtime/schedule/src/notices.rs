@@ -9,27 +9,22 @@ use crate::process;
 use crate::sys::after_each;
 use crate::threads::WallClockProgram;
 
-/// The file name of the preload library, which makes programs run in virtual time.
 const PRELOAD: &str = "libquorate_preload.so";
 
-/// A warning that a program forces virtual time to follow the wall clock, or that its threads do
-/// not run one at a time as the run's seed dictates. Processes with the same name and reason give
-/// equal warnings.
+/// A warning about a program. Processes with the same name and reason give equal warnings.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct WallClockNotice {
     pub program: String,
-    /// The explanation for the user of what the program does, and why that takes real time.
+    /// What the program does, and why that takes real time.
     pub what: String,
 }
 
-/// Collects warnings about programs that run in real time, or whose threads do not run one at a
-/// time in the order that the run's seed dictates.
 #[derive(Debug, Default)]
 pub struct Notices {
     /// The processes that have already been reported for running in real time.
     processes: BTreeSet<u32>,
     has_out_of_turn: bool,
-    /// Every distinct warning so far about a program that waits in real time or never blocks.
+    /// Every distinct warning so far about a program that runs in real time or never blocks.
     pub all: BTreeSet<WallClockNotice>,
     /// The texts of new warnings, which the caller removes and shows to the user.
     pub messages: Vec<String>,
@@ -37,7 +32,7 @@ pub struct Notices {
 
 impl Notices {
     /// Warns about a process in which one thread never blocks, so that its other threads had to run
-    /// beside it, although a seeded schedule runs one thread at a time.
+    /// out of turn.
     pub(crate) fn add_spinner(&mut self, process: u32) {
         let what = "has a thread that keeps running without a pause, so its other threads run out of turn, and this run may not be repeatable";
         let notice = WallClockNotice {
@@ -52,9 +47,8 @@ impl Notices {
         }
     }
 
-    /// Warns the user that the run may not be repeatable, because `program` has continued after a
-    /// wait without the scheduler's permission. Only the first such program is reported, because
-    /// otherwise every client of a FUSE daemon would be.
+    /// Warns only about the first program that runs out of turn, because otherwise every client of
+    /// a FUSE daemon would be reported.
     pub(crate) fn add_out_of_turn(&mut self, program: &str) {
         if !self.has_out_of_turn {
             self.has_out_of_turn = true;
@@ -79,7 +73,6 @@ impl Notices {
     }
 }
 
-/// Builds the warning that explains why a process forces virtual time to follow the wall clock.
 fn notice(process: u32, program: WallClockProgram) -> WallClockNotice {
     let what = match program {
         WallClockProgram::Waits { .. } if is_go(process) => {
@@ -101,7 +94,6 @@ fn notice(process: u32, program: WallClockProgram) -> WallClockNotice {
     WallClockNotice { program, what }
 }
 
-/// Formats the warning that a program runs in real time, naming the first affected process.
 fn message(WallClockNotice { what, .. }: &WallClockNotice, process: u32) -> String {
     let title = process::title(process);
     format!("{title} (pid {process}) {what}; meanwhile virtual time passes as real time does")
@@ -121,24 +113,20 @@ pub(crate) fn is_intercepted(process: u32) -> bool {
     maps.contains(&format!("/{PAGE}\n")) && !is_go(process)
 }
 
-/// Returns whether a process runs a Go program, judging by the build information that Go's linker
-/// writes.
+/// Judges by the build information that Go's linker writes.
 fn is_go(process: u32) -> bool {
     let file = fs::read(format!("/proc/{process}/exe")).unwrap_or_default();
     // In Go's build information, the magic string is followed by the pointer size.
     after_each(&file, b"\xff Go buildinf:").any(|rest| matches!(rest.first(), Some(4 | 8)))
 }
 
-/// Returns whether a process runs as a different user than the simulator.
 fn has_other_user(process: u32) -> bool {
     let user =
         process::status(process, process, "Uid").and_then(|users| process::ids(&users).pop());
     user.is_some_and(|user| user != rustix::process::geteuid().as_raw())
 }
 
-/// Returns words for a warning that explain why a process's timeout runs in real time, such as
-/// `it is statically linked`. They give the likely reason why the preload library has not
-/// intercepted the call.
+/// Returns the likely reason why the preload library has not intercepted a call of the process.
 fn reason(process: u32) -> &'static str {
     match mappings(process) {
         Ok(maps)

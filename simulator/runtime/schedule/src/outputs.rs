@@ -16,63 +16,55 @@ use std::time::Duration;
 use quorate_ipc::server::{ConnId, Held, HeldKind};
 use quorate_random::Rng;
 
-/// The longest delay in delivering a daemon's event to a client, whatever the token timeout is.
+/// The longest delay of an event, whatever the token timeout is.
 const MAX_DELAY: Duration = Duration::from_millis(20);
 
-/// The possible speeds at which a node's daemon delivers events to its clients. Each value limits
-/// the random delay, in percent of the longest delay that the simulation allows. The run's seed
-/// picks one value for each node.
+/// The possible limits on the delay of a node's events, in percent of the longest delay. The seed
+/// picks one limit for each node.
 const NODE_DELAYS: [u32; 4] = [0, 1, 10, 100];
 
-/// The possible probabilities, in percent, that a process receives all the events that daemons hold
-/// back for it in one batch, rather than one event. Each run draws one probability.
+/// The possible probabilities, in percent, that a process receives all its held events in one
+/// batch, rather than one event. Each run draws one probability.
 const TOGETHER: [usize; 3] = [0, 25, 75];
 
-/// The replies, events and disconnects that the daemons are holding back from their clients.
 #[derive(Debug)]
 pub(crate) struct Outputs {
     seed: u64,
     rng: Rng,
-    /// The chance in percent that all the events which daemons hold back for a process are
-    /// delivered in one batch, rather than just one of them.
+    /// The probability that this run has drawn from `TOGETHER`.
     together: usize,
-    /// The held-back messages of each connection. A queue is removed as soon as it is empty.
+    /// A queue is removed as soon as it is empty.
     queues: BTreeMap<ConnId, Queue>,
 }
 
-/// The messages that a daemon is holding back on one client's connection.
 #[derive(Debug)]
 struct Queue {
     process: u32,
-    /// The connection's held-back messages, oldest first.
     outputs: VecDeque<QueuedOutput>,
-    /// The virtual time at which the daemon last queued a message on this connection.
+    /// The virtual time at which the daemon last queued an output on this connection.
     last_at: Option<Duration>,
 }
 
-/// One held-back message, with the virtual time at which it is due.
 #[derive(Debug)]
 struct QueuedOutput {
     due: Duration,
     kind: HeldKind,
 }
 
-/// The kinds of daemon messages that the scheduler holds back and releases.
 #[derive(Clone, Copy, Debug)]
 pub enum Output {
-    /// A daemon's reply to a request, which is due without a delay.
+    /// A reply is due without a delay.
     Reply,
-    /// A daemon's notification to a client, which is due after a random delay drawn from the run's
-    /// seed.
+    /// An event is due after a random delay.
     Event,
 }
 
-/// A batch of held-back daemon messages to deliver to one process.
+/// A batch of outputs to deliver to one process.
 #[derive(Debug)]
 pub struct Release {
     pub process: u32,
-    /// The connections on which to send the oldest held-back message, in order. A connection is
-    /// listed once per message.
+    /// The connections on which to send the oldest output, in order. A connection is listed once
+    /// per output.
     pub outputs: Vec<ConnId>,
 }
 
@@ -88,16 +80,13 @@ impl Outputs {
         }
     }
 
-    /// Returns the upper limit of the random delay before a client gets an event from this node's
-    /// daemon. The run's seed chooses the limit for each node. It is at most a hundredth of
-    /// `token`, the node's token timeout.
+    /// Returns the limit on the delay of a node's events. `token` is the node's token timeout.
     fn delay_of(&self, node: u32, token: Duration) -> Duration {
         let percent = Rng::new(self.seed ^ u64::from(node)).pick(&NODE_DELAYS);
         (token / 100).min(MAX_DELAY) * percent / 100
     }
 
-    /// Queues a daemon's message, and draws the time at which it is due. `sender` is the id and the
-    /// token timeout of the node that sent the message at `now`.
+    /// `sender` is the id and the token timeout of the node that sent the output at `now`.
     pub(crate) fn add(&mut self, held: Held, now: Duration, sender: Option<(u32, Duration)>) {
         let longest = sender.map_or(Duration::ZERO, |(node, token)| self.delay_of(node, token));
         let queue = self.queues.entry(held.conn).or_insert_with(|| Queue {
@@ -109,44 +98,40 @@ impl Outputs {
         let is_first = queue.last_at != Some(now);
         queue.last_at = Some(now);
         let mut due = now;
-        // A disconnect makes all earlier messages of its connection due at once.
+        // A disconnect makes all earlier outputs of its connection due at once.
         match held.kind {
             HeldKind::Event if is_first => due += self.rng.below(longest),
             HeldKind::Close => queue.outputs.iter_mut().for_each(|output| output.due = now),
             HeldKind::Event | HeldKind::Reply | HeldKind::Switch => {}
         }
-        // A message never overtakes an earlier one of its connection.
+        // An output never overtakes an earlier one of its connection.
         let due = queue.outputs.back().map_or(due, |last| last.due.max(due));
         let kind = held.kind;
         queue.outputs.push_back(QueuedOutput { due, kind });
     }
 
-    /// Returns the virtual time at which the next held-back message is due.
+    /// Returns the virtual time at which the next output is due.
     pub(crate) fn next(&self) -> Option<Duration> {
         let first = |queue: &Queue| Some(queue.outputs.front()?.due);
         self.queues.values().filter_map(first).min()
     }
 
-    /// Picks at random one of the replies that the daemons hold back, and removes it from its queue
-    /// for delivery. The batch begins with the earlier events for the same process, which must
-    /// arrive first. Returns `None` if no reply is held back.
+    /// Takes a random reply. The batch begins with the earlier events for the same process.
     pub(crate) fn choose_reply(&mut self) -> Option<Release> {
         self.choose(|queue| queue.first_reply().is_some(), |_| true)
     }
 
-    /// Picks at random a held-back daemon message whose delay is over, and removes it from its
-    /// queue for delivery. By chance, the batch also has the other events held back for the same
-    /// process. Returns `None` if no message is due.
+    /// Takes a random output that is due. By chance, the batch also has the other events for the
+    /// same process.
     pub(crate) fn choose_events(&mut self, now: Duration) -> Option<Release> {
         let is_due = |queue: &Queue| queue.outputs.front().is_some_and(|first| first.due <= now);
         let together = self.together;
         self.choose(is_due, |rng| rng.chance(together))
     }
 
-    /// Picks the next batch of held-back daemon messages to deliver, and removes them from their
-    /// queues. The batch has the oldest message of a random connection that `is_ready` accepts. If
-    /// `with_all` returns true, or that message is a disconnect, the batch first drains all
-    /// connections of the same process, each up to its first reply.
+    /// Takes the oldest output of a random connection that `is_ready` accepts. If `with_all`
+    /// returns true, or that output is a disconnect, the batch first drains all connections of the
+    /// same process, each up to its first reply.
     fn choose(
         &mut self,
         is_ready: impl Fn(&Queue) -> bool,
@@ -168,7 +153,7 @@ impl Outputs {
                 outputs.extend(queue.outputs.drain(..count).map(|_| *conn));
             }
         }
-        // Add the chosen connection's next message, unless draining has left none.
+        // Add the chosen connection's next output, unless draining has left none.
         let next = self.queues.get_mut(&chosen)?.outputs.pop_front();
         if next.is_some() {
             outputs.push(chosen);
@@ -179,7 +164,6 @@ impl Outputs {
 }
 
 impl Queue {
-    /// Returns the index of the first reply among the connection's held-back messages.
     fn first_reply(&self) -> Option<usize> {
         let mut outputs = self.outputs.iter();
         outputs.position(|output| output.kind == HeldKind::Reply)

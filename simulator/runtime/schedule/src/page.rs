@@ -15,15 +15,15 @@ use rustix::time::{ClockId, clock_gettime};
 use crate::Pace;
 use crate::sys::MappedPage;
 
-/// The value of `CLOCK_MONOTONIC` that programs read at virtual time 0, in a run that a seed makes
-/// repeatable. It is fixed, so that the host's uptime cannot affect the run.
+/// The value of `CLOCK_MONOTONIC` at virtual time 0 of a seeded run. It is fixed, so that the
+/// host's uptime cannot affect the run.
 const SEEDED_UPTIME: Duration = Duration::from_secs(1000);
 
 /// The upper bound of the simulated load average, in hundredths. The bound is low enough that
 /// programs do not throttle themselves.
 const HIGHEST_LOAD: u64 = 50;
 
-/// The shared memory page from which programs read the clock. Times are virtual nanoseconds.
+/// The clock page. Times are virtual nanoseconds.
 ///
 /// A kernel ends a wait after its deadline, never at it, and event loops rely on that. Yet a test
 /// that advances time by exactly a second expects a one-second sleep to end, every time. Both hold
@@ -32,18 +32,15 @@ const HIGHEST_LOAD: u64 = 50;
 pub(crate) struct Page {
     mapped: MappedPage,
     now: u64,
-    /// The nanoseconds by which the time that programs read is ahead of the simulated cluster's
-    /// time. This lets a woken thread see a time after its deadline, as on a real kernel.
+    /// The nanoseconds by which the programs' clock is ahead of `now`.
     lead: u64,
-    /// A counter that rises whenever a thread is let run or has finished running, in a run whose
-    /// threads run one at a time. A thread is given the number when it may run. If it finds a later
-    /// number in the shared page, it must ask for permission to continue.
+    /// In a seeded run, a counter that rises whenever a turn begins or ends. A thread is given the
+    /// number when it is released. If it finds a later number in the page, it must ask for a turn.
     turn: u64,
 }
 
 impl Page {
-    /// Creates and maps the clock page's file. `date` is the date that programs see at virtual time
-    /// 0, by default the current date. With a `seed`, threads run one at a time.
+    /// `date` is the date that programs see at virtual time 0, by default the current date.
     pub(crate) fn create(
         directory: &Path,
         pace: Pace,
@@ -96,12 +93,12 @@ impl Page {
         })
     }
 
-    /// Returns the cluster's virtual time, in nanoseconds.
+    /// Returns the cluster's time.
     pub(crate) fn now(&self) -> u64 {
         self.now
     }
 
-    /// Returns the virtual time that programs read, which is slightly ahead of the cluster's time.
+    /// Returns the time that programs read.
     pub(crate) fn shown(&self) -> u64 {
         self.now.saturating_add(self.lead)
     }
@@ -111,10 +108,9 @@ impl Page {
         self.mapped.time.store(self.shown(), Release);
     }
 
-    /// Converts the deadline of a program's wait to the cluster's virtual time at which that wait
-    /// must end. The clock that programs read is a few nanoseconds ahead: with 3 ns, a deadline of
-    /// 1 s + 3 ns is due at 1 s. The result is rounded up to a microsecond, but not beyond the
-    /// deadline itself, so that the offset does not show in whole microseconds.
+    /// Converts a program's deadline to the cluster's time at which the wait must end: with a lead
+    /// of 3 ns, a deadline of 1 s + 3 ns is due at 1 s. The result is rounded up to a microsecond,
+    /// but not beyond the deadline itself, so that the lead does not show in whole microseconds.
     pub(crate) fn due(&self, deadline: u64) -> u64 {
         let due = deadline
             .saturating_sub(self.lead)
@@ -123,8 +119,7 @@ impl Page {
     }
 
     /// Makes the time that programs read later than `deadline`, without advancing the cluster's
-    /// time. Call this when a wait times out, so that the woken thread reads a time after its
-    /// deadline, as it would on a real kernel.
+    /// time. Call this when a wait times out.
     pub(crate) fn pass(&mut self, deadline: u64) {
         self.lead = self
             .lead
@@ -132,9 +127,8 @@ impl Page {
         self.set(self.now);
     }
 
-    /// Returns a node's slot in the memory shared with programs, which tells them the node's date
-    /// offset and injected disk errors. Claims a free slot if the node has none, and fails if none
-    /// is left.
+    /// Returns the slot that tells programs a node's date offset and disk errors. Claims a free
+    /// slot if the node has none, and fails if none is left.
     pub(crate) fn machine(&self, node: u32) -> io::Result<&NodePage> {
         let too_many = || io::Error::other("too many nodes have dates or disk errors of their own");
         let machine = self.mapped.machine(node).ok_or_else(too_many)?;
@@ -149,17 +143,14 @@ impl Page {
         self.mapped.sync_time.store(time, Release);
     }
 
-    /// Raises the turn number in the shared page, and returns the new number. In a run whose
-    /// threads run one at a time, this revokes the last thread's permission to run: a thread with
-    /// an older number must ask before it continues.
+    /// Raises and returns the turn number, which ends the last thread's turn.
     pub(crate) fn next_turn(&mut self) -> u64 {
         self.turn += 1;
         self.mapped.turn.store(self.turn, Release);
         self.turn
     }
 
-    /// Lets all running threads continue concurrently, until the scheduler next picks a single
-    /// thread.
+    /// Lets all running threads continue concurrently, until the turn number is next raised.
     pub(crate) fn suspend_turns(&self) {
         self.mapped.turn.store(ANY_TURN, Release);
     }

@@ -27,7 +27,6 @@ use rustix::process::{
     Pid, PidfdFlags, Signal, getpid, kill_process, pidfd_open, set_child_subreaper,
 };
 
-/// Parses a whitespace-separated list of ids, as found in `/proc`.
 pub(crate) fn ids(text: &str) -> Vec<u32> {
     let words = text.split_whitespace();
     words.filter_map(|id| id.parse().ok()).collect()
@@ -40,7 +39,6 @@ pub(crate) fn start_order(process: u32) -> u32 {
     process.wrapping_sub(*OWN)
 }
 
-/// Returns the kernel's id of the calling thread.
 pub fn own_thread() -> Option<u32> {
     fs::read_link("/proc/thread-self")
         .ok()?
@@ -68,7 +66,7 @@ pub fn adopt_orphans() -> io::Result<()> {
     Ok(set_child_subreaper(adopts.then(getpid))?)
 }
 
-/// Returns the pids of the children of all threads of a process.
+/// Returns the children of all threads of a process.
 pub fn children(process: u32) -> Vec<u32> {
     let threads = threads(process).into_iter();
     let lists = threads.filter_map(|thread| read(process, thread, "children"));
@@ -111,7 +109,7 @@ pub fn signal_descendants(process: u32, signal: Signal) {
     send(&debuggers, Signal::CONT);
 }
 
-/// The process ids of a traced process and of its debugger.
+/// The pids of a traced process and of its debugger.
 struct Debugged {
     traced: u32,
     debugger: u32,
@@ -195,28 +193,27 @@ pub fn freeze_all(find: impl Fn() -> Vec<u32>) -> Vec<u32> {
     }
 }
 
-/// Sends a signal to each of the given processes, ignoring processes that have exited.
+/// Ignores processes that have exited.
 pub fn send(processes: &[u32], signal: Signal) {
     for process in processes.iter().filter_map(|&id| Pid::from_raw(id as i32)) {
         let _ = kill_process(process, signal);
     }
 }
 
-/// Returns the name (`comm`) of a process, or an empty string if the process is gone.
+/// Returns the `comm` of a process.
 pub fn name(process: u32) -> String {
     let name = read(process, process, "comm").unwrap_or_default();
     name.trim_end().to_owned()
 }
 
-/// Identifies a file by its device and inode numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ExecutableId {
     device: u64,
     inode: u64,
 }
 
-/// Identifies the executable of a process. Returns `None` for helpers that run the simulator's own
-/// executable, for zombies, and for another user's processes.
+/// Returns `None` for helpers that run the simulator's own executable, for zombies, and for another
+/// user's processes.
 pub(crate) fn executable(process: u32) -> Option<ExecutableId> {
     fn file_id(path: &str) -> Option<ExecutableId> {
         fs::metadata(path).ok().map(|meta| ExecutableId {
@@ -238,7 +235,6 @@ pub(crate) fn serves_fuse(process: u32) -> bool {
         .any(|entry| fs::read_link(entry.path()).is_ok_and(|file| file == Path::new("/dev/fuse")))
 }
 
-/// Returns the id of the cluster node on which a process was started.
 pub(crate) fn node_of(process: u32) -> Option<u32> {
     let directory = run_dir_of(process)?;
     directory
@@ -299,9 +295,9 @@ pub fn ancestors_in_run(process: u32) -> Vec<u32> {
     all.collect()
 }
 
-/// Returns the pid of the program to which a process belongs, such as the script that has run a
-/// command. Walks up through the parents while they run on a node of the cluster whose directory is
-/// `cluster` and are not in `except`, and returns the last such process.
+/// Returns the program to which a process belongs, such as the script that has run a command. Walks
+/// up through the parents while they run on a node of the cluster whose directory is `cluster` and
+/// are not in `except`, and returns the last such process.
 pub(crate) fn program_of(process: u32, cluster: &Path, except: &[u32]) -> u32 {
     let is_part = |process: &u32| {
         !except.contains(process)
@@ -340,7 +336,6 @@ pub fn is_stopped(process: u32) -> bool {
     status(process, process, "State").is_some_and(|state| state.starts_with(['T', 't']))
 }
 
-/// Returns the ids of all processes of the machine.
 pub fn all() -> impl Iterator<Item = u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
@@ -388,7 +383,7 @@ fn value_in(environment: &[u8], name: &str) -> Option<OsString> {
     Some(OsStr::from_bytes(value).into())
 }
 
-/// Returns the parent of a process that runs or is a zombie.
+/// Also works for a zombie.
 pub fn parent_of(process: u32) -> Option<u32> {
     // Take the parent's pid from `stat`, because reading `status` takes several times as long.
     let stat = read(process, process, "stat")?;
@@ -411,8 +406,7 @@ pub(crate) fn status(process: u32, thread: u32, field: &str) -> Option<String> {
     Some(value.trim().to_owned())
 }
 
-/// Returns whether the signal with this number is in one of the signal masks in a thread's `status`
-/// in `/proc`. `set` names the mask, such as `SigPnd` for the pending signals.
+/// `set` names a signal mask in the thread's `status` in `/proc`, such as `SigPnd`.
 pub fn has_signal(process: u32, thread: u32, set: &str, signal: u32) -> bool {
     let set = status(process, thread, set).and_then(|set| u64::from_str_radix(&set, 16).ok());
     // The lowest bit of the mask stands for signal 1.
@@ -437,7 +431,6 @@ pub(crate) fn thread_with_own_id(process: u32, id: u32) -> Option<u32> {
     same.or_else(|| threads(process).into_iter().find(has_id))
 }
 
-/// Returns the thread ids of a process, or an empty list if the process is gone.
 pub(crate) fn threads(process: u32) -> Vec<u32> {
     /// The link count of `/proc/PID/task` for a single thread: two, plus one for each thread.
     const LINKS_WITH_ONE_THREAD: u64 = 3;

@@ -8,15 +8,14 @@
 //! follows the wall clock and skips nothing.
 //!
 //! **Order.** Concurrent activities race: the requests of two programs, or a program and the next
-//! event sent to it. *Lockstep* removes these races. The event loop reads requests only while all
+//! event sent to it. Lockstep removes these races. The event loop reads requests only while all
 //! threads are blocked, the daemons hold back their [outputs](Outputs), and the seed chooses which
-//! process receives its outputs next. Threads run one at a time, in *turns*: a woken thread
-//! continues some virtual microseconds later, and runs until it blocks or yields.
+//! process receives its outputs next. Threads take turns: a woken thread continues some virtual
+//! microseconds later, and runs until it blocks or yields.
 //!
 //! In each pass, the event loop calls `examine` to learn whether the programs are blocked. If they
 //! are, it calls `examine_deadlines` to learn whether time may skip. Then `next` says what happens
-//! next. The *pace* is the rule by which time advances: by skipping, with the wall clock, or at the
-//! request of a control client such as `quorate ctl`.
+//! next.
 
 use std::io;
 use std::ops::Range;
@@ -32,26 +31,25 @@ use crate::notices::Notices;
 use crate::outputs::{Output, Outputs, Release};
 use crate::threads::{Deadlines, Examined, Influence, Processes, Threads, WallClockProgram};
 
-/// The longest real time between two polls of whether running programs have blocked. A run whose
-/// threads run one at a time uses the longer `PATIENT_POLL` instead.
+/// The longest real time between two polls of whether running programs have blocked. Lockstep uses
+/// `PATIENT_POLL` instead.
 pub const POLL: Duration = Duration::from_millis(1);
 
 /// The real time before the first poll of whether a woken program has blocked again. The program
 /// usually sends its next request sooner.
 pub const FIRST_POLL: Duration = Duration::from_micros(30);
 
-/// The real time between two polls of a running thread that will most likely report by itself when
-/// it blocks. A shorter timeout would make the kernel program the CPU's timer, which takes longer
-/// than the thread usually runs.
+/// The real time between two polls of a running thread that will most likely announce its next
+/// wait. A shorter timeout would make the kernel program the CPU's timer, which takes longer than
+/// the thread usually runs.
 pub(crate) const PATIENT_POLL: Duration = Duration::from_millis(4);
 
-/// The real time between two polls of the file descriptors on which blocked threads wait, while
-/// nothing else is due and only input from outside the simulation can wake a program. It applies if
-/// threads run one at a time, where the simulation watches their descriptors for them.
+/// The real time between two polls of the descriptors that a seeded run watches for blocked
+/// threads, while only input from outside the simulation can wake a program.
 const INPUT_POLL: Duration = Duration::from_millis(10);
 
-/// The longest virtual time for which a scenario step or a check command is postponed while threads
-/// are waiting to run. Without a limit, a thread that keeps yielding would starve it.
+/// The longest virtual time for which a step or a check command is postponed while threads are
+/// ready. Without a limit, a thread that keeps yielding would starve it.
 const LONGEST_POSTPONEMENT: Duration = Duration::from_secs(1);
 
 /// The combined state of all programs, which determines whether virtual time may advance.
@@ -62,49 +60,42 @@ pub enum ProgramsState {
     /// All programs are blocked, so that time may skip.
     Blocked,
     /// At least one program computes for long or waits in real time, so virtual time follows the
-    /// wall clock instead of skipping.
+    /// wall clock.
     WallClock,
     /// It is unknown whether the programs are blocked, or one of them keeps computing, and virtual
-    /// time does not wait for them. That is so, for example, if time follows the wall clock anyway.
-    /// A scenario step that waits for the programs to finish reacting cannot run in this state.
+    /// time does not wait for them. That is so, for example, at the real pace. A step that waits
+    /// for the programs to settle cannot run in this state.
     Busy,
 }
 
-/// A real time and the virtual time at that same moment. While virtual time follows the wall clock,
-/// it is computed from the real time that has passed since this moment.
+/// A real time and the virtual time at that same moment.
 #[derive(Clone, Copy, Debug)]
 struct Anchor {
     real: Instant,
     virtual_time: Duration,
 }
 
-/// Decides which of a cluster's programs continues, and when virtual time advances.
 #[derive(Debug)]
 pub struct Scheduler {
     pace: Pace,
-    /// Whether time can get ahead of the wall clock. False with real corosync daemons.
+    /// Whether time can get ahead of the wall clock. It cannot with real daemons.
     can_skip: bool,
     threads: Box<dyn Threads>,
-    /// The replies and events that the daemons are holding back, until the run's seed chooses them
-    /// for delivery; `None` if the daemons send them at once.
+    /// This is `None` unless the run is in lockstep.
     outputs: Option<Outputs>,
-    /// Whether virtual time currently advances with the wall clock instead of skipping, because a
-    /// program computes for long or has a timeout in real time.
+    /// Whether virtual time follows the wall clock because a program computes for long or has a
+    /// timeout in real time.
     is_following: bool,
     /// The moment from which virtual time has followed the wall clock; `None` while it does not.
     anchor: Option<Anchor>,
-    /// The result of the last examination of whether the programs' threads are blocked.
+    /// The result of the last examination.
     examined: Examined,
-    /// How long to sleep, in real time, before checking again whether the running programs have
-    /// blocked. The interval doubles with each check, up to a limit.
+    /// The real time until the next poll of whether the running programs have blocked.
     poll: Duration,
-    /// Warnings for the user about programs that run in real time, or whose threads do not run one
-    /// at a time in the order that the run's seed dictates.
     pub notices: Notices,
 }
 
-/// An implementation of `Threads` that does nothing. It is used if the scheduler cannot observe the
-/// programs' threads, as with the clients of real corosync daemons.
+/// Stands for threads that the scheduler cannot observe, as with the clients of real daemons.
 #[derive(Debug)]
 struct Unobserved;
 
@@ -112,9 +103,8 @@ impl Findings for Unobserved {}
 impl Threads for Unobserved {}
 
 impl Scheduler {
-    /// Creates the scheduler of a simulated cluster. `pace` is the rule by which virtual time
-    /// advances, and `threads` observes and wakes the programs. If `lockstep` contains a seed, that
-    /// seed decides the order in which programs receive the daemons' replies and events.
+    /// Creates the scheduler of a simulated cluster. `lockstep` is the seed, if the run is in
+    /// lockstep.
     #[must_use]
     pub fn new(pace: Pace, threads: Box<dyn Threads>, lockstep: Option<u64>) -> Self {
         assert!(
@@ -134,8 +124,8 @@ impl Scheduler {
         }
     }
 
-    /// Creates a scheduler for real corosync daemons, which does not observe the programs and never
-    /// skips time.
+    /// Creates a scheduler for real daemons, which does not observe the programs and never skips
+    /// time.
     #[must_use]
     pub fn by_wall_clock() -> Self {
         Self {
@@ -149,47 +139,40 @@ impl Scheduler {
         self.pace
     }
 
-    /// Returns whether virtual time can get ahead of the wall clock.
     #[must_use]
     pub fn can_skip(&self) -> bool {
         self.can_skip
     }
 
-    /// Returns whether virtual time currently follows the wall clock, either by configuration or
-    /// because a program runs in real time.
+    /// Returns whether virtual time currently follows the wall clock, either by its pace or because
+    /// a program runs in real time.
     #[must_use]
     pub fn follows_wall_clock(&self) -> bool {
         self.is_following || matches!(self.pace, Pace::Real(_))
     }
 
-    /// Returns the diagnostics collected while observing the programs' threads.
     #[must_use]
     pub fn findings(&self) -> &(impl Findings + ?Sized) {
         &*self.threads
     }
 
-    /// Returns the diagnostics about the programs' threads mutably, so that the caller can consume
-    /// warnings that are reported only once.
     pub fn findings_mut(&mut self) -> &mut (impl Findings + ?Sized) {
         &mut *self.threads
     }
 
-    /// Returns a handle for changing the nodes' dates and disks; `None` if programs use the host's
-    /// clocks.
+    /// Returns `None` if programs use the host's clocks.
     pub fn hardware(&mut self) -> Option<NodeHardware<'_>> {
         self.threads.hardware()
     }
 
-    /// Returns a descriptor that is readable when programs have sent messages about their waits or
-    /// timers, which [`Self::accept_waits`] handles.
+    /// Returns a descriptor that is readable when [`Self::accept_waits`] has messages to handle.
     #[must_use]
     pub fn fd(&self) -> Option<BorrowedFd<'_>> {
         self.threads.fd()
     }
 
-    /// Queues a reply or event that a daemon is holding back from its client, until `release`
-    /// chooses it for delivery, in an order that the run's seed decides. `sender` is the id and the
-    /// token timeout of the daemon's node, which limit the delay of an event.
+    /// Queues an output until `release` chooses it. `sender` is the id and the token timeout of the
+    /// daemon's node, which limit the delay of an event.
     pub fn hold(&mut self, held: Held, sent_at: Duration, sender: Option<(u32, Duration)>) {
         let outputs = self
             .outputs
@@ -198,9 +181,8 @@ impl Scheduler {
         outputs.add(held, sent_at, sender);
     }
 
-    /// Picks the next batch of held-back daemon replies or events to deliver, all to one process,
-    /// and removes it from the queues. The run's seed decides the choice, and the caller sends the
-    /// batch. Returns `None` if no message of the given `kind` is due.
+    /// Takes the next batch of outputs, which the caller must send. Returns `None` if no output of
+    /// this `kind` is due.
     pub fn release(&mut self, kind: Output, now: Duration) -> Option<Release> {
         let outputs = self.outputs.as_mut()?;
         match kind {
@@ -219,9 +201,8 @@ impl Scheduler {
         })
     }
 
-    /// Returns the latest virtual time at which to run a scenario step or a checking command that
-    /// is planned for `due`. While woken threads are still waiting to run, that is a second after
-    /// `due`, so that the step sees their complete reaction. Otherwise it is `due` itself.
+    /// Returns the latest virtual time at which to run a step or a check command that is planned
+    /// for `due`. It is postponed while threads are ready, so that it sees their complete reaction.
     #[must_use]
     pub fn after_turns(&self, due: Duration) -> Duration {
         if self.threads.has_ready() {
@@ -238,40 +219,33 @@ impl Scheduler {
         self.threads.slow_start()
     }
 
-    /// Returns the node id for each long stall (an injected pause of a thread) that has begun since
-    /// the last call.
+    /// Returns the node id for each long stall that has begun since the last call.
     pub fn take_stalls(&mut self) -> Vec<u32> {
         self.threads.take_stalls()
     }
 
-    /// Returns whether any program has a wait or timer that ends at a known virtual time.
     #[must_use]
     pub fn has_deadline(&self) -> bool {
         self.threads.next_deadline().is_some()
     }
 
-    /// Returns whether the programs will stay blocked until something new happens to them. All were
-    /// blocked when last examined, none has a timeout or timer, and no held-back message or wake-up
-    /// is pending.
+    /// Returns whether the programs will stay blocked until something new happens to them.
     #[must_use]
     pub fn is_blocked_for_good(&self) -> bool {
         self.examined == Examined::Blocked && !self.has_deadline() && !self.has_traffic()
     }
 
-    /// Returns whether the run is in lockstep: the simulation acts only while all programs are
-    /// blocked, and wakes one process at a time.
     #[must_use]
     pub fn is_in_lockstep(&self) -> bool {
         self.outputs.is_some()
     }
 
-    /// Returns the virtual time at which the next held-back reply or event of a daemon is due.
     fn next_output(&self) -> Option<Duration> {
         self.outputs.as_ref()?.next()
     }
 
-    /// Returns whether some program is about to continue: a daemon's reply or event is held back
-    /// for later delivery, or a woken thread is waiting for the scheduler to let it run.
+    /// Returns whether some program is about to continue, because an output is held or a thread is
+    /// ready.
     #[must_use]
     pub fn has_traffic(&self) -> bool {
         self.next_output().is_some() || self.threads.has_ready()
@@ -319,8 +293,7 @@ impl Scheduler {
         self.threads.set_time(now);
     }
 
-    /// Registers the waits that programs have announced, and returns whether any wait has begun or
-    /// ended.
+    /// Returns whether any wait has begun or ended.
     ///
     /// # Errors
     ///
@@ -333,9 +306,8 @@ impl Scheduler {
         Ok(has_changed)
     }
 
-    /// Makes the scheduler check very soon whether the programs have blocked, by resetting the
-    /// interval of these checks to its minimum. Call this when a program is active and likely to
-    /// block soon.
+    /// Resets the interval between polls to its minimum. Call this when a program is active and
+    /// likely to block soon.
     pub fn expect_activity(&mut self) {
         self.poll = FIRST_POLL;
     }
@@ -355,9 +327,8 @@ impl Scheduler {
         std::mem::replace(&mut self.poll, next)
     }
 
-    /// Determines whether the programs are running or blocked. Returns `Busy` without looking if
-    /// the `agenda` (what is due or awaited) has nothing that depends on the answer. `processes`
-    /// lists the programs, and is called only when needed. Virtual time may skip only after
+    /// Returns `Busy` without looking at the programs if nothing in the `agenda` depends on their
+    /// state. `processes` is called only when needed. Virtual time may skip only after
     /// [`Self::examine_deadlines`] has been called too.
     ///
     /// # Errors
@@ -374,8 +345,6 @@ impl Scheduler {
         if !(is_skipping || is_action_due || (agenda.awaits_settling && agenda.is_settled)) {
             return Ok(ProgramsState::Busy);
         }
-        // Examine the threads, and collect warnings about programs that never block or escape the
-        // seeded order.
         if let Some(process) = self.threads.take_busy_process() {
             self.notices.add(WallClockProgram::Computes { process });
         }
@@ -408,15 +377,12 @@ impl Scheduler {
         })
     }
 
-    /// Determines whether virtual time may skip, which requires that the simulation knows when each
-    /// blocked thread times out. Returns `Blocked` if it may, `WallClock` if time must follow the
-    /// wall clock, and `Running` if the caller must ask again. Call this after all threads were
-    /// found blocked.
+    /// Returns `Blocked` if virtual time may skip, `WallClock` if it must follow the wall clock,
+    /// and `Running` if the caller must ask again. Call this after all threads were found blocked.
     pub fn examine_deadlines(&mut self, agenda: &Agenda) -> ProgramsState {
         if let Pace::Real(_) = self.pace {
             return ProgramsState::WallClock;
         }
-        // Check the threads' waits first, and then the timers that the kernel runs in real time.
         let deadlines = self.threads.deadlines();
         if !matches!(deadlines, Deadlines::Awaited) {
             self.threads.end_turn(self.has_spinning());
@@ -448,14 +414,12 @@ impl Scheduler {
     }
 
     /// Returns whether a program that computes for long or waits in real time makes virtual time
-    /// follow the wall clock. That requires that time would otherwise skip. If a control client
-    /// such as `quorate ctl` advances time, it also requires a running program that the run or such
-    /// a client has started.
+    /// follow the wall clock. That requires that time would otherwise skip. At the manual pace, it
+    /// also requires a running program that the run or a control client has started.
     fn must_follow(&self, agenda: &Agenda) -> bool {
         self.is_skipping(agenda) && (self.pace == Pace::Idle || agenda.has_programs)
     }
 
-    /// Makes virtual time follow the wall clock because of this program, and warns the user.
     fn follow(&mut self, program: WallClockProgram) -> ProgramsState {
         self.notices.add(program);
         self.is_following = true;
@@ -485,8 +449,6 @@ impl Scheduler {
         };
         // The programs count as settled as soon as they block, which only polling can detect.
         let poll = (agenda.awaits_settling && agenda.is_settled).then_some(POLL);
-        // The horizon is the latest virtual time that may be reached now. Without one, time stands
-        // still.
         let Some(horizon) = self.horizon(state, agenda) else {
             // Real time between two requests to advance the clock must not become virtual time.
             self.anchor = None;
@@ -499,8 +461,7 @@ impl Scheduler {
             };
         };
         self.expect_activity();
-        // Find what is due first. A program that is not blocked may notice any event of the
-        // cluster.
+        // A program that is not blocked may notice any event of the cluster.
         let is_event_awaited = agenda.is_event_awaited || state != ProgramsState::Blocked;
         let first = self.first(
             &Agenda {
@@ -548,8 +509,7 @@ impl Scheduler {
     }
 
     /// Returns the latest virtual time to which the clock may advance now, or `None` if it must
-    /// stand still. That depends on how the clock is configured to advance, on whether the programs
-    /// are blocked (`state`), and on the requests of control clients such as `quorate ctl`.
+    /// stand still.
     fn horizon(&mut self, state: ProgramsState, agenda: &Agenda) -> Option<Duration> {
         let limit = match agenda.time_request {
             TimeRequest::Time(limit) => Some(limit),
@@ -569,9 +529,8 @@ impl Scheduler {
         }
     }
 
-    /// Returns what is due first, with its virtual time, whether or not time may advance that far:
-    /// an event of the cluster, a daemon's held-back message, an action such as starting a program,
-    /// the next scenario step, or a program's timeout. `step` is the time of that scenario step.
+    /// Returns what is due first, with its virtual time, whether or not time may advance that far.
+    /// `step` is the time of the next step.
     #[must_use]
     pub fn first(&self, agenda: &Agenda, step: Option<Duration>) -> Option<(Duration, Next)> {
         let others = [
@@ -606,14 +565,11 @@ impl Scheduler {
         anchor.virtual_time + moment.saturating_duration_since(anchor.real).mul_f64(speed)
     }
 
-    /// Ends one wait or timer of a program whose deadline virtual time has reached, which wakes its
-    /// thread. Call this after `Next::Deadline`.
+    /// Ends one wait or timer whose deadline has been reached. Call this after `Next::Deadline`.
     pub fn wake(&mut self) {
         self.threads.wake_next();
     }
 
-    /// Records that the event loop has affected the programs' threads, for example by waking or
-    /// starting a process.
     pub fn note(&mut self, influence: Influence) {
         self.threads.note(influence);
         match influence {

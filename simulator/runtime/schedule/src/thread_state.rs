@@ -5,10 +5,6 @@
 //! blocked only if it has a `wchan`, which it lacks on a run queue. Kernels before 5.16 may show no
 //! `wchan`; then the file `syscall` tells whether the thread is running. Where both are hidden, a
 //! thread counts as blocked after [`GRACE`] in state S.
-//!
-//! A thread's `wchan` is the name of the kernel function in which it sleeps. Its state letter is R
-//! (runnable), S (asleep), D (in an uninterruptible wait), T (stopped by a signal), t (stopped by a
-//! debugger), or Z or X (exited).
 
 use std::fs::File;
 use std::io;
@@ -20,14 +16,12 @@ use crate::notices;
 use crate::process::{self, ExecutableId, executable, ids};
 use crate::timed_calls::{awaits_reader, call_name, is_sanitizer_thread, is_vfork, timed_call};
 
-/// How long a thread must sleep to count as blocked if the kernel hides its `wchan` and system
-/// call.
 const GRACE: Duration = Duration::from_millis(5);
 
 /// The real time after which a thread counts as blocked if `/proc` leaves that in doubt. Until
-/// then, a sleeping thread (state S) without a `wchan` is assumed to wait for a CPU. In a run with
-/// a FUSE daemon, a thread in an uninterruptible wait (state D) is afterwards assumed to wait for a
-/// kernel lock that a FUSE client holds.
+/// then, a thread in state S without a `wchan` is assumed to wait for a CPU. In a run with a FUSE
+/// daemon, a thread in state D is afterwards assumed to wait for a kernel lock that a FUSE client
+/// holds.
 const LONG_GRACE: Duration = Duration::from_millis(200);
 
 /// Substrings of `wchan` that show a thread waiting for the child of a `vfork`.
@@ -44,16 +38,14 @@ const TIMED: [&str; 6] = ["sleep", "poll", "select", "futex", "timed", "timer"];
 /// The system calls that wait only for a signal or a child's exit.
 const SIGNAL_CALLS: [&str; 5] = ["waitpid", "waitid", "pause", "sigsuspend", "sigtimedwait"];
 
-/// Whether the kernel has ever shown a `wchan`, the function in which a thread sleeps. If so, a
-/// thread without one is not really asleep; otherwise the kernel may just hide it.
+/// Whether the kernel has ever shown a `wchan`. If so, a thread without one is not really asleep;
+/// otherwise the kernel may just hide it.
 static HAS_WCHAN: AtomicBool = AtomicBool::new(false);
 
 /// The number of the field `startcode` in `/proc/PID/stat`. The field reads 1 if the reader may not
 /// trace the process.
 const START_CODE: usize = 26;
 
-/// The result of examining one thread in `/proc`: it is running, has blocked again after running,
-/// or has stayed blocked since the previous examination.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ThreadState {
     /// The thread is running, or waits for a CPU, a disk, a debugger or the reader of Quorate's
@@ -65,16 +57,16 @@ pub(crate) enum ThreadState {
     Blocked,
 }
 
-/// Classifies the system call of a blocked thread by whether the call has a timeout.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum BlockingCall {
-    /// The thread is not in a system call with a timeout.
     Untimed,
     /// The thread is in the named system call, with a timeout in real time.
     Timed(&'static str),
     /// The kernel hides the thread's system call, as Yama does. `may_be_timed` says whether the
     /// call could have a timeout that the preload library does not see.
-    Hidden { may_be_timed: bool },
+    Hidden {
+        may_be_timed: bool,
+    },
     /// The simulator lacks permission to inspect the thread, as in a set-user-ID program.
     Untraceable,
 }
@@ -91,14 +83,14 @@ pub(crate) struct Thread {
     statistics: File,
     stat: File,
     children: File,
-    /// The thread's file `syscall`; `None` if the simulator may not trace the thread.
+    /// This is `None` if the simulator may not trace the thread.
     syscall: Option<File>,
-    /// The thread's scheduler statistics as last read, kept to detect whether the thread has run.
+    /// The text of `statistics` as last read.
     last: String,
     /// The real time at which the thread was last woken, or last found to have run.
     since: Instant,
-    /// Whether the thread is known to be truly asleep: since it last ran, `/proc` has shown state S
-    /// and the kernel function in which it sleeps (`wchan`). Its state then need not be read again.
+    /// Whether `/proc` has shown state S and a `wchan` since the thread last ran. Its state then
+    /// need not be read again.
     sleeps: bool,
     /// The thread's state letter in `stat`; `None` if the thread is gone. A zombie that its
     /// debugger has yet to reap counts as stopped by the debugger (`t`).
@@ -132,7 +124,6 @@ impl Thread {
         })
     }
 
-    /// Returns the name of the kernel function in which the thread sleeps, if the kernel shows one.
     fn wchan(&self) -> Option<String> {
         let wchan = read_from(self.wchan.as_ref()?)?;
         // The file reads 0 if the thread is on a run queue, or if the kernel hides the function.
@@ -143,9 +134,9 @@ impl Thread {
         Some(wchan)
     }
 
-    /// Returns whether the thread is asleep or stopped now (state S or T in `/proc`). That proves
-    /// it blocked only if threads run one at a time and it has reported its wait to the simulation,
-    /// because then nothing that it waits for was ready when it began to wait.
+    /// Returns whether the thread is in state S or T now. That proves it blocked only if it has
+    /// announced its wait in a seeded run, because then nothing that it waits for was ready when it
+    /// began to wait.
     pub(crate) fn is_asleep(&self) -> bool {
         matches!(self.present_state(), Some('S' | 'T'))
     }
@@ -191,8 +182,8 @@ impl Thread {
         self.sleeps = false;
     }
 
-    /// Reads the thread's state and system call, and returns whether the thread is blocked. If the
-    /// thread runs meanwhile, the next examination notices that from its scheduler statistics.
+    /// Also updates the thread's state and system call. If the thread runs meanwhile, the next
+    /// examination notices that from its scheduler statistics.
     fn is_blocked(&mut self, wchan: Option<&str>, has_fuse: bool) -> bool {
         let stat = read_from(&self.stat).unwrap_or_default();
         let mut fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');
@@ -317,12 +308,12 @@ impl Thread {
         }
     }
 
-    /// Returns the state letter, such as R or S, that the thread had when it was last examined.
+    /// Returns the state letter that the thread had when it was last examined.
     pub(crate) fn state(&self) -> Option<char> {
         self.state
     }
 
-    /// Returns the kind of system call in which the thread was blocked when it was last examined.
+    /// Returns the call in which the thread was blocked when it was last examined.
     pub(crate) fn call(&self) -> BlockingCall {
         self.call
     }
@@ -363,7 +354,6 @@ impl Thread {
     }
 }
 
-/// Returns whether a thread's `wchan` contains one of the substrings in `functions`.
 fn sleeps_in(wchan: Option<&str>, functions: &[&str]) -> bool {
     wchan.is_some_and(|wchan| functions.iter().any(|part| wchan.contains(part)))
 }

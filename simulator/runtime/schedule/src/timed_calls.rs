@@ -22,7 +22,6 @@ use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open}
 use crate::process::has_signal;
 use crate::sys::has_read_timeout;
 
-/// The way in which a timeout is passed to a system call.
 #[derive(Clone, Copy)]
 enum Timeout {
     /// The timeout is an `int` of milliseconds, and a negative value means no timeout.
@@ -36,7 +35,7 @@ enum Timeout {
 
 use Timeout::{Hidden, Milliseconds, Pointer};
 
-/// The number of the system call `futex_wait`, which the crate `libc` lacks.
+/// The crate `libc` lacks this number.
 const SYS_FUTEX_WAIT: i64 = 455;
 #[cfg(not(target_arch = "aarch64"))]
 const SYS_SENDFILE: i64 = libc::SYS_sendfile;
@@ -104,7 +103,6 @@ const SOCKET_CALLS: &[(i64, &str, sockopt::Timeout)] = &[
 ];
 
 /// Returns the name of the system call in which a thread is blocked, if the call has a timeout.
-/// `syscall` is the text of the thread's file `syscall` in `/proc`.
 pub(crate) fn timed_call(process: u32, syscall: &str) -> Option<&'static str> {
     let mut words = syscall.split_whitespace();
     let number: i64 = words.next()?.parse().ok()?;
@@ -166,8 +164,7 @@ fn number_of(syscall: &str) -> Option<i64> {
     syscall.split_whitespace().next()?.parse().ok()
 }
 
-/// Returns the name of the system call in the text of `/proc/PID/syscall`, if the call is a common
-/// one.
+/// Knows only the common system calls.
 pub(crate) fn call_name(syscall: &str) -> Option<&'static str> {
     let wanted = number_of(syscall)?;
     let timed = CALLS.iter().map(|&(number, name, ..)| (number, name));
@@ -176,8 +173,8 @@ pub(crate) fn call_name(syscall: &str) -> Option<&'static str> {
     all.find_map(|(number, name)| (number == wanted).then_some(name))
 }
 
-/// Returns whether the text of `/proc/PID/syscall` shows `vfork` or `clone`. A thread that blocks
-/// there for long is waiting for its child.
+/// Returns whether the call is `vfork` or `clone`. A thread that blocks there for long is waiting
+/// for its child.
 pub(crate) fn is_vfork(syscall: &str) -> bool {
     match number_of(syscall) {
         #[cfg(not(target_arch = "aarch64"))]
@@ -223,7 +220,6 @@ fn has_timeout(process: u32, descriptor: i32, timeout: sockopt::Timeout) -> bool
         && copy().is_some_and(|terminal| has_read_timeout(terminal.as_fd()))
 }
 
-/// Duplicates another process's descriptor into the simulator, with `pidfd_getfd`.
 fn copy_of(process: u32, descriptor: i32) -> Option<OwnedFd> {
     let process = pidfd_open(Pid::from_raw(process as i32)?, PidfdFlags::empty()).ok()?;
     pidfd_getfd(process, descriptor, PidfdGetfdFlags::empty()).ok()

@@ -1,6 +1,6 @@
-//! Draws the seeded choices for each *turn*, the time from the release of a thread until it blocks:
-//! how late the turn begins, how much CPU time it costs, and whether the thread *stalls* (is paused
-//! in the middle of its work).
+//! Draws the seeded choices for each turn: how late the turn begins, how much CPU time it costs,
+//! and whether the thread stalls. A thread can stall only at a *pausable* call, such as taking a
+//! lock.
 //!
 //! Each thread draws from its own random number stream, derived from the thread that started it. So
 //! the choices for one program mostly stay the same when `quorate search` removes a step that
@@ -22,129 +22,108 @@ const SECOND: u64 = 1_000_000_000;
 /// The longest virtual delay between waking a thread and letting it run, in microseconds.
 const LONGEST_DELAY: u64 = 50;
 
-/// The longest virtual time for which a thread that keeps yielding, as in a loop around
-/// `sched_yield`, is held back before it runs again. The delay doubles up to this limit, so that
-/// such a loop lets virtual time pass.
+/// The longest delay of a thread that keeps yielding, as in a loop around `sched_yield`.
 const LONGEST_YIELD: u64 = 1000 * MICROSECOND;
 
-/// The simulated CPU time charged each time a thread is scheduled, in microseconds.
+/// The simulated CPU time charged for each turn, in microseconds.
 const TURN_COST: u32 = 10;
 /// The upper bound of the simulated CPU time with which a process starts, in microseconds.
 const LONGEST_START: u32 = 200_000;
 
-/// The shortest stall (injected pause of a thread), in nanoseconds. A stall falls with equal
-/// probability into each range from 10 to 20 µs, 20 to 40 µs and so on, up to [`LONGEST_STALL`].
+/// A stall falls with equal probability into each range from 10 to 20 µs, 20 to 40 µs and so on, up
+/// to [`LONGEST_STALL`].
 const SHORTEST_STALL: u64 = 10 * MICROSECOND;
 const LONGEST_STALL: u64 = 80_000 * MICROSECOND;
 
-/// The length in nanoseconds from which a pause that the scheduler injects into a thread counts as
-/// long: it outlasts a shutdown of corosync. Such pauses are reported, so that a scenario step can
-/// wait for one.
+/// A stall of at least this length outlasts a shutdown of corosync. Such stalls are reported, so
+/// that a step can wait for one.
 const LONG_STALL: u64 = 40_000 * MICROSECOND;
 
-/// The limit on the total length of the pauses injected into one process within any second.
+/// The limit on the total length of one process's stalls within any second.
 const STALLS_IN_SECOND: u64 = SECOND / 10;
 
-/// The possible mean distances between two injected pauses, counted in calls at which a thread can
-/// be paused, such as taking a lock. Each process draws one distance.
+/// The possible mean distances between two stalls, counted in pausable calls. Each process draws
+/// one distance.
 const STALL_DISTANCES: [u32; 3] = [4, 16, 64];
 
 /// With `slow_children`, one in this many child processes starts late.
 const CHILDREN_PER_SLOW_ONE: u64 = 4;
-/// The shortest delay of a child process that starts late. Delays range from 0.2 to 3.2 s.
+/// Slow starts range from 0.2 to 3.2 s.
 const SHORTEST_SLOW_START: u64 = SECOND / 5;
 const SLOW_START_DOUBLINGS: u32 = 4;
 
-/// Identifies what started a thread or process: the run, a timer, or another thread. The new
-/// thread's random delays and pauses are derived from it, so that they do not depend on unrelated
-/// programs.
+/// Identifies what started a thread or process: an action, a timer, or another thread.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Origin {
-    /// The seed for the random delays and pauses that the scheduler gives a new thread. It
-    /// identifies whatever has started the thread: an action of the run, a timer, or another
-    /// thread.
+    /// The seed from which the new thread's stream is derived.
     pub key: u64,
-    /// Whether the new thread belongs to a command that checks the scenario's expectations or
-    /// properties. Such commands take no virtual time.
+    /// Whether the new thread belongs to a check command, which takes no virtual time.
     pub is_check: bool,
 }
 
-/// The settings for running the programs' threads one at a time, in a random order that `seed`
-/// makes repeatable.
+/// The settings of a seeded run.
 #[derive(Clone, Copy, Debug)]
 pub struct Seeded {
     pub seed: u64,
-    /// Whether the scheduler sometimes pauses threads in the middle of their work.
     pub has_stalls: bool,
-    /// Whether the scheduler delays the start of some child processes.
     pub has_slow_children: bool,
 }
 
-/// One thread's random generator, and the scheduler's choices drawn from it: how late the thread
-/// runs after its current wait, and for how long it is paused in its work. Times are virtual
-/// nanoseconds.
+/// One thread's random generator, and the choices drawn from it. Times are virtual nanoseconds.
 #[derive(Debug)]
 pub(crate) struct Stream {
     rng: Rng,
     pub(crate) is_check: bool,
     /// The thread's number within its process, in order of creation, starting at 1.
     pub(crate) ordinal: u32,
-    /// The sequence number of the thread's last wait for which a random delay was drawn, so that
-    /// none is drawn twice for one wait.
+    /// The sequence number of the last wait that `draw` has seen, so that it does not draw twice
+    /// for one wait.
     number: u64,
-    /// The random scheduling latency of the thread: the virtual nanoseconds between the end of its
-    /// blocking call and the moment at which it may run.
+    /// The time between the end of the thread's wait and its release.
     pub(crate) delay: u64,
     /// A random number, drawn anew for each wait, that orders the threads which are due at the same
-    /// virtual time. It also seeds the choice of where and how long this thread is paused when it
-    /// next runs.
+    /// virtual time. It also seeds the plan of the next turn.
     pub(crate) key: u64,
     /// The simulated CPU time, in microseconds, that the thread has been charged but not yet told
-    /// of. When the thread next runs, this is added to the CPU time that its process sees.
+    /// of.
     cost: u32,
-    /// The length of the pause to inject if the thread reaches the call, such as taking a lock, at
-    /// which the schedule has planned to pause it.
+    /// The length of the stall, if the thread reaches its planned stall point.
     stall: u64,
     /// How often the thread has yielded in a row, without another wait in between.
     yields: u32,
-    /// The virtual nanoseconds for which the thread is held back before it first runs. This is 0
-    /// unless the scenario's `slow_children` has chosen its process to start late.
+    /// The additional delay before the thread's first turn. This is 0 unless `slow_children` has
+    /// chosen its process.
     slow_start: u64,
 }
 
 impl Stream {
-    /// Returns whether the thread has yielded the CPU more than 1000 times in a row, as by
-    /// `sched_yield` or on a spin lock. It is then probably polling for something that needs
-    /// virtual time to pass.
+    /// A thread that keeps yielding, as by `sched_yield` or on a spin lock, is probably polling for
+    /// something that needs virtual time to pass.
     pub(crate) fn keeps_yielding(&self) -> bool {
         self.yields > 1000
     }
 }
 
-/// What the scheduler keeps for each process in a run whose threads run one at a time: the number
-/// of threads, and the frequency and recent times of the pauses that it injects into them.
 #[derive(Debug)]
 struct SeededProcess {
     /// The number of threads that the process has started so far, including its main thread.
     threads: u32,
-    /// The mean number of pausable calls, such as taking a lock, between two injected pauses.
+    /// The distance that the process has drawn from `STALL_DISTANCES`.
     stall_distance: u32,
-    /// The spans of virtual time in which the scheduler has recently paused a thread of the
-    /// process.
+    /// The spans of the process's recent stalls.
     stalls: VecDeque<Range<u64>>,
 }
 
 impl SeededProcess {
-    /// Returns whether a thread of the process may be paused for `length` nanoseconds now, without
-    /// the pauses injected within the last second exceeding `STALLS_IN_SECOND` in total.
+    /// Returns whether a stall of `length` nanoseconds would stay within `STALLS_IN_SECOND`.
     fn can_stall(&mut self, now: u64, length: u64) -> bool {
         self.stalls.retain(|stall| stall.end + SECOND > now);
         let recent = self.stalls.iter().map(|stall| stall.end - stall.start);
         recent.sum::<u64>() + length <= STALLS_IN_SECOND
     }
 
-    /// Draws at which of its next pausable calls a thread is paused, counted from 1. Returns 0 if
-    /// the process cannot afford a pause of `length` nanoseconds now.
+    /// Draws a `TurnPlan::stall_point`, which is 0 if the process cannot afford a stall of `length`
+    /// nanoseconds now.
     fn draw_stall_point(&mut self, rng: &mut Rng, now: u64, length: u64) -> u32 {
         if !self.can_stall(now, length) {
             return 0;
@@ -155,33 +134,26 @@ impl SeededProcess {
     }
 }
 
-/// What the scheduler tells a thread when it lets that thread run: how much to add to the simulated
-/// CPU time of its process, and at which call, such as taking a lock, to pause.
+/// What the scheduler tells a thread when it releases the thread.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct TurnPlan {
     /// The microseconds to add to the CPU time that the thread's process sees.
     pub(crate) cpu_time: u32,
-    /// At which of its next pausable calls, such as taking a lock, the thread is paused, counted
-    /// from 1. With 0 it is not paused.
+    /// At which of its next pausable calls the thread stalls, counted from 1. With 0 it does not
+    /// stall.
     pub(crate) stall_point: u32,
 }
 
-/// Makes the random choices of a run whose threads run one at a time: how late each woken thread
-/// runs, and where it is paused in the middle of its work. All choices derive from the run's seed,
-/// so that the seed repeats the run.
 #[derive(Debug)]
 pub(crate) struct Turns {
     seeded: Seeded,
-    /// The creator of any thread that appears from now on: the run itself, a timer, or the running
-    /// thread. The new thread's random delays and pauses are seeded from it.
     origin: Origin,
-    /// Whether a process that appears now is the child of a program under test. Only such children
-    /// may be made to start late (`slow_children`). It is false for those started by the run
-    /// itself, a timer, or a command that checks the scenario's expectations.
+    /// Whether the origin is a thread of a program, rather than an action, a timer or a check
+    /// command. Only the children of programs may start late.
     is_origin_a_program: bool,
     /// The span of virtual time for which the start of a child process was last delayed.
     pub(crate) slow_start: Range<u64>,
-    /// The pid for each long stall (injected pause of a thread) that has not been reported yet.
+    /// The pid for each long stall that has not been reported yet.
     pub(crate) long_stalls: Vec<u32>,
     processes: BTreeMap<u32, SeededProcess>,
     /// The virtual time at which a check command last ran. Threads woken at that time continue
@@ -202,9 +174,8 @@ impl Turns {
         }
     }
 
-    /// Records who starts the threads that appear next, so that their random generators are seeded
-    /// from that `origin`. If it is a command that checks the scenario's expectations, all threads
-    /// that are woken at the virtual time `now` run without a delay.
+    /// If the origin is a check command, all threads that are woken at the virtual time `now` run
+    /// without a delay.
     pub(crate) fn set_origin(&mut self, origin: Origin, now: u64) {
         self.origin = origin;
         self.is_origin_a_program = false;
@@ -213,28 +184,24 @@ impl Turns {
         }
     }
 
-    /// Records that all commands that check the scenario's expectations have finished. While they
-    /// run, woken threads continue at once; from now on they get a random delay again.
+    /// Call this when all check commands have finished. Woken threads then get a delay again.
     pub(crate) fn end_checks(&mut self) {
         self.checked_at = None;
     }
 
-    /// Forgets a process whose last thread has ended.
     pub(crate) fn end_process(&mut self, process: u32) {
         self.processes.remove(&process);
     }
 
-    /// Returns whether a thread runs without random delays and injected pauses, because it belongs
-    /// to a command that checks the scenario's expectations, or was woken while such a command
-    /// runs.
+    /// Returns whether a thread runs without delays and stalls, because it belongs to a check
+    /// command, or was woken while one runs.
     pub(crate) fn is_exempt(&self, stream: &Stream, now: u64) -> bool {
         stream.is_check || self.checked_at == Some(now)
     }
 
-    /// Chooses at random by how many virtual nanoseconds a new child process starts late
-    /// (`slow_children`), usually 0. Each delay is followed by an equally long time in which no
-    /// child is delayed. So a script of many commands is delayed once, and programs run at their
-    /// own speed at least half of the time.
+    /// Draws by how many nanoseconds a new child process starts late, usually 0. Each delay is
+    /// followed by an equally long time in which no child is delayed. So a script of many commands
+    /// is delayed once, and programs run at their own speed at least half of the time.
     fn draw_slow_start(&mut self, now: u64) -> u64 {
         let Range { start, end } = self.slow_start;
         let is_due =
@@ -253,9 +220,8 @@ impl Turns {
         length
     }
 
-    /// Creates the random generator of a new thread of `process`, from which the scheduler draws
-    /// how late the thread runs after each wait, and where it is paused. For a process's first
-    /// thread, also decides whether the process starts late.
+    /// Creates the stream of a new thread. For a process's first thread, also decides whether the
+    /// process starts late.
     pub(crate) fn stream(&mut self, process: u32, now: u64) -> Stream {
         // Advance the key, so that each thread of one origin gets a different stream.
         self.origin.key = Rng::new(self.origin.key).next_u64();
@@ -287,13 +253,11 @@ impl Turns {
         }
     }
 
-    /// Chooses at random how long after the end of this `wait` a thread runs, and its order among
-    /// threads due at the same time. `stream` is the thread's random generator, and stores both
-    /// choices. They are made once per wait. A wait that is repeated after a spurious wake-up keeps
-    /// its choices, because spurious wake-ups can depend on the kernel.
+    /// Draws the delay after this `wait`, and the thread's order among threads due at the same
+    /// time. A wait that is repeated after a spurious wake-up keeps its choices, because spurious
+    /// wake-ups can depend on the kernel.
     pub(crate) fn draw(&mut self, process: u32, stream: &mut Stream, wait: &WaitRequest, now: u64) {
         let is_first = stream.number == 0;
-        // Remember the wait's number, and stop if its choices have been drawn already.
         let is_drawn = stream.number == wait.number || (wait.is_repeated && !is_first);
         stream.number = wait.number;
         if is_drawn {
@@ -316,9 +280,8 @@ impl Turns {
         }
     }
 
-    /// Injects a pause into a thread of the process `id`, as if the kernel had preempted it. The
-    /// thread has reached the call chosen for this, and now runs again only after the virtual time
-    /// `stream.stall`. Does nothing if the process's pauses would exceed their limit per second.
+    /// Makes the planned stall the delay of a thread of the process `id`. Does nothing if the
+    /// process's stalls would exceed their limit per second.
     fn begin_stall(&mut self, id: u32, stream: &mut Stream, now: u64) {
         let Some(process) = self.processes.get_mut(&id) else {
             return;
@@ -332,12 +295,9 @@ impl Turns {
         }
     }
 
-    /// Prepares a thread's next time to run, and returns the instructions to send it. Chooses at
-    /// random at which call, if any, the thread will be paused, and for how long. Also makes it the
-    /// origin of any new threads, whose random choices then derive from this thread's.
+    /// Plans a thread's turn, and makes the thread the origin.
     pub(crate) fn begin(&mut self, process: u32, stream: &mut Stream, now: u64) -> TurnPlan {
         let mut rng = Rng::new(stream.key);
-        // Threads that are created during this turn derive their streams from this thread.
         let (key, is_check) = (rng.next_u64(), stream.is_check);
         self.set_origin(Origin { key, is_check }, now);
         self.is_origin_a_program = !self.is_exempt(stream, now);
@@ -389,8 +349,8 @@ mod tests {
         }
     }
 
-    /// Runs a thread for 2,000 turns, in which it is paused whenever its plan says so. Returns the
-    /// spans of the pauses.
+    /// Runs a thread for about 2,000 turns, in which it stalls whenever its plan says so. Returns
+    /// the spans of the stalls.
     fn stalls_of(seed: u64, process: u32, is_check: bool) -> Vec<Range<u64>> {
         let mut turns = turns(seed);
         turns.set_origin(Origin { key: 1, is_check }, 0);

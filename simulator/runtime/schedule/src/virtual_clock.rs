@@ -38,24 +38,17 @@ use crate::timers::Timers;
 use crate::turns::{Origin, Seeded};
 use crate::waits::Waits;
 
-/// The number of connections to the clock that the kernel queues until they are accepted.
 const BACKLOG: i32 = 4096;
 
 /// The epoll keys of the listener and of the timers. All other keys are ids of connections.
 const LISTENER: WaitId = 0;
 const TIMERS: WaitId = WaitId::MAX;
 
-/// A message that the preload library has sent to the virtual clock.
 enum Decoded {
-    /// A process reports a write, a sync or another use of a file on its node's disk.
     Disk(DiskRequest),
-    /// A thread begins or ends a wait.
     Wait(WaitRequest),
-    /// A process asks to use this connection only for handing new sockets to the virtual clock, as
-    /// passed descriptors. It needs that once `chroot` or `setuid` keeps it from connecting to the
-    /// clock's socket by path.
     Broker,
-    /// A process creates, sets or reads a timer. Each such request has a connection of its own.
+    /// Each request about a timer has a connection of its own.
     Timer(TimerRequest),
     /// The connection has been closed, or its message is malformed.
     End,
@@ -75,8 +68,7 @@ impl Decoded {
     }
 }
 
-/// A program's connection to the clock whose messages have not yet shown whether it serves a
-/// thread's waits, a timer, or the passing of further connections.
+/// A connection whose messages have not yet shown what it is for.
 #[derive(Debug)]
 struct NewConnection {
     fd: OwnedFd,
@@ -92,14 +84,9 @@ pub(crate) struct VirtualClock {
     pub(crate) timers: Timers,
     pub(crate) disks: Disks,
     listener: OwnedFd,
-    /// The epoll instance that watches the clock's listening socket, the programs' connections to
-    /// it, and the descriptors that show when a program's timers have ended.
+    /// The epoll instance that watches the listener, the connections and the timers.
     poller: OwnedFd,
-    /// The newly accepted connections of programs, by id. Each stays here until a message shows
-    /// whether it serves a thread's waits, a timer, or the passing of further sockets.
     new: BTreeMap<WaitId, NewConnection>,
-    /// The sockets over which programs hand new connections to the clock, as passed descriptors. A
-    /// program needs one when it can no longer reach the clock's socket by path, as after `chroot`.
     brokers: BTreeMap<WaitId, OwnedFd>,
     /// The id that was given to the most recent connection.
     last: WaitId,
@@ -108,9 +95,8 @@ pub(crate) struct VirtualClock {
 }
 
 impl VirtualClock {
-    /// Creates the virtual clock: the socket on which programs report their waits and timers, and
-    /// the shared memory file from which they read the time. Both are in the cluster's `directory`,
-    /// whose mode decides who has access. `date` is what programs see at virtual time 0.
+    /// Creates the page and the socket in the cluster's `directory`, whose mode decides who has
+    /// access. `date` is what programs see at virtual time 0.
     pub(crate) fn create(
         directory: &Path,
         pace: Pace,
@@ -152,8 +138,8 @@ impl VirtualClock {
         self.poller.as_fd()
     }
 
-    /// Accepts new connections, and handles all pending messages of programs about their waits,
-    /// timers and files. Returns whether anything has changed.
+    /// Accepts new connections, and handles all pending messages. Returns whether anything has
+    /// changed.
     pub(crate) fn serve(&mut self) -> io::Result<bool> {
         let mut anything = false;
         loop {
@@ -188,8 +174,6 @@ impl VirtualClock {
         }
     }
 
-    /// Begins to poll a program's new connection, and handles its first message if that has
-    /// arrived.
     fn adopt(&mut self, connection: OwnedFd) -> io::Result<()> {
         let process = socket_peercred(&connection)?.pid.as_raw_nonzero().get();
         // gVisor reports the caller itself as the peer. In that case, ask for the sender's
@@ -211,8 +195,7 @@ impl VirtualClock {
         self.receive(id)
     }
 
-    /// Reads one message that a program's preload library has sent on the connection `id`, and
-    /// passes it to the simulated disks, waits or timers. Drops the connection if the program has
+    /// Handles one message on the connection `id`, or drops the connection if the program has
     /// closed it.
     fn receive(&mut self, id: WaitId) -> io::Result<()> {
         let Some(fd) = self.waits.fd(id).or_else(|| Some(&self.new.get(&id)?.fd)) else {
@@ -263,9 +246,7 @@ impl VirtualClock {
         Ok(())
     }
 
-    /// Handles a message in which a thread tells the simulation that it blocks, has been woken, or
-    /// the like. The first such message on a connection registers that connection as belonging to
-    /// the thread.
+    /// The first such message on a connection registers that connection as belonging to the thread.
     fn receive_wait(
         &mut self,
         id: WaitId,
@@ -288,10 +269,9 @@ impl VirtualClock {
         Ok(())
     }
 
-    /// Forgets a program's connection to the clock, because it has ended or is about to be used for
-    /// something else, such as a timer. Returns the socket if its purpose was still unknown. If a
-    /// thread has been reporting its waits on it, forgets that thread, closes the socket and
-    /// returns `None`.
+    /// Forgets a connection that has ended or is about to be used for something else. Returns the
+    /// socket if its purpose was still unknown. If a thread has been announcing its waits on it,
+    /// forgets that thread, closes the socket and returns `None`.
     fn take_connection(&mut self, id: WaitId) -> Option<NewConnection> {
         let connection = self.new.remove(&id);
         if connection.is_none() {
@@ -300,7 +280,6 @@ impl VirtualClock {
         connection
     }
 
-    /// Returns the virtual time at which the next wait or timer of a program ends.
     pub(crate) fn next_deadline(&self) -> Option<u64> {
         let timer = self
             .timers

@@ -11,7 +11,7 @@ use super::COMPUTING_LIMIT;
 /// before the first reading.
 const INTERVAL: Duration = Duration::from_millis(50);
 
-/// The unit of the CPU times in `/proc/PID/stat`, which is one clock tick of the kernel.
+/// The unit of the CPU times in `/proc/PID/stat`.
 const TICK: Duration = Duration::from_millis(10);
 
 /// The CPU time that each process has used since all programs were last blocked.
@@ -21,8 +21,8 @@ pub(super) struct CpuUsage {
     processes: BTreeMap<u32, ProcessUsage>,
 }
 
-/// The CPU time of one process: the total that `/proc` last showed (`last_reading`), and how much
-/// it has used since all programs were last blocked (`counted`).
+/// `last_reading` is the total that `/proc` last showed, and `counted` is the part that has been
+/// used since all programs were last blocked.
 #[derive(Debug)]
 struct ProcessUsage {
     last_reading: Duration,
@@ -30,9 +30,7 @@ struct ProcessUsage {
 }
 
 impl CpuUsage {
-    /// Returns the pid of one of `processes` that has used more CPU time than `COMPUTING_LIMIT`
-    /// since all programs were last blocked. Virtual time stops waiting for such a process. The
-    /// time of its threads and reaped children counts too.
+    /// Returns one of `processes` that has used more CPU time than `COMPUTING_LIMIT`.
     pub(super) fn computing(
         &mut self,
         mut processes: impl Iterator<Item = u32> + Clone,

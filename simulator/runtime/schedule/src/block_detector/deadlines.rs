@@ -1,10 +1,9 @@
 //! Determines whether each blocked thread has announced its deadline or has none. Otherwise virtual
 //! time must not skip, because it could pass the thread's timeout.
 //!
-//! A thread *announces* a wait by telling the simulation, through the preload library, that it
-//! blocks and until when. If `/proc` shows a thread in a system call with a timeout that it has not
-//! announced, the announcement may still be on its way. So the thread gets a grace period. After
-//! that, it counts as waiting in real time, and virtual time follows the wall clock.
+//! If `/proc` shows a thread in a system call with a timeout that it has not announced, the
+//! announcement may still be on its way. So the thread gets a grace period. After that, it counts
+//! as waiting in real time, and virtual time follows the wall clock.
 
 use std::time::{Duration, Instant};
 
@@ -15,27 +14,20 @@ use crate::thread_state::BlockingCall;
 use crate::threads::{Deadlines, WallClockProgram};
 use crate::waits::{Announced, Waits};
 
-/// How long, in real time, a thread may be blocked in a system call with a timeout without having
-/// told the simulation its deadline. After that, the timeout is taken to run in real time, and
-/// virtual time must follow the wall clock.
+/// The grace period, in real time.
 const UNREGISTERED_GRACE: Duration = Duration::from_millis(50);
 
-/// The real time that a woken thread gets to notice that the simulation has ended its wait. This
-/// concerns a thread that repeats its blocking call with short real timeouts (slices), and looks
-/// for the simulation's reply only in between.
+/// The real time that a thread in a sliced wait gets to notice the simulation's reply, for which it
+/// looks only between two slices.
 const SLICE_LIMIT: Duration = Duration::from_nanos(2 * LONGEST_SLICE_NS);
 
 impl BlockDetector {
-    /// Restarts the grace period in which a thread that is blocked with a timeout may still tell
-    /// the simulation its deadline, before it counts as waiting in real time. Called when a program
-    /// has begun or ended a wait.
+    /// Restarts the grace period. Call this when a program has begun or ended a wait.
     pub(crate) fn waits_changed(&mut self) {
         self.unknown_since = None;
     }
 
-    /// Determines whether the simulation knows when each thread's wait times out, so that virtual
-    /// time may skip. `waits` has the deadlines that threads have announced. Call this after
-    /// [`Self::examine_all`] has found all threads blocked.
+    /// Call this after [`Self::examine_all`] has found all threads blocked.
     pub(crate) fn deadlines(&mut self, waits: &Waits) -> Deadlines {
         let since = self.unknown_since.take().unwrap_or_else(Instant::now);
         // Measure the grace period only up to the last examination, so that a later delay of the
@@ -54,7 +46,6 @@ impl BlockDetector {
             let is_in_slice = thread.state() == Some('S')
                 && self.examined_at < thread.blocked_since() + SLICE_LIMIT;
             match waits.announced(id) {
-                // The simulation knows the deadline.
                 Announced::Parked | Announced::Watched => continue,
                 // The thread has yet to notice that the simulation has ended its wait.
                 Announced::Overdue if is_in_slice => {
@@ -67,8 +58,6 @@ impl BlockDetector {
             // if it has a child, for which it most likely waits.
             let seems_untimed =
                 || waits.threads_of(process).next().is_some() || !thread.children().is_empty();
-            // Skip a thread without a timeout. For the others, `call` is the name of the system
-            // call, if the kernel shows it.
             let call = match thread.call() {
                 BlockingCall::Untimed => continue,
                 BlockingCall::Timed(call) => Some(call),
@@ -88,7 +77,7 @@ impl BlockDetector {
             } else if is_late {
                 result = Deadlines::WallClock(program, Some(since));
             } else {
-                // The thread is still in its grace period, which keeps the result open.
+                // The thread is still in its grace period.
                 self.unknown_since = Some(since);
             }
         }

@@ -16,9 +16,8 @@ use crate::ids::ThreadId;
 use crate::process::threads;
 use crate::thread_state::{Thread, ThreadState, read_from};
 
-/// The number of program threads from which each new pid on the host is checked for belonging to
-/// the programs, to avoid a needless rescan of `/proc`. With fewer threads, all are simply examined
-/// again whenever any process starts.
+/// The number of threads from which `skip_foreign_ids` pays. With fewer threads, all are simply
+/// examined again whenever any process starts on the host.
 const MANY_THREADS: usize = 100;
 
 impl BlockDetector {
@@ -40,10 +39,9 @@ impl BlockDetector {
         self.complete_at.is_some() && self.complete_at == self.last_pid.as_ref().and_then(read_from)
     }
 
-    /// Avoids a rescan of the programs' threads when only unrelated processes have started on the
-    /// host. Tests each pid assigned since the last scan, and marks the cached lists of threads as
-    /// current if none belongs to the programs. Returns `None` if a rescan is needed, or if there
-    /// are so few threads that the test does not pay.
+    /// Avoids a rescan when only unrelated processes have started on the host: marks the cached
+    /// lists as current if no pid assigned since the last scan belongs to the programs. Returns
+    /// `None` if a rescan is needed, or if the test does not pay.
     pub(super) fn skip_foreign_ids(&mut self) -> Option<()> {
         let threads: usize = self.processes.values().map(|it| it.threads.len()).sum();
         if threads < MANY_THREADS {
@@ -61,8 +59,8 @@ impl BlockDetector {
         Some(())
     }
 
-    /// Returns whether a newly assigned pid may be a thread or a child of one of the programs or of
-    /// the simulator, so that the cached lists of threads and children are out of date.
+    /// Returns whether a newly assigned pid may be a thread or a child of a program or of the
+    /// simulator.
     fn may_be_related(&self, id: u32) -> bool {
         let status = match std::fs::read(format!("/proc/{id}/status")) {
             Ok(status) => status,
@@ -75,14 +73,12 @@ impl BlockDetector {
             .any(|owner| owner == std::process::id() || self.contains(owner))
     }
 
-    /// Determines whether all threads of `processes` and their descendants are blocked, by
-    /// rescanning the process trees at most twice. Returns true once a scan finds the same threads
-    /// as the previous scan, and no thread has run in between.
+    /// Rescans `processes` and their descendants at most twice. Returns true once a scan finds the
+    /// same threads as the previous scan, all blocked, and no thread has run in between.
     pub(super) fn all_are_blocked(&mut self, processes: &[u32], hints: Hints<'_>) -> bool {
         self.complete_at = None;
         for _ in 0..2 {
             let last_pid = self.last_pid.as_ref().and_then(read_from);
-            // `None`: a thread runs, or the walk has failed. `Some(false)`: walk again.
             match self.walk_trees(processes, hints) {
                 None => return false,
                 Some(false) => {}
@@ -99,8 +95,7 @@ impl BlockDetector {
         false
     }
 
-    /// Abandons a scan of `/proc` after an error, and records which resource, such as file
-    /// descriptors, was exhausted, if any. Always returns `None`, for the scan to return.
+    /// Records which resource was exhausted, if any. Always returns `None`, for the scan to return.
     fn give_up(&mut self, error: &io::Error) -> Option<bool> {
         let shortage = Shortage::of_errno(error.raw_os_error()?, "/proc".as_ref());
         self.shortage = self.shortage.take().or(shortage);
@@ -148,7 +143,6 @@ impl BlockDetector {
             descendants.extend(children);
             next.extend(children.iter().map(|&child| (child, Some(id))));
         }
-        // Stop watching the processes that the walk has not reached.
         let before = self.processes.len();
         let dropped = self.processes.keys().filter(|id| !found.contains(id));
         self.ran.extend(dropped.map(|id| (*id, false)));
@@ -202,8 +196,8 @@ impl WatchedProcess {
         })
     }
 
-    /// Forgets the process's exited threads, starts watching its new threads, and returns their
-    /// ids.
+    /// Forgets the exited threads, starts watching the new threads, and returns the ids of the new
+    /// threads.
     fn update_threads(&mut self, id: u32) -> io::Result<Vec<u32>> {
         // Drop exited threads first, or the thread count would hide a new thread that has replaced
         // an exited one.

@@ -10,9 +10,8 @@ const CALLS_ARE_HIDDEN: &str = "the kernel hides the system calls of the program
     call that libquorate_preload.so does not know is not seen, and virtual time passes it";
 
 impl BlockDetector {
-    /// Describes for the user the running thread that keeps virtual time from advancing. Returns
-    /// `None` if there is none, or if it has been running for no more than `SPINNING_LIMIT` of real
-    /// time.
+    /// Describes the running thread that keeps virtual time from advancing. Returns `None` if there
+    /// is none, or if it has been running for no more than `SPINNING_LIMIT` of real time.
     pub(crate) fn holder(&self) -> Option<String> {
         let (id, thread) = self.running_thread()?;
         (self.computing.get(&id)?.real.elapsed() > SPINNING_LIMIT)
@@ -26,7 +25,7 @@ impl BlockDetector {
             .is_some_and(|(_, thread)| matches!(thread.state(), Some('R' | 'D')))
     }
 
-    /// Returns a line for each thread of the programs, saying what the thread is doing.
+    /// Returns a line for each thread of the programs.
     pub(crate) fn describe(&self, waits: Option<&Waits>) -> Vec<String> {
         // Leave out zombies, the simulator's own helpers and other users' processes.
         let programs = self
@@ -45,9 +44,7 @@ impl BlockDetector {
             .collect()
     }
 
-    /// Takes the one-time warning that the kernel hides the programs' system calls.
     pub(crate) fn take_warning(&mut self) -> Option<&'static str> {
-        // `replace` marks the warning as given, and runs only if there is something to warn of.
         (self.hides_calls && !std::mem::replace(&mut self.has_warned, true))
             .then_some(CALLS_ARE_HIDDEN)
     }

@@ -14,15 +14,14 @@ use super::inode::Inode;
 /// contents.
 pub(crate) type Paths = BTreeMap<PathBuf, Rc<Inode>>;
 
-/// Identifies a directory entry by the directory's inode and the file name within that directory.
+/// A directory's inode, and a file name within that directory.
 pub(crate) type EntryName = (FileId, OsString);
 
-/// The entries of all directories of a node at one moment.
 #[derive(Clone, Debug)]
 pub(crate) struct DirectoryEntries {
     root: FileId,
     entries: BTreeMap<EntryName, Rc<Inode>>,
-    /// An index of `entries` by inode, for finding all names (hard links) of an inode.
+    /// An index of `entries` by inode, for finding all hard links of an inode.
     links: BTreeSet<(FileId, EntryName)>,
 }
 
@@ -39,8 +38,8 @@ impl DirectoryEntries {
         self.entries.keys()
     }
 
-    /// Makes a directory entry refer to an inode, or removes the entry if `inode` is `None`.
-    /// Returns the inode to which the entry referred before.
+    /// Removes the entry if `inode` is `None`. Returns the inode to which the entry referred
+    /// before.
     pub(crate) fn set(&mut self, name: EntryName, inode: Option<Rc<Inode>>) -> Option<Rc<Inode>> {
         let old = self.entries.remove(&name);
         if let Some(old) = &old {
@@ -77,7 +76,6 @@ impl DirectoryEntries {
         (id == self.root).then(|| components.into_iter().rev().collect())
     }
 
-    /// Returns all paths that can be reached from the node's directory, with their inodes.
     pub(crate) fn paths(&self) -> Paths {
         let mut paths = Paths::new();
         let mut directories = vec![(PathBuf::new(), self.root)];

@@ -20,58 +20,51 @@ use super::loss::{Loss, rng_for_path};
 use super::node_disk::{Disk, WRITEBACK_INTERVAL};
 use super::tree::Tree;
 
-/// The effect of a power cut or a disk error on one file of a node, for the event log.
+/// The effect of a power cut or a disk error on one path below a node's directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A power cut has changed this path below the node's directory.
     Lost(PathBuf, Loss),
-    /// A disk error has affected the file at this path for the first time. For a short write, the
-    /// pair contains the numbers of written and requested bytes. With `None`, the call has failed
-    /// completely.
+    /// A disk error has affected the file for the first time. For a short write, the pair contains
+    /// the numbers of written and requested bytes. With `None`, the call has failed completely.
     Failed(PathBuf, Option<(u64, u64)>),
 }
 
-/// The simulated disks of all nodes of a cluster.
 #[derive(Debug, Default)]
 pub struct Disks {
-    /// The cluster's directory, below which each node has a directory for its files.
     cluster: PathBuf,
     /// The seed that decides what power cuts lose, and which failing writes are short.
     pub seed: u64,
     /// For each node, the subdirectories that are in memory on a real machine, such as `run`, and
     /// so are not part of the disk.
     pub volatile: BTreeMap<u32, Vec<PathBuf>>,
-    /// The effects of disk faults that the caller has yet to take and log, each with its virtual
-    /// time in nanoseconds and its node id.
+    /// The effects that the caller has yet to take and log, each with its time and its node id.
     pub events: Vec<(u64, u32, Event)>,
-    /// One node id for each sync call, such as `fsync`, that a program has begun on that node. The
-    /// event loop empties this list, and counts each entry as an `fsync` event of the scenario.
+    /// One node id for each sync that a program has begun. The event loop empties this list, and
+    /// counts each entry as an `fsync` event of the scenario.
     pub syncs: Vec<u32>,
     /// Whether any node had a regular file when it lost its power; `None` before the first power
-    /// cut.
+    /// cut under `lose_writes`.
     pub had_files: Option<bool>,
-    /// What is durable on each node's disk, by node id; `None` while power cuts lose no writes.
+    /// The disks by node id; `None` while power cuts lose no writes.
     tracked: Option<BTreeMap<u32, Disk>>,
-    /// The sync calls, such as `fsync`, that programs have reported and that have not been
-    /// simulated yet, each with the caller's pid. `begin_syncs` starts them once all earlier writes
-    /// are known.
+    /// The reported syncs that wait for `begin_syncs`, each with the caller's pid.
     deferred: Vec<(u32, DiskRequest)>,
     now: u64,
     /// The number of power cuts of each node so far, which gives each cut a seed of its own.
     power_cuts: BTreeMap<u32, u64>,
-    /// The state of each node's latest injected disk error, by node id. It is created when a
-    /// program first writes or syncs during that error.
+    /// The state of each node's latest disk error. It is created when a program first writes or
+    /// syncs during that error.
     failing: BTreeMap<u32, FailingDisk>,
-    /// For each node, the virtual time at which a call last failed because of a disk error.
+    /// For each node, the time at which a call last failed because of a disk error.
     failed_at: BTreeMap<u32, u64>,
     /// The nodes whose latest disk error is a lack of space (`ENOSPC`).
     full: BTreeSet<u32>,
-    /// The first problem that keeps the simulator from simulating the disks correctly.
+    /// The first problem that has occurred.
     failure: Option<String>,
 }
 
 impl Disks {
-    /// Creates the disks of the cluster that has this directory. Power cuts lose nothing until
+    /// `cluster` is the cluster's directory. Power cuts lose nothing until
     /// [`Self::set_lose_writes`] is called.
     #[must_use]
     pub fn new(cluster: &Path) -> Self {
@@ -81,8 +74,7 @@ impl Disks {
         }
     }
 
-    /// Sets whether power cuts lose unsynced writes from now on. When losing is turned on,
-    /// everything written so far counts as durable.
+    /// When losing is turned on, everything written so far counts as durable.
     pub fn set_lose_writes(&mut self, is_losing: bool) {
         if is_losing != self.tracked.is_some() {
             self.tracked = is_losing.then(BTreeMap::new);
@@ -92,8 +84,8 @@ impl Disks {
         }
     }
 
-    /// Advances the disks to the virtual time `now`, in nanoseconds, which completes syncs and may
-    /// begin a periodic writeback. Call this before any program runs at the new time.
+    /// Completes syncs, and may begin a periodic writeback. Call this before any program runs at
+    /// the new time.
     pub fn advance(&mut self, now: u64) {
         if self.tracked.is_some() && now / WRITEBACK_INTERVAL != self.now / WRITEBACK_INTERVAL {
             let before = self.now;
@@ -104,8 +96,7 @@ impl Disks {
         disks.for_each(|disk| disk.advance(now));
     }
 
-    /// Handles a report by which the preload library in `process` tells of a write, a sync or
-    /// another use of a file. Returns the reply if the process is waiting for one.
+    /// Returns the reply if `process` is waiting for one.
     pub fn handle(&mut self, process: u32, request: DiskRequest) -> Option<u64> {
         let DiskRequest { node, action } = request;
         match action {
@@ -137,8 +128,7 @@ impl Disks {
         }
     }
 
-    /// Updates a node's simulated disk with a write, sync or other file operation that the preload
-    /// library in `process` has reported. Does nothing unless power cuts lose unsynced writes.
+    /// Does nothing unless power cuts lose writes.
     fn apply(&mut self, process: u32, DiskRequest { node, action }: DiskRequest) {
         self.with_disk(node, |disk| {
             match action {
@@ -159,8 +149,7 @@ impl Disks {
         });
     }
 
-    /// Records that a node's disk begins to fail with the `errno` `error`, and forgets which files
-    /// the previous error has affected.
+    /// Forgets which files the node's previous disk error has affected. `error` is an `errno`.
     pub fn begin_error(&mut self, node: u32, error: i32) {
         self.failing.remove(&node);
         self.full.remove(&node);
@@ -169,16 +158,15 @@ impl Disks {
         }
     }
 
-    /// Returns the virtual time in nanoseconds at which a call last failed because of an error of
-    /// this node's disk.
+    /// Returns the time at which a call last failed because of an error of this node's disk.
     #[must_use]
     pub fn failed_at(&self, node: u32) -> Option<u64> {
         self.failed_at.get(&node).copied()
     }
 
-    /// Simulates a power cut: rewrites a node's directory so that unsynced writes may be lost. Does
-    /// nothing unless `lose_writes` is on. Halt the node's programs first. `may_lose` says which
-    /// paths below the node's directory may lose something.
+    /// Rewrites a node's directory so that unsynced writes may be lost. Does nothing unless
+    /// `lose_writes` is on. Halt the node's programs first. `may_lose` says which paths below the
+    /// node's directory may lose something.
     pub fn cut_power(&mut self, node: u32, may_lose: impl FnMut(&Path) -> bool) {
         if self.tracked.is_none() {
             return;
@@ -238,9 +226,9 @@ impl Disks {
         }
     }
 
-    /// Decides the outcome of a program's write or sync during an injected disk error on its node.
-    /// `device` and the inode `numbers` identify the file. Returns `UNAFFECTED` if the call may
-    /// proceed, 0 if the call fails, or the number of bytes of a short write.
+    /// Returns `UNAFFECTED` if a write or sync may proceed during a disk error, 0 if the call
+    /// fails, or the number of bytes of a short write. `device` and the inode `numbers` identify
+    /// the file.
     fn reply_while_failing(
         &mut self,
         node: u32,
@@ -258,7 +246,7 @@ impl Disks {
             return 0;
         }
         // The first failure for a file is logged. If the call can write a part of its bytes, it
-        // does so in one of two cases.
+        // does so with a chance of one half.
         let size = match usage {
             FileUse::Write { start, end } => end.saturating_sub(start),
             FileUse::WholeWrite { .. } | FileUse::Sync => 0,
@@ -271,7 +259,6 @@ impl Disks {
         written
     }
 
-    /// Asks a node's failing disk whether a call fails. The first call of an error creates it.
     fn decide_call(
         &mut self,
         node: u32,
@@ -287,15 +274,14 @@ impl Disks {
         disk.decide(device, numbers, usage)
     }
 
-    /// Opens the directory of a node for scanning.
     fn tree(&self, node: u32) -> io::Result<Tree> {
         let name = format!("{NODE_PREFIX}{node}");
         let volatile = self.volatile.get(&node).cloned().unwrap_or_default();
         Tree::open(&self.cluster.join(FILES).join(name), volatile)
     }
 
-    /// Calls `act` with a node's disk. Returns `None` if power cuts lose no writes, if the node has
-    /// no directory, or after any [failure](Self::failure).
+    /// Returns `None` if power cuts lose no writes, if the node has no directory, or after any
+    /// [failure](Self::failure).
     fn with_disk<R>(
         &mut self,
         node: u32,
@@ -317,10 +303,9 @@ impl Disks {
         result
     }
 
-    /// Returns the value of `result`, or stores its error as the [reason](Self::failure) why the
-    /// run cannot continue. The message begins with `key`, the scenario's setting that was being
-    /// simulated, such as `lose_writes`. `ENOENT` is not stored, because a node on which no program
-    /// has run has no directory.
+    /// Stores an error as the [reason](Self::failure) why the run cannot continue. `key` is the
+    /// scenario's setting that was being simulated. `ENOENT` is not stored, because a node on which
+    /// no program has run has no directory.
     fn record_failure<R>(&mut self, key: &str, node: u32, result: io::Result<R>) -> Option<R> {
         match result {
             Err(error) if error.raw_os_error() != Some(libc::ENOENT) => {

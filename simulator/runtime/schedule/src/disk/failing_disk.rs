@@ -13,24 +13,22 @@ use super::extents;
 use super::inode::InodeKind;
 use super::tree::Tree;
 
-/// A node's disk during one injected error (`disk_error`), with the outcome of the calls so far.
+/// A node's disk during one `disk_error`.
 #[derive(Debug)]
 pub(crate) struct FailingDisk {
     tree: Tree,
-    /// Whether the disk lacks space (`ENOSPC`), as opposed to failing every call.
     is_full: bool,
-    /// The files for which a call has failed during this disk error.
+    /// The files for which a call has failed.
     failed_files: BTreeSet<FileId>,
-    /// For each file, whether the last write or sync during this disk error has succeeded.
+    /// For each file, whether the last write or sync has succeeded.
     last_succeeded: BTreeMap<FileId, bool>,
 }
 
-/// A program's write or sync that must fail because of an injected disk error.
 pub(crate) struct FailedCall {
     /// The path of the file below the node's directory, or `.` for that directory itself.
     pub(crate) path: PathBuf,
-    /// Whether the current injected disk error has not yet failed any other call on this file. Only
-    /// such a first failure is logged, and may be a short write.
+    /// Whether this is the first failed call on the file during this disk error. Only such a
+    /// failure is logged, and may be a short write.
     pub(crate) is_first: bool,
 }
 
@@ -44,8 +42,7 @@ impl FailingDisk {
         }
     }
 
-    /// Decides whether a program's write or sync fails. Returns `None` if the call succeeds, or if
-    /// the file is not on this disk.
+    /// Returns `None` if the call succeeds, or if the file is not on this disk.
     ///
     /// The call applies to the first of the inode `numbers` that is on the disk. `device` is `None`
     /// for the sync of a memory mapping, because the device of a mapped file is unknown.

@@ -2,8 +2,8 @@
 //!
 //! A *flush* (a sync or a periodic writeback) takes virtual time, and counts only when it has
 //! ended. So a file has one snapshot of its durable content, and one more for each flush in
-//! progress. Flushes are numbered, and each change carries the number of the next flush, which will
-//! write it.
+//! progress. The flushes of a disk are numbered, and each change carries the number of the disk's
+//! next flush. A flush of this file writes the changes whose numbers are at most its own.
 //!
 //! ```text
 //! snapshots:  flush 3 (ended)              flush 5 (in progress)
@@ -20,28 +20,20 @@ use quorate_preload_protocol::disks::{Change, HiddenSyncs, SMALL_FILE};
 
 use super::snapshot::Snapshot;
 
-/// A write of cached data to the simulated disk: a program's sync, or the periodic writeback.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Flush {
-    /// The number of this flush (a sync or periodic writeback), counting upwards on each disk. Each
-    /// change of a file is marked with the number of the next flush, so this flush writes the
-    /// changes whose mark is at most this number.
     pub(crate) serial: u64,
-    /// The virtual time in nanoseconds at which the flush ends, and its data becomes durable.
+    /// The virtual time in nanoseconds at which the flush ends.
     pub(crate) end: u64,
 }
 
-/// The durable content of one file, the syncs in progress, and the changes that a power cut can
-/// still lose.
 #[derive(Debug, Default)]
 pub(crate) struct FileHistory {
-    /// The versions of the file's content that a power cut can bring back, oldest first. Each was
-    /// taken when a flush (a sync or periodic writeback) began. The first is safely on the
-    /// simulated disk. The list is empty while nothing is known about the content.
+    /// The snapshots, oldest first. Each was taken when its flush began, and the first is durable.
+    /// The list is empty while the content is unknown.
     snapshots: Vec<(Flush, Snapshot)>,
-    /// The program's writes and resizes of the file that are not on the simulated disk yet, oldest
-    /// first. Each has the serial number that the next flush (sync or periodic writeback) was to
-    /// get when the change was made.
+    /// The writes and resizes that are not on the disk yet, oldest first, each with the number of
+    /// the next flush at the time of the change.
     changes: Vec<(u64, Change)>,
     /// Which changes of the file may reach the disk without a sync that the preload library
     /// reports, as with `O_SYNC` or `aio_fsync`. A power cut must not undo them. `None` if all
@@ -50,14 +42,11 @@ pub(crate) struct FileHistory {
 }
 
 impl FileHistory {
-    /// Returns the content of the file that is on the disk, or `None` if that content is unknown.
+    /// Returns `None` if the content on the disk is unknown.
     pub(crate) fn durable(&self) -> Option<&Snapshot> {
         self.snapshots.first().map(|(_, snapshot)| snapshot)
     }
 
-    /// Returns the program's writes and resizes of the file that are not on the simulated disk yet.
-    /// Each has the serial number that the next flush (sync or periodic writeback) was to get when
-    /// the change was made.
     pub(crate) fn changes(&self) -> &[(u64, Change)] {
         &self.changes
     }
@@ -67,32 +56,28 @@ impl FileHistory {
         self.changes.clear();
     }
 
-    /// Discards what is known about the file's content, and records that the disk has an empty
-    /// file.
+    /// Records that the disk has an empty file.
     pub(crate) fn begin_empty(&mut self) {
         self.forget_content();
         self.snapshots.push(Default::default());
     }
 
-    /// Records a write or resize that a program has reported. `serial` is the number of the next
-    /// flush. The change is ignored while the file's content on the disk is unknown.
+    /// `serial` is the number of the next flush. The change is ignored while the file's content on
+    /// the disk is unknown.
     pub(crate) fn add_change(&mut self, serial: u64, change: Change) {
         if self.durable().is_some() {
             self.changes.push((serial, change));
         }
     }
 
-    /// Records the file's content that a flush (a sync or a periodic writeback) is writing to the
-    /// disk. If the content equals the previous snapshot, the two snapshots share their memory.
+    /// If the content equals the previous snapshot, the two snapshots share their memory.
     pub(crate) fn add_snapshot(&mut self, flush: Flush, snapshot: Snapshot) {
         let equal = self.snapshots.last().filter(|(_, last)| *last == snapshot);
         self.snapshots
             .push((flush, equal.map_or(snapshot, |(_, last)| last.clone())));
     }
 
-    /// Brings the file's state on the disk up to the virtual time `now`: the snapshot of the last
-    /// flush (sync or writeback) that has ended becomes the durable content. Drops the older
-    /// snapshots, and the changes which that flush has written.
+    /// Makes the snapshot of the last flush that has ended by `now` the durable content.
     pub(crate) fn complete_flushes(&mut self, now: u64) {
         let mut flushes = self.snapshots.iter().map(|(flush, _)| flush);
         if let Some(last) = flushes.rposition(|flush| flush.end <= now) {
@@ -104,9 +89,8 @@ impl FileHistory {
         }
     }
 
-    /// Preserves a range of the file's present content before a program overwrites it, by copying
-    /// it into the snapshots (records of earlier content) from which a power cut restores old data.
-    /// An end of `u64::MAX` means that the program truncates the file at the start of the range.
+    /// Copies a range of the file into all snapshots, before a program overwrites it. An end of
+    /// `u64::MAX` means that the program truncates the file at the start of the range.
     pub(crate) fn save(&mut self, file: &File, mut range: Range<u64>) -> io::Result<()> {
         // Programs do not announce changes to a small file. So if this truncation makes the file
         // small, save the rest of the file too.
@@ -118,9 +102,8 @@ impl FileHistory {
             .try_for_each(|(_, snapshot)| snapshot.save(file, range.clone()))
     }
 
-    /// Returns whether a program may have made a change of the file durable in a way that the
-    /// preload library cannot see, such as `O_SYNC` or `aio_fsync`. A simulated power cut must then
-    /// keep the file's content.
+    /// Returns whether a hidden sync may have made a change durable. A power cut must then keep the
+    /// file's content.
     pub(crate) fn may_be_synced(&self, file: &File) -> io::Result<bool> {
         let (Some(hidden), Some(old)) = (self.hidden_syncs, self.durable()) else {
             return Ok(false);

@@ -12,15 +12,13 @@ use quorate_preload_protocol::disks::FileId;
 
 use super::file_history::FileHistory;
 
-/// A regular file, directory or symbolic link on a node's disk, independent of its names.
 #[derive(Debug)]
 pub(crate) struct Inode {
     pub(crate) id: FileId,
     pub(crate) kind: InodeKind,
     /// An `O_PATH` descriptor, which also keeps the file system from reusing the inode number.
     handle: File,
-    /// The file's content that is safely on the simulated disk, and the later changes that a power
-    /// cut can still lose. Content is recorded only for regular files.
+    /// Content is recorded only for regular files.
     pub(crate) history: RefCell<FileHistory>,
 }
 
@@ -33,8 +31,8 @@ pub(crate) enum InodeKind {
 }
 
 impl Inode {
-    /// Opens the inode at a path, without following a final symbolic link. Returns `None` for
-    /// sockets, FIFOs and devices, which have no content to lose.
+    /// Does not follow a final symbolic link. Returns `None` for sockets, FIFOs and devices, which
+    /// have no content to lose.
     pub(crate) fn open(path: &Path) -> io::Result<Option<Self>> {
         let flags = libc::O_PATH | libc::O_NOFOLLOW;
         let handle = File::options().read(true).custom_flags(flags).open(path)?;

@@ -31,22 +31,16 @@ use super::snapshot::{Difference, SECTOR};
 /// sentence, such as `is missing`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// The path does not exist after the power cut, because the creation or rename that made it is
-    /// lost.
+    /// The creation or rename that made the path is lost.
     Missing,
-    /// The path exists again after the power cut, because its removal or rename is lost.
+    /// The removal or rename of the path is lost.
     Reappeared,
-    /// A program had replaced the file at this path, as by `rename`, and the power cut has undone
-    /// that. The path refers to the earlier file again.
+    /// A program had replaced the file at this path, as by `rename`, and the path refers to the
+    /// earlier file again.
     Replaced,
-    /// The file has lost its end in the power cut.
-    Short {
-        /// The length of the file after the power cut, in bytes.
-        kept: u64,
-        /// The length of the file before the power cut, in bytes.
-        of: u64,
-    },
-    /// After the power cut, the file has its earlier content from this offset on.
+    /// The file has lost its end, and has kept `kept` of `of` bytes.
+    Short { kept: u64, of: u64 },
+    /// The file has its earlier content from this offset on.
     Old(u64),
 }
 
@@ -81,35 +75,27 @@ pub(crate) struct SurvivingContent {
     pub(crate) old_sectors: Vec<Difference>,
 }
 
-/// The limits on the length of a torn file, which is a file whose unsynced changes have reached the
-/// disk only in part.
+/// The limits on the length of a torn file.
 #[derive(Debug, Default)]
 struct TornLengths {
-    /// The length of the file's synced content that no later truncation has cut off. If a power cut
-    /// keeps only the start of the newly written data, old bytes can follow it up to this offset,
-    /// and zeros beyond.
+    /// The length of the durable content that no later truncation has cut off. In a torn file, old
+    /// bytes can follow the new data up to this offset, and zeros beyond.
     unfreed: u64,
-    /// The smallest size in bytes with which a power cut can leave the file, if only a part of its
-    /// unsynced writes and resizes has reached the disk.
     shortest: u64,
-    /// The earlier sizes through which the file has grown since it was last shortened. A power cut
-    /// that keeps only a part of the unsynced writes can leave the file with any of these sizes.
+    /// The lengths through which the file has grown since it was last shortened. A torn file can
+    /// have any of them.
     intermediate: Vec<u64>,
     /// The ranges of lengths that the file has skipped by growing in one step, as with `ftruncate`.
     /// A torn file cannot have such a length.
     skipped: Vec<Range<u64>>,
-    /// Whether a change of the file's length has already reached the disk, through the file
-    /// system's journal. A power cut then cannot restore the length that the file had at its last
-    /// sync.
+    /// Whether a resize has already reached the disk through the journal. A power cut then cannot
+    /// restore the length that the file had at its last sync.
     is_resize_committed: bool,
 }
 
 impl TornLengths {
-    /// Computes which sizes a power cut can leave a file with, if only a part of its unsynced
-    /// `changes` (writes and resizes) survives. `old` is the size on the disk, and `new` the
-    /// present size. Each change has the number of the flush (sync or writeback) that writes it,
-    /// and resizes up to the number `committed` are on the disk. Returns `None` if a change is of
-    /// an unknown kind.
+    /// `old` is the length on the disk, and `new` the present length. Resizes up to the flush
+    /// number `committed` are on the disk. Returns `None` if a change is of an unknown kind.
     fn of(old: u64, new: u64, changes: &[(u64, Change)], committed: u64) -> Option<Self> {
         let mut lengths = Self {
             unfreed: old.min(new),
@@ -148,18 +134,16 @@ impl TornLengths {
         Some(lengths)
     }
 
-    /// Returns the size of a file whose unsynced data has reached the disk only up to the offset
-    /// `end` when the power is cut. The size can exceed `end`, for example because growth by
-    /// `ftruncate` is kept whole or not at all.
+    /// Returns the length of a file that is torn at the offset `end`. The length can exceed `end`,
+    /// for example because of growth by `ftruncate`.
     fn with_data_until(&self, end: u64) -> u64 {
         let gap = self.skipped.iter().find(|gap| gap.contains(&end));
         gap.map_or(end, |gap| gap.end).max(self.shortest)
     }
 }
 
-/// Chooses at random what a power cut leaves of a file's content. Returns `None` if the file loses
-/// nothing. `committed` is the number of the disk's last completed flush (sync or writeback): the
-/// resizes that preceded that flush are already on the disk.
+/// Returns `None` if the file loses nothing. `committed` is the number of the disk's last completed
+/// flush: the resizes that preceded that flush are already on the disk.
 pub(crate) fn choose_content(
     history: &FileHistory,
     file: &File,
@@ -199,8 +183,8 @@ pub(crate) fn choose_content(
         }
         _ => lengths.is_resize_committed.then_some(0),
     };
-    // Compute the result: `len` is the surviving length, and the sectors from the tear on get their
-    // old bytes back. Beyond `old_len`, the old bytes are zeros.
+    // The sectors from the tear on get their old bytes back. Beyond `old_len`, the old bytes are
+    // zeros.
     let (old_len, len) = match tear {
         Some(end) => (lengths.unfreed, lengths.with_data_until(end).min(new_len)),
         None => (old.len, old.len),
@@ -220,8 +204,8 @@ pub(crate) fn choose_content(
 }
 
 /// Returns the paths that a power cut has removed, brought back or given to another inode. A path
-/// that has another inode is in both `before` and `after`, and so is listed twice. The duplicate
-/// has no purpose and does no harm, because the caller collects the list into a map.
+/// that has another inode is listed twice, which does no harm, because the caller collects the list
+/// into a map.
 pub(crate) fn changed_paths(before: &Paths, after: &Paths) -> Vec<(PathBuf, Loss)> {
     let loss = |path: &PathBuf| {
         let loss = match (before.get(path), after.get(path)) {

@@ -1,11 +1,10 @@
 //! Tracks what is durable on one node's disk, and carries out the node's power cuts.
 //!
-//! Data reaches the disk by *flushes*: the syncs of programs, and the periodic writeback. A flush
-//! takes virtual time, and counts only when it has ended. The content of a file is durable once
-//! that file has been flushed. Names are different. As in ext4 and XFS, all creations, renames and
-//! removals go into one journal, which is written in order, and a flush of any file writes all
-//! earlier entries. A power cut undoes the end of the journal, and then chooses what each file
-//! loses.
+//! Data reaches the disk by flushes, which `file_history` explains. The content of a file is
+//! durable once that file has been flushed. Names are different. As in ext4 and XFS, all creations,
+//! renames and removals go into one journal, which is written in order, and a flush of any file
+//! writes all earlier entries. A power cut undoes the end of the journal, and then chooses what
+//! each file loses.
 //!
 //! ```text
 //! the program                journal entry    serial number
@@ -37,10 +36,10 @@ use super::restore::restore;
 use super::snapshot::Snapshot;
 use super::tree::{EntryChange, Tree, TreeChanges};
 
-/// The number of bytes that a disk may spend on copying whole files into snapshots (records of
-/// their synced content). Each new snapshot adds [`SMALL_FILE`] bytes to the budget. A full copy is
-/// exact, but without a limit each sync of a growing file would cost more. Beyond the limit,
-/// snapshots copy only what a program is about to overwrite.
+/// The number of bytes that a disk may spend on copying whole files into snapshots. Each new
+/// snapshot adds [`SMALL_FILE`] bytes to the budget. A full copy is exact, but without a limit each
+/// sync of a growing file would cost more. Beyond the limit, snapshots copy only what a program is
+/// about to overwrite.
 const COPYING_BUDGET: u64 = 32 << 20;
 
 /// The age at which Linux has written unsynced data to the disk (`vm.dirty_expire_centisecs`), in
@@ -52,43 +51,36 @@ const EXPIRY: u64 = 30_000_000_000;
 /// s can be lost.
 pub(crate) const WRITEBACK_INTERVAL: u64 = 5_000_000_000;
 
-/// The virtual time between two simulated periodic writebacks, once a disk has had more than
-/// `MANY_FILES` directory entries. It is longer than usual, because each writeback reads every file
-/// to record its content.
+/// The interval once a disk has had more than `MANY_FILES` directory entries. It is longer because
+/// each writeback reads every file. A snapshot then becomes durable after 10 s.
 const LONG_WRITEBACK_INTERVAL: u64 = 4 * WRITEBACK_INTERVAL;
 const MANY_FILES: usize = 256;
 
-/// The simulated disk of one node, which lets a power cut lose unsynced writes. It tracks which
-/// directory entries and file contents are durable, and which are still being written.
 #[derive(Debug)]
 pub(crate) struct Disk {
     tree: Tree,
-    /// The creations, renames and removals that are not on the disk yet, oldest first. Each has the
-    /// serial number of the next flush, which writes it and all earlier entries.
+    /// The entries that are not on the disk yet, oldest first. Each has the serial number of the
+    /// flush that writes it.
     journal: Vec<(u64, EntryChange)>,
-    /// The syncs and periodic writebacks that have begun and are not complete yet, oldest first.
+    /// The flushes in progress, oldest first.
     flushes: Vec<Flush>,
-    /// The serial number of the last flush (sync or periodic writeback) that has ended. The journal
-    /// of creations, renames and removals is on the disk up to this number.
+    /// The serial number of the last flush that has ended. The journal is on the disk up to this
+    /// number.
     committed: u64,
-    /// The serial number that the next flush (sync or periodic writeback) will get. New changes are
-    /// marked with it, to show which flush writes them.
+    /// The serial number of the next flush, with which new changes are marked.
     next_serial: u64,
-    /// The recorded writes and syncs of files for which no path in the node's directory is known
-    /// yet, by device and inode. Such a file was created after the last scan of the directory, or
-    /// is not on this disk at all.
+    /// The histories of files for which no path is known yet. Such a file was created after the
+    /// last scan, or is not on this disk at all.
     unnamed: BTreeMap<FileId, FileHistory>,
-    /// How many bytes have been spent on copying whole files into memory, to keep their synced
-    /// content for a power cut. `COPYING_BUDGET` limits this number.
+    /// The bytes that have been spent of `COPYING_BUDGET`.
     copied: u64,
-    /// The virtual time between two periodic writebacks of all files.
+    /// The time between two periodic writebacks.
     interval: u64,
     now: u64,
 }
 
 impl Disk {
-    /// Creates the simulated disk for a node's directory `tree`. Nothing is on the disk yet: the
-    /// first scan treats every name as newly created.
+    /// Nothing is on the new disk yet: the first scan treats every name as newly created.
     pub(crate) fn new(tree: Tree) -> Self {
         Self {
             tree,
@@ -103,7 +95,6 @@ impl Disk {
         }
     }
 
-    /// Records a write or a resize that a program has reported for a file.
     pub(crate) fn change(&mut self, id: FileId, change: Change) {
         if let Some(file) = self.tree.inode(id) {
             file.history
@@ -117,8 +108,8 @@ impl Disk {
     }
 
     /// Records that a program has seen a file empty, as after creating it, so that a power cut can
-    /// lose all that is written to it later. Ignored for a file that a scan of the node's directory
-    /// has already found, because another thread may have written and synced that file meanwhile.
+    /// lose all that is written to it later. Ignored for a file that a scan has already found,
+    /// because another thread may have written and synced that file meanwhile.
     pub(crate) fn note_empty(&mut self, id: FileId) {
         if self.tree.inode(id).is_none() {
             self.unnamed.entry(id).or_default().begin_empty();
@@ -126,8 +117,7 @@ impl Disk {
     }
 
     /// Records that a program can make a file's data durable in a way that the preload library
-    /// cannot see, such as `O_SYNC` or `aio_fsync`. A simulated power cut then keeps such changes.
-    /// `hidden` says which changes this concerns.
+    /// cannot see, such as `O_SYNC` or `aio_fsync`. A power cut then keeps such changes.
     pub(crate) fn hide_syncs(&mut self, id: FileId, hidden: HiddenSyncs) -> io::Result<()> {
         let hide = |history: &mut FileHistory| {
             history.hidden_syncs = history.hidden_syncs.max(Some(hidden))
@@ -144,8 +134,7 @@ impl Disk {
         }
     }
 
-    /// Copies a range of a file into the file's snapshots before a program overwrites or truncates
-    /// the range. See [`FileHistory::save`].
+    /// See [`FileHistory::save`].
     pub(crate) fn save(&self, id: FileId, range: Range<u64>) -> io::Result<()> {
         let Some(file) = self.tree.inode(id) else {
             return Ok(());
@@ -155,9 +144,7 @@ impl Disk {
         history.save(&file.open_to_read()?, range)
     }
 
-    /// Handles a program's sync of a file or directory: begins to write its present content, and
-    /// all earlier creations, renames and removals, to the disk. Neither is durable before the
-    /// virtual time `end`.
+    /// Begins a flush of a file or directory, which ends at the time `end`.
     pub(crate) fn sync(&mut self, id: FileId, end: u64) -> io::Result<()> {
         self.scan(Tree::read_changes)?;
         // A file without a name gets no snapshot. Forget its old content, so that the file counts
@@ -184,8 +171,8 @@ impl Disk {
         Ok(())
     }
 
-    /// Begins to write all files, and all creations, renames and removals, to the disk, as `sync`
-    /// or the periodic writeback does. They are durable from the virtual time `end` on.
+    /// Begins a flush of all files, as sync(2) or the periodic writeback does. It ends at the time
+    /// `end`.
     pub(crate) fn sync_all(&mut self, end: u64) -> io::Result<()> {
         self.scan(Tree::read_all)?;
         self.unnamed
@@ -196,8 +183,7 @@ impl Disk {
         self.flush(self.tree.inodes().collect(), end)
     }
 
-    /// Begins the periodic writeback of all files, if one is due while virtual time advances from
-    /// `before` to `now`.
+    /// Begins the periodic writeback, if one is due while time advances from `before` to `now`.
     pub(crate) fn write_back(&mut self, before: u64, now: u64) -> io::Result<()> {
         if self.tree.names.all().len() > MANY_FILES {
             self.interval = LONG_WRITEBACK_INTERVAL;
@@ -210,9 +196,8 @@ impl Disk {
         self.sync_all(before + EXPIRY - self.interval)
     }
 
-    /// Finds what has changed in the node's directory, by scanning it with the function `read`.
-    /// Adds the creations, renames and removals to those that a power cut can undo, and begins to
-    /// track the content of the new files.
+    /// Scans the node's directory with `read`, adds the changed entries to the journal, and begins
+    /// to track the content of the new files.
     fn scan(&mut self, read: fn(&mut Tree) -> io::Result<TreeChanges>) -> io::Result<()> {
         let changes = read(&mut self.tree)?;
         for entry in changes.entries {
@@ -230,9 +215,6 @@ impl Disk {
         self.take_snapshots(files, Flush::default())
     }
 
-    /// Begins a simulated write to the disk of the present content of these inodes, and of all
-    /// creations, renames and removals so far. From the virtual time `end` on, a power cut can no
-    /// longer lose them.
     fn flush(&mut self, inodes: Vec<Rc<Inode>>, end: u64) -> io::Result<()> {
         let flush = Flush {
             serial: self.next_serial,
@@ -243,9 +225,8 @@ impl Disk {
         self.take_snapshots(inodes, flush)
     }
 
-    /// Records the present content of the regular files among `inodes`, as what will be on the disk
-    /// once `flush` (a sync or periodic writeback) has ended. A file is copied at once if
-    /// [`COPYING_BUDGET`] allows that, and otherwise only as programs overwrite it.
+    /// A file is copied at once if [`COPYING_BUDGET`] allows that, and otherwise only as programs
+    /// overwrite it.
     fn take_snapshots(&mut self, mut inodes: Vec<Rc<Inode>>, flush: Flush) -> io::Result<()> {
         inodes.retain(|inode| inode.kind == InodeKind::File);
         // Sort by path, because the files on which the budget is spent must not depend on inode
@@ -267,9 +248,8 @@ impl Disk {
         Ok(())
     }
 
-    /// Advances the disk to the virtual time `now`, which completes the syncs and periodic
-    /// writebacks that end by then. The creations, renames and removals that they have written are
-    /// forgotten, because a power cut can no longer undo them.
+    /// Completes the flushes that end by `now`, and forgets the journal entries that they have
+    /// written.
     pub(crate) fn advance(&mut self, now: u64) {
         self.now = now;
         if let Some(last) = self.flushes.iter().rposition(|flush| flush.end <= now) {
@@ -279,8 +259,7 @@ impl Disk {
         }
     }
 
-    /// Returns the directory entries as they were when the flush (sync or writeback) with this
-    /// serial number began, by undoing the later creations, renames and removals.
+    /// Returns the directory entries as they were when the flush with this serial number began.
     fn names_at(&self, flush: u64) -> DirectoryEntries {
         let mut names = self.tree.names.clone();
         let newest_first = self.journal.iter().rev();
@@ -291,8 +270,7 @@ impl Disk {
         names
     }
 
-    /// Returns the files that a simulated power cut must leave as they are. A program may have
-    /// synced their changes in a way that the preload library cannot see, such as `O_SYNC`.
+    /// Returns the files whose content a power cut must keep, because of hidden syncs.
     fn possibly_synced(&self) -> io::Result<BTreeSet<FileId>> {
         let mut ids = BTreeSet::new();
         for file in self.tree.inodes() {
@@ -304,10 +282,9 @@ impl Disk {
         Ok(ids)
     }
 
-    /// Chooses at random which unsynced creations, renames and removals survive a power cut.
-    /// Returns a serial number of a flush (sync or writeback): the changes marked with at most that
-    /// number survive. With a chance of 2 in 5 all survive, and with 1 in 5 those up to a flush in
-    /// progress, if there is one. Otherwise only those survive that completed flushes have written.
+    /// Returns the serial number up to which the journal survives a power cut. With a chance of 2
+    /// in 5 all entries survive, and with 1 in 5 those up to a flush in progress, if there is one.
+    /// Otherwise only the committed entries survive.
     fn choose_journal_end(&self, seed: u64) -> u64 {
         let mut rng = Rng::new(seed);
         match rng.below(5_u32) {
@@ -329,7 +306,6 @@ impl Disk {
         for inode in self.tree.inodes() {
             inode.history.borrow_mut().complete_flushes(self.now);
         }
-        // Files that may have been synced without a report keep their content.
         let possibly_synced = self.possibly_synced()?;
         if !possibly_synced.is_empty() {
             // An unreported sync would have written the whole journal too.

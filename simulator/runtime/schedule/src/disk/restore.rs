@@ -65,9 +65,8 @@ pub(crate) fn restore(
     Ok(())
 }
 
-/// Runs the file operation `act` on `path`, reaching the parent directory through its open
-/// descriptor instead of by name. `present` maps the existing paths to their open inodes. The
-/// kernel thus looks up only the last component of `path`.
+/// Calls `act` with a name for `path` that leads through the open descriptor of the parent
+/// directory in `present`. The kernel thus looks up only the last component of `path`.
 fn in_directory<R>(
     present: &Paths,
     path: &Path,
@@ -81,8 +80,7 @@ fn in_directory<R>(
     result.map_err(error_with_path(path))
 }
 
-/// Removes a file, a symbolic link or a directory. Sockets and FIFOs that are left in the directory
-/// are removed too.
+/// Sockets and FIFOs that are left in a directory are removed too.
 fn remove(name: &Path, inode: &Inode) -> io::Result<()> {
     if inode.kind != InodeKind::Directory {
         return fs::remove_file(name);
@@ -126,9 +124,8 @@ fn create(name: &Path, inode: &Inode, surviving: Option<&SurvivingContent>) -> i
     fs::set_permissions(new.path(), metadata.permissions())
 }
 
-/// Copies the data of the file `old` into the empty file `new`. With `surviving`, the copy gets the
-/// length and the earlier sectors that a simulated power cut leaves. Holes stay holes, and reserved
-/// space stays reserved.
+/// Copies the data of `old` into the empty file `new`. Holes stay holes, and reserved space stays
+/// reserved.
 fn copy_content(
     mut old: &File,
     mut new: &File,

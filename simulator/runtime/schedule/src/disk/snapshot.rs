@@ -21,24 +21,18 @@ use std::rc::Rc;
 
 use super::extents;
 
-/// The unit in which a snapshot saves a file's content, in bytes.
 const PAGE: u64 = 4096;
 
 /// The number of bytes that a disk writes completely or not at all.
 pub(crate) const SECTOR: u64 = 512;
 
-/// The content that a file had at one moment, which a simulated power cut can bring back. It is
-/// copy-on-write: a page need only be copied before a program overwrites it, and the other pages
-/// are read from the file itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Snapshot {
-    /// The length that the file had when the snapshot was taken.
     pub(crate) len: u64,
-    /// The saved pages of the file, by page number. Equal snapshots share this map.
+    /// The saved pages, by page number. Equal snapshots share this map.
     pages: Rc<BTreeMap<u64, Vec<u8>>>,
-    /// The page number at which the snapshot's fully saved tail begins. Each page from there on has
-    /// been copied into the snapshot or was a hole, so later writes to it need no copy. Earlier
-    /// pages may exist only in the file itself.
+    /// The page number from which on each page has been saved or was a hole, so that later writes
+    /// to it need no copy.
     complete_from: u64,
 }
 
@@ -46,7 +40,6 @@ pub(crate) struct Snapshot {
 /// byte to the last changed byte.
 #[derive(Debug)]
 pub(crate) struct Difference {
-    /// The offset in the file of the first byte that differs from the snapshot.
     pub(crate) offset: u64,
     /// The bytes that the snapshot has at `offset`.
     pub(crate) old: Vec<u8>,
@@ -59,9 +52,7 @@ impl Difference {
 }
 
 impl Snapshot {
-    /// Begins a copy-on-write record of a file's present content, for a simulated power cut to
-    /// restore. Only the length is stored now; `save` copies pages before a program overwrites
-    /// them.
+    /// Stores only the length. `save` copies the pages.
     pub(crate) fn of(file: &File) -> io::Result<Self> {
         let len = file.metadata()?.len();
         Ok(Self {
@@ -71,8 +62,8 @@ impl Snapshot {
         })
     }
 
-    /// Copies the pages that overlap a range of bytes from the file into the snapshot, before a
-    /// program changes them. Pages that are already saved stay as they are.
+    /// Saves the pages that overlap a range of bytes. Pages that are already saved stay as they
+    /// are.
     pub(crate) fn save(&mut self, file: &File, range: Range<u64>) -> io::Result<()> {
         let range = range.start / PAGE..range.end.div_ceil(PAGE).min(self.complete_from);
         if range.is_empty() {
@@ -99,8 +90,7 @@ impl Snapshot {
         offset >= self.len.min(self.complete_from * PAGE)
     }
 
-    /// Compares the first `len` bytes of the file with this snapshot of its earlier content.
-    /// Returns the old bytes of each sector that differs, which a power cut can bring back. The
+    /// Compares the first `len` bytes of the file with this snapshot, sector by sector. The
     /// snapshot is read as if it were truncated to `own_len` bytes and then padded with zeros.
     pub(crate) fn differences(
         &self,
@@ -122,7 +112,6 @@ impl Snapshot {
             };
             old.truncate(size_of_page(number, own_len));
             old.resize(new.len(), 0);
-            // In each sector, keep the old bytes from the first difference to the last.
             let sectors = old.chunks(SECTOR as usize).zip(new.chunks(SECTOR as usize));
             for (start, (old, new)) in (number * PAGE..).step_by(SECTOR as usize).zip(sectors) {
                 let mut changed = (0..old.len()).filter(|at| old[*at] != new[*at]);

@@ -26,29 +26,26 @@ const MANY_NAMES: usize = 64;
 pub(crate) struct Tree {
     pub(crate) root: Rc<Inode>,
     pub(crate) names: DirectoryEntries,
-    /// The id of the mount that contains the node's directory. Other mounts are not scanned.
+    /// The id of the mount that contains the node's directory.
     mount: u64,
     /// The subdirectories that are in memory on a real machine, such as `run`. They are not on the
     /// disk, and are not scanned.
     volatile: Vec<PathBuf>,
     /// The paths below the node's directory at which the scans have found mount points.
     pub(crate) mounts: Vec<PathBuf>,
-    /// The inodes that scans of the node's directory have found, by device and inode number. The
-    /// references are weak: an inode lives while it has a name, or while a power cut could still
-    /// bring one back.
+    /// The inodes that the scans have found. The references are weak: an inode lives while it has a
+    /// name, or while a power cut could still bring one back.
     known: BTreeMap<FileId, Weak<Inode>>,
     /// The device numbers of the inodes that the scans have found. An overlay file system has
     /// several.
     pub(crate) devices: BTreeSet<u64>,
     /// The directories whose entries have been read, each with its path below the node's directory.
     listed: BTreeMap<FileId, (PathBuf, Rc<Inode>)>,
-    /// The inotify instance that reports changed entries; `None` if the tree is small or inotify
-    /// has failed.
+    /// This is `None` if the tree is small or inotify has failed.
     watcher: Option<Watcher>,
     has_tried_watching: bool,
 }
 
-/// What a scan has found changed in a node's directory since the previous scan.
 #[derive(Debug, Default)]
 pub(crate) struct TreeChanges {
     pub(crate) entries: Vec<EntryChange>,
@@ -56,8 +53,7 @@ pub(crate) struct TreeChanges {
     pub(crate) new_files: Vec<Rc<Inode>>,
 }
 
-/// A record that a file name was created, removed or pointed to another inode. It keeps the
-/// previous inode, so that a simulated power cut can undo the change.
+/// A name that was created, removed or pointed to another inode.
 #[derive(Debug)]
 pub(crate) struct EntryChange {
     pub(crate) name: EntryName,
@@ -66,8 +62,7 @@ pub(crate) struct EntryChange {
 }
 
 impl Tree {
-    /// Opens a node's directory, without reading any entry yet. Scans will skip the `volatile`
-    /// subdirectories.
+    /// Reads no entry yet.
     pub(crate) fn open(directory: &Path, volatile: Vec<PathBuf>) -> io::Result<Self> {
         let root = Inode::open(directory)?.filter(|root| root.kind == InodeKind::Directory);
         let root = Rc::new(root.ok_or(io::ErrorKind::NotADirectory)?);
@@ -102,7 +97,6 @@ impl Tree {
         }
     }
 
-    /// Scans the whole tree, and returns what has changed since the previous scan.
     pub(crate) fn read_all(&mut self) -> io::Result<TreeChanges> {
         if self.names.all().len() > MANY_NAMES && !self.has_tried_watching {
             self.has_tried_watching = true;
@@ -115,9 +109,8 @@ impl Tree {
         self.read(first, self.names.all().cloned().collect())
     }
 
-    /// Scans the directory entries `names` in the node's real directory, updates this cached tree,
-    /// and returns what has changed. New directories among them are scanned recursively. Each entry
-    /// in `unconfirmed` that the scan does not come across is recorded as removed.
+    /// Scans the entries `names`, and recursively the new directories among them. Each entry in
+    /// `unconfirmed` that the scan does not come across is recorded as removed.
     fn read(
         &mut self,
         mut names: Vec<EntryName>,
@@ -148,8 +141,6 @@ impl Tree {
         Ok(changes)
     }
 
-    /// Stores the inode that a scan has found for a directory entry, and adds the entry to
-    /// `changes` if it referred to another inode before.
     fn set(&mut self, name: EntryName, inode: Option<Rc<Inode>>, changes: &mut TreeChanges) {
         let id = inode.as_ref().map(|inode| inode.id);
         let old = self.names.set(name.clone(), inode);
@@ -199,7 +190,6 @@ impl Tree {
             self.mounts.push(path.to_owned());
             return Ok(None);
         }
-        // Keep using the known inode, if there is one. Otherwise register the new one.
         Ok(Some(self.inode(new.id).unwrap_or_else(|| {
             let new = Rc::new(new);
             self.known.insert(new.id, Rc::downgrade(&new));
@@ -212,7 +202,6 @@ impl Tree {
     }
 }
 
-/// Returns a function that puts a path in front of the message of an I/O error.
 pub(crate) fn error_with_path(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

@@ -28,23 +28,19 @@ use crate::process;
 use table::{Table, TimerKey, key};
 use timer::{Date, Timer};
 
-/// The virtual timers of all programs, and the descriptors that show when to remove a timer.
 #[derive(Debug)]
 pub(crate) struct Timers {
-    /// An epoll instance that reports when a program closes a timerfd, calls `exec` or exits.
+    /// An epoll instance with the descriptors of `watched`.
     poller: OwnedFd,
-    /// The descriptors that show when to remove timers, keyed by a serial number that is never
-    /// reused.
+    /// The keys are serial numbers, which are never reused.
     watched: BTreeMap<u64, Watched>,
-    /// The counter from which new timers, and new entries of `watched`, get their unique serial
-    /// numbers. It holds the last number given out.
+    /// The last serial number given to a timer or to an entry of `watched`.
     last: u64,
     /// The pidfds of the processes that have created an alarm or a POSIX timer.
     processes: BTreeMap<u32, Arc<OwnedFd>>,
     table: Table,
 }
 
-/// A descriptor that becomes readable when timers of a process may have to be removed.
 #[derive(Clone, Debug)]
 struct Watched {
     fd: Arc<OwnedFd>,
@@ -52,18 +48,16 @@ struct Watched {
     role: Role,
 }
 
-/// What it means when a descriptor becomes readable that the simulation watches in order to delete
-/// a program's timers: a timerfd was closed, or the process has called `exec` or exited.
+/// What it means when a watched descriptor becomes readable.
 #[derive(Clone, Copy, Debug)]
 enum Role {
-    /// The watched socket stands in for this timerfd. End of file on it means that the program has
-    /// closed the timerfd, so the timer is deleted.
+    /// The socket stands in for this timerfd. End of file means that the program has closed the
+    /// timerfd.
     Descriptor(TimerKey),
-    /// The watched socket belongs to a process that is calling `exec`. End of file means success,
-    /// which deletes the process's POSIX timers. A message means that the `exec` has failed.
+    /// The socket belongs to a process that is calling `exec`. End of file means success, and a
+    /// message means that the `exec` has failed.
     Exec,
-    /// The watched descriptor is a pidfd. It becomes readable when the process exits, and the
-    /// process's alarm and POSIX timers are then deleted.
+    /// The descriptor is a pidfd, so the process has exited.
     Process,
 }
 
@@ -91,8 +85,6 @@ impl Timers {
         Ok(())
     }
 
-    /// Carries out a process's timer request, such as creating or setting a timer, and sends the
-    /// reply.
     pub(crate) fn answer(
         &mut self,
         connection: OwnedFd,
@@ -105,7 +97,6 @@ impl Timers {
         let connection = Arc::new(connection);
         let TimerRequest(id, action) = request;
         let key = key(process, id);
-        // Create the timer if necessary, apply the request to it, and then update what is watched.
         match action {
             TimerAction::Create { notification, .. } => {
                 self.create(&connection, process, id, notification)
@@ -150,15 +141,14 @@ impl Timers {
         self.table.refresh(now)
     }
 
-    /// Adjusts the timers that are set to a date on this node, after the node's date has jumped by
-    /// `by` nanoseconds.
+    /// Adjusts the timers that are set to a date on this node, after its date has jumped by `by`
+    /// nanoseconds.
     pub(crate) fn step_date(&mut self, node: u32, by: i64, now: u64) {
         for key in self.table.dated(node) {
             self.table.update(key, |timer| timer.step_date(by, now));
         }
     }
 
-    /// Returns the virtual time at which the next timer expires.
     pub(crate) fn next_deadline(&self) -> Option<u64> {
         self.table.next_deadline()
     }
@@ -184,7 +174,6 @@ impl Timers {
         self.table.of(process, TimerId::Posix(0)).count()
     }
 
-    /// Adds a descriptor to the poller, so that `remove_ended` acts when it becomes readable.
     fn watch(&mut self, fd: &Arc<OwnedFd>, process: u32, role: Role) -> io::Result<()> {
         self.last += 1;
         watch(&self.poller, fd, self.last)?;
@@ -194,14 +183,11 @@ impl Timers {
         Ok(())
     }
 
-    /// Deletes a program's timers after it has closed a timerfd, called `exec` or exited. Each of
-    /// these makes a descriptor in `watched` readable, and `serial` is that descriptor's key.
     fn handle_readable(&mut self, serial: u64) {
         let Some(Watched { fd, process, role }) = self.watched.get(&serial).cloned() else {
             return;
         };
-        // A closed connection reads as empty. A message instead means that the timerfd is still
-        // open, or that the `exec` has failed.
+        // A closed connection reads as empty.
         let received = recv(&fd, &mut [0], RecvFlags::DONTWAIT);
         let is_message = matches!(received, Ok((1.., _)));
         match role {
@@ -223,9 +209,8 @@ impl Timers {
         self.watched.remove(&serial);
     }
 
-    /// Creates a timer that is not yet set to expire. For a timerfd, `connection` becomes the
-    /// socket on which expirations are sent. Returns `None` if the process or thread to notify has
-    /// exited.
+    /// Creates a disarmed timer. For a timerfd, `connection` becomes the socket on which
+    /// expirations are sent. Returns `None` if the process or thread to notify has exited.
     fn create(
         &mut self,
         connection: &Arc<OwnedFd>,
@@ -258,8 +243,8 @@ impl Timers {
     }
 }
 
-/// Applies a program's request to a timer. Returns the timer's state before the request, or the
-/// overrun count if the program reports that it has received an expiration.
+/// Returns the timer's state before the request, or the overrun count if the program reports that
+/// it has received an expiration.
 fn perform(timer: &mut Timer, action: TimerAction, now: u64) -> TimerReply {
     timer.refresh(now);
     let before = timer.reply(now);

@@ -7,8 +7,7 @@ use quorate_preload_protocol::timers::TimerId;
 use super::timer::Timer;
 use crate::process::start_order;
 
-/// The key of a timer: the owner's pid and the timer's id. The pid is 0 for a timerfd, which
-/// processes can share.
+/// The owner's pid and the timer's id. The pid is 0 for a timerfd, which processes can share.
 pub(super) type TimerKey = (u32, TimerId);
 
 pub(super) fn key(process: u32, id: TimerId) -> TimerKey {
@@ -18,9 +17,8 @@ pub(super) fn key(process: u32, id: TimerId) -> TimerKey {
     }
 }
 
-/// An entry in the index of timers by deadline. Timers with equal deadlines sort by the age of
-/// their process and then by their creation, so that the order in which processes ran does not
-/// matter.
+/// Timers with equal deadlines sort by the age of their process and then by their creation, so that
+/// the order in which processes ran does not matter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct TimerSortKey {
     deadline: u64,
@@ -38,13 +36,11 @@ fn sort_key(key: TimerKey, timer: &Timer) -> Option<TimerSortKey> {
     })
 }
 
-/// The virtual timers of all programs, indexed by owner and by deadline.
 #[derive(Debug, Default)]
 pub(super) struct Table {
     timers: BTreeMap<TimerKey, Timer>,
     order: BTreeSet<TimerSortKey>,
-    /// The expired timers whose signal the program has not received yet, or whose timerfd it has
-    /// not read. A periodic timer restarts only after that.
+    /// The timers with an expiration that the program has not received yet.
     awaiting: BTreeSet<TimerKey>,
 }
 
@@ -89,8 +85,7 @@ impl Table {
         self.timers.range(keys).map(|(key, _)| *key)
     }
 
-    /// Deletes a process's POSIX timers if `first` is `TimerId::Posix(0)`, and also its alarm if
-    /// `first` is `TimerId::Alarm`. `first` is the lowest id to delete. Timerfds are kept.
+    /// Removes the timers that `of` returns.
     pub(super) fn remove_of(&mut self, process: u32, first: TimerId) {
         for key in Vec::from_iter(self.of(process, first)) {
             self.remove(key);

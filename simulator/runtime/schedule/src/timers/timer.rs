@@ -28,8 +28,8 @@ use crate::sys::{TimerInfo, has_unread};
 /// a process sends.
 const FIRST_QUEUED_SIGNAL: u32 = 32;
 
-/// Marks a timer as set to an absolute time of `CLOCK_REALTIME` on one node. A scenario can make
-/// that node's date jump, and the timer's deadline must then move too.
+/// Marks a timer as set to an absolute time of `CLOCK_REALTIME` on one node. Its deadline must move
+/// when that node's date jumps.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Date {
     pub(super) node: u32,
@@ -37,11 +37,10 @@ pub(super) struct Date {
     pub(super) cancels: bool,
 }
 
-/// Says which signal a timer sends, and to whom.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Receiver {
     process: u32,
-    /// The id of the thread that gets the timer's signal, or 0 for any thread of the process.
+    /// The value 0 stands for any thread of the process.
     thread: u32,
     signal: u32,
 }
@@ -58,11 +57,11 @@ pub(super) struct UnsentSignal {
 #[derive(Debug)]
 pub(super) struct Timer {
     id: TimerId,
-    /// The pid of the process that created the timer.
+    /// The process that created the timer.
     pub(super) process: u32,
-    /// A number that orders timers by their creation.
+    /// This number orders timers by their creation.
     pub(super) serial: u64,
-    /// Whether the timer's absolute times are dates, that is, times of `CLOCK_REALTIME`.
+    /// Whether the timer's absolute times are times of `CLOCK_REALTIME`.
     pub(super) is_date: bool,
     pub(super) date: Option<Date>,
     /// Whether a jump of the node's date has cancelled the timerfd, and the program has yet to
@@ -74,20 +73,20 @@ pub(super) struct Timer {
     /// The signal that the timer sends, with the target's thread id translated to the simulator's
     /// PID namespace.
     notification: Notification,
-    /// The virtual time of the timer's next expiration, or of the expiration that the program has
-    /// not received yet.
+    /// The time of the timer's next expiration, or of the expiration that the program has not
+    /// received yet.
     deadline: u64,
-    /// The nanoseconds by which the deadline is negative, and usually 0. `deadline` is unsigned,
-    /// but a jump of the node's date can move a deadline to before virtual time 0.
+    /// How far the deadline lies before virtual time 0, in which case `deadline` is 0. A forward
+    /// jump of the node's date can move a deadline there, and the overruns and later periods count
+    /// from the exact deadline.
     before_start: u64,
     interval: u64,
     /// Whether the timer has expired at its current deadline, and has not been rearmed yet.
     has_expired: bool,
     /// Whether the timer has sent its signal, or made its timerfd readable, and the program has not
-    /// yet taken that signal or read the timerfd.
+    /// yet received that expiration.
     is_queued: bool,
-    /// The overrun count, as of timer_getoverrun(2): how many more times a periodic timer would
-    /// have expired before the program took its signal or read its timerfd.
+    /// The overrun count, as in timer_getoverrun(2).
     overrun: u64,
 }
 
@@ -128,13 +127,11 @@ impl Timer {
         (notifies && !self.has_expired && self.deadline != NEVER).then_some(self.deadline)
     }
 
-    /// Returns whether the timer has an expiration that its program has not received yet.
     pub(super) fn awaits_program(&self) -> bool {
         self.has_expired || self.is_queued
     }
 
-    /// Returns the signal that this timer still has to send, with its receiver. That is the case if
-    /// the timer has expired while an earlier signal was still pending. Otherwise returns `None`.
+    /// Returns the signal that this timer still has to send, if there is one.
     pub(super) fn unsent(&self) -> Option<UnsentSignal> {
         let Notification { signal, thread, .. } = self.notification;
         (self.has_expired && !self.is_queued).then_some(UnsentSignal {
@@ -147,8 +144,6 @@ impl Timer {
         })
     }
 
-    /// Returns the timer's state as the program sees it, such as the time until the next
-    /// expiration.
     pub(super) fn reply(&self, now: u64) -> TimerReply {
         // A timer that is due but has not expired yet shows 1 ns, because 0 would mean that it is
         // disarmed. An expired periodic timer shows the time until its next period.
@@ -194,14 +189,12 @@ impl Timer {
         }
     }
 
-    /// Returns the timer's deadline, which is negative if a jump of the date has moved it before
-    /// virtual time 0.
     fn exact_deadline(&self) -> i128 {
         i128::from(self.deadline) - i128::from(self.before_start)
     }
 
-    /// Stores a deadline that may be negative: a positive one in `deadline`, and the size of a
-    /// negative one in `before_start`.
+    /// The inverse of `exact_deadline`. For example, -5 is stored as a `deadline` of 0 and a
+    /// `before_start` of 5.
     fn set_deadline(&mut self, deadline: i128) {
         [self.deadline, self.before_start] =
             [deadline, -deadline].map(|time| time.clamp(0, NEVER.into()) as u64);
@@ -213,12 +206,10 @@ impl Timer {
         self.send();
     }
 
-    /// Checks whether the program has taken this expired timer's signal or read its timerfd, and if
-    /// so starts a periodic timer's next period. If the signal could not be sent earlier, tries to
-    /// send it again. Returns whether anything changed.
+    /// Starts a periodic timer's next period if the program has received the expiration, and
+    /// retries a signal that could not be sent earlier. Returns whether anything changed.
     pub(super) fn refresh(&mut self, now: u64) -> bool {
         if !self.is_queued {
-            // An expiration that is not queued has not been sent yet, so try again.
             return self.has_expired && self.send();
         }
         let is_received = !self.is_pending();
@@ -243,8 +234,7 @@ impl Timer {
         reply
     }
 
-    /// Records that the program has received the timer's notification. An expired periodic timer
-    /// resumes, and counts the missed periods as overruns.
+    /// Resumes an expired periodic timer, and counts the missed periods as overruns.
     fn received(&mut self, now: u64) {
         self.is_queued = false;
         if std::mem::take(&mut self.has_expired) {

@@ -1,10 +1,10 @@
 //! Tracks the waits that threads announce before they block, and decides the order in which the
 //! waits end.
 //!
-//! In an unseeded run, a wait ends at its deadline or when the thread is woken. In a seeded run,
-//! threads run one at a time, in *turns*. A wake-up then only makes the thread ready, and the
-//! thread is released some virtual microseconds later. The messages sent during a turn arrive in no
-//! deterministic order, so they take effect when the turn is [over](Waits::end_turn).
+//! In an unseeded run, a wait ends at its deadline or when the thread is woken. In a *seeded* run,
+//! threads take turns. A wake-up then only makes the thread *ready*, and the thread is released
+//! some virtual microseconds later. The messages sent during a turn arrive in no deterministic
+//! order, so they take effect when the turn is [over](Waits::end_turn).
 //!
 //! To *announce* a wait is to send the simulation its kind and its deadline, and to *release* a
 //! thread is to send the reply that lets it continue. In a seeded run, a wait that ends early goes
@@ -43,11 +43,9 @@ use crate::turns::{Origin, Seeded, Stream, TurnPlan, Turns};
 /// virtual millisecond of sleep imposed on a thread that polls in a loop.
 const BUSY_WAITS: u32 = 1000;
 
-/// An entry in the queue of blocked threads that are to be woken at a virtual time. Entries sort by
-/// that time, so the first is the next thread to wake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct WaitSortKey {
-    /// The virtual time at which to wake the blocked thread, in nanoseconds.
+    /// The virtual time at which to release the thread, in nanoseconds.
     due: u64,
     /// Orders waits that end at the same time, independently of the order in which their messages
     /// arrived.
@@ -55,9 +53,8 @@ struct WaitSortKey {
     id: WaitId,
 }
 
-/// An entry in the set of threads that have just blocked or been woken, and still need a virtual
-/// time at which to continue. It is used only if threads run one at a time. Older threads sort
-/// first, so that the order does not depend on when their messages arrived.
+/// An entry of `Waits::changed`. Older threads sort first, so that the order does not depend on
+/// when their messages arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct ChangedWait {
     start_order: u32,
@@ -73,108 +70,88 @@ impl ChangedWait {
     }
 }
 
-/// A thread's state according to the messages that it has sent to the simulation.
+/// A thread's state according to its messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Announced {
-    /// The thread is running, or is blocked in a call of which it has not told the simulation.
+    /// The thread is running, or is blocked without an announcement.
     Nothing,
-    /// The thread has told the simulation that it is blocked, and continues only after the
-    /// simulation's reply or a signal.
+    /// The thread continues only after its release or a signal.
     Parked,
-    /// The thread has told the simulation that it is blocked, but in a call from which the kernel
-    /// may also wake it, such as `poll`.
+    /// The thread is in a call from which the kernel may also wake it, such as `poll`.
     Watched,
-    /// The simulation has replied that the thread's wait is over, but the thread has not noticed
-    /// yet. It repeats its blocking call with short real timeouts, and looks for the reply only in
-    /// between.
+    /// The thread has been released from a sliced wait, but has not noticed yet. It repeats its
+    /// blocking call with short real timeouts, and looks for the reply only in between.
     Overdue,
 }
 
-/// A thread's scheduling state: whether it is running, is blocked in a wait that it has reported to
-/// the simulation, or is about to continue from that wait.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
-    /// The thread has left its last wait, and has told the simulation of no new one.
+    /// The thread has left its last wait, and has announced no new one.
     Running,
-    /// The thread has told the simulation that it is blocked, and that wait is not over yet.
     Waiting,
-    /// The thread's wait is over, but threads run one at a time, and the scheduler has not let this
-    /// one run yet.
+    /// The wait is over, and the thread waits for its turn.
     Ready,
-    /// The simulation has replied that the wait is over, but the thread has not noticed yet. It
-    /// repeats its blocking call with short real timeouts, and looks for the reply only in between.
+    /// See `Announced::Overdue`.
     Overdue,
 }
 
-/// The scheduling state of a thread that is connected to the virtual clock.
 #[derive(Debug)]
 struct Waiter {
     fd: OwnedFd,
     id: ThreadId,
-    /// The last message in which the thread told the simulation that it blocks, with the call and
-    /// its deadline.
+    /// The last wait that the thread has announced.
     wait: WaitRequest,
     phase: Phase,
-    /// The thread's place in the queue of timed wake-ups; `None` if no time is set for waking it.
+    /// The thread's entry in `Waits::order`, if it has one.
     sort_key: Option<WaitSortKey>,
-    /// The random generator from which the thread's delays and injected pauses are drawn, if
-    /// threads run one at a time. It is created when the thread is first scheduled.
+    /// In a seeded run, the stream is created when the thread is first admitted.
     stream: Option<Stream>,
     /// The last reply sent to the thread, kept in case the thread asks for it again.
     reply: WaitReply,
-    /// The sequence number of the thread's latest blocking call for which a file descriptor has
-    /// become ready. The simulation may see the descriptor before the thread's report of that call
-    /// arrives. It then recognizes the call by this number, and wakes the thread at once.
+    /// The sequence number of the thread's latest wait for which a descriptor has become ready. The
+    /// simulation may see the descriptor before the announcement arrives, and then ends that wait
+    /// at once.
     ready_for: u64,
-    /// Whether the thread has ever stopped running without telling the simulation that it blocks.
-    /// If so, the scheduler cannot count on such a message, and polls `/proc` more often.
+    /// Whether a turn of the thread has ever ended without an announcement. If so, the scheduler
+    /// cannot count on one, and polls `/proc` more often.
     was_silent: bool,
 }
 
-/// Tracks the threads that tell the simulation, through the preload library, when they block and
-/// until which virtual time. Its queues decide when each of them continues.
 #[derive(Debug)]
 pub(crate) struct Waits {
     waiters: BTreeMap<WaitId, Waiter>,
     by_thread: BTreeMap<ThreadId, WaitId>,
-    /// The queue of the threads that are to be woken at a virtual time, earliest first.
+    /// The threads that are to be released at a virtual time, earliest first.
     order: BTreeSet<WaitSortKey>,
-    /// Chooses from the run's seed how late each woken thread runs, and where threads are paused.
-    /// `None` if the kernel schedules the threads, rather than the simulation running them one at a
-    /// time.
+    /// This is `None` in an unseeded run.
     turns: Option<Turns>,
-    /// The threads that have just blocked or been woken, and have not yet been given a virtual time
-    /// at which to continue, oldest thread first. Used only if threads run one at a time.
+    /// In a seeded run, the threads that have just blocked or been woken, and have not been
+    /// admitted yet.
     changed: BTreeSet<ChangedWait>,
-    /// The threads whose waits are over, and which are waiting for permission to run.
     ready: BTreeSet<WaitId>,
-    /// The woken threads that are let run before virtual time advances at all, such as those of a
-    /// command that checks the scenario's expectations.
+    /// The ready threads that are released before virtual time advances at all, such as those of a
+    /// check command.
     urgent: VecDeque<WaitId>,
     /// The threads that can learn that their wait is over only by [retrying](WaitKind::Retrying) a
     /// call, as on a shared semaphore. The value says whether another attempt is due, because
     /// something has happened since the last.
     retrying: BTreeMap<WaitId, bool>,
-    /// The thread that currently has permission to run, in a run whose threads run one at a time.
+    /// The thread whose turn it is.
     holder: Option<ThreadId>,
-    /// The threads that are blocked in a real call such as `poll`, by their connection to the
-    /// virtual clock. The kernel can wake them without the simulation, so their state must be read
-    /// from `/proc`.
+    /// The threads that are blocked in a real call such as `poll`. The kernel can wake them without
+    /// the simulation, so their state must be read from `/proc`.
     polling: BTreeMap<WaitId, ThreadId>,
     pub(crate) descriptors: Descriptors,
-    /// The processes that may have run since the threads were last examined.
     pub(crate) dirty: DirtySet,
-    /// For each pid, how often the preload library has put a thread to sleep for a virtual
-    /// millisecond because it polled in a busy loop. A high count causes a warning.
+    /// The number of busy waits of each process.
     busy_waits: BTreeMap<u32, u32>,
     /// The processes in which two threads have sent on one libcpg handle at once. The value is the
     /// process's node and name, or `None` once reported.
     concurrent: BTreeMap<u32, Option<String>>,
-    /// The node and name of a process that has [continued after a wait](WaitKind::RanOutOfTurn)
-    /// without the scheduler's permission, although threads should run one at a time. It is kept
-    /// until the user is warned.
+    /// The node and name of a process that has [run out of turn](WaitKind::RanOutOfTurn), until the
+    /// user is warned.
     pub(crate) out_of_turn: Option<String>,
-    /// The log of what programs have done, for comparing two runs; `None` while logging is off.
+    /// This is `None` while logging is off.
     pub(crate) activities: Option<Vec<Activity>>,
 }
 
@@ -219,7 +196,6 @@ impl Waits {
         }
     }
 
-    /// Registers a thread's new connection, and handles the first request received on it.
     pub(crate) fn add(
         &mut self,
         id: WaitId,
@@ -276,7 +252,6 @@ impl Waits {
         }
     }
 
-    /// Handles a thread's message to the simulation, such as the start or the end of a wait.
     pub(crate) fn handle(&mut self, id: WaitId, request: &WaitRequest, page: &Page) {
         let Some(waiter) = self.waiters.get_mut(&id) else {
             return;
@@ -318,9 +293,8 @@ impl Waits {
         }
     }
 
-    /// Handles a thread's message that it blocks, with the call and its deadline. If the kernel
-    /// schedules the threads, the wake-up at the deadline is queued at once. If threads run one at
-    /// a time, it is queued when the running thread's time to run has ended.
+    /// In an unseeded run, the wait's deadline is queued at once. In a seeded run, it is queued
+    /// when the turn has ended.
     fn begin(&mut self, id: WaitId, wait: &WaitRequest, page: &Page) {
         self.set_phase(id, Phase::Waiting);
         let Some(waiter) = self.waiters.get_mut(&id) else {
@@ -366,8 +340,8 @@ impl Waits {
         }
     }
 
-    /// Ends a thread's wait before its deadline, and lets the thread continue. If threads run one
-    /// at a time, only marks the thread as ready, for the scheduler to let it run later.
+    /// Ends a wait before its deadline. An unseeded run releases the thread, and a seeded run only
+    /// makes it ready.
     fn end(&mut self, id: WaitId) {
         if self.turns.is_none() {
             return self.send_reply(id, NO_TURNS, TurnPlan::default());
@@ -381,8 +355,7 @@ impl Waits {
         }
     }
 
-    /// Records whether a thread is running, blocked or ready to continue. Also removes it from all
-    /// queues of threads to wake, which cancels any wake-up planned for it.
+    /// Also removes the thread from all queues, which cancels any release planned for it.
     fn set_phase(&mut self, id: WaitId, phase: Phase) {
         if let Some(waiter) = self.waiters.get_mut(&id) {
             waiter.phase = phase;
@@ -397,7 +370,7 @@ impl Waits {
         }
     }
 
-    /// Queues a thread to be woken at a virtual time, unless it is already queued to wake earlier.
+    /// Queues a thread in `order`, unless it is already queued for an earlier time.
     fn place(&mut self, sort_key: WaitSortKey) {
         if let Some(waiter) = self.waiters.get_mut(&sort_key.id) {
             let mut earliest = sort_key;
@@ -410,10 +383,8 @@ impl Waits {
         }
     }
 
-    /// Wakes a blocked thread, by replying to its report that it waits. If threads run one at a
-    /// time, `turn` is the serial number of this thread's time to run; otherwise, and for a mere
-    /// retry of a call, it is `NO_TURNS`. `plan` tells the thread how much simulated CPU time to
-    /// add, and at which call to pause.
+    /// Releases a thread. `turn` is the number of its turn, or `NO_TURNS` in an unseeded run, for a
+    /// mere retry of a call, and for a release out of turn.
     fn send_reply(&mut self, id: WaitId, turn: u64, plan: TurnPlan) {
         let kind = self.waiters.get(&id).map(|waiter| waiter.wait.kind);
         let phase = if kind == Some(WaitKind::Sliced) {
@@ -433,9 +404,8 @@ impl Waits {
         }
     }
 
-    /// Lets each thread that is blocked on something the simulation cannot watch, such as a shared
-    /// semaphore, retry its call at the next opportunity. Only a retry shows whether such a wait is
-    /// over. Called whenever the state of the programs may have changed.
+    /// Makes another attempt due for all `retrying` threads. Call this whenever the state of the
+    /// programs may have changed.
     fn something_happened(&mut self) {
         self.retrying.values_mut().for_each(|is_due| *is_due = true);
     }
@@ -447,9 +417,8 @@ impl Waits {
         self.something_happened();
     }
 
-    /// Wakes those threads of a process that can learn the end of their wait only by retrying a
-    /// call, as on a shared semaphore. Called when the simulation has sent the process a message,
-    /// which is usually what such threads wait for.
+    /// Ends the waits of a process's `retrying` threads. Call this when the simulation has sent the
+    /// process a message, which is usually what such threads wait for.
     pub(crate) fn answered(&mut self, process: u32) {
         let threads = self.by_thread.range(ThreadId::all_of(process));
         let mut retrying: Vec<WaitId> = threads.map(|(_, id)| *id).collect();
@@ -460,7 +429,7 @@ impl Waits {
     }
 
     /// Records that a new process or thread may appear, so that the lists of threads must be read
-    /// again. `origin` says who starts it, and seeds its random delays and pauses.
+    /// again.
     pub(crate) fn expect_process(&mut self, origin: Origin, page: &Page) {
         self.dirty.threads_changed = true;
         if let Some(turns) = &mut self.turns {
@@ -468,8 +437,6 @@ impl Waits {
         }
     }
 
-    /// Records that all commands that check the scenario's expectations have finished. While they
-    /// run, woken threads continue at once; from now on they get a random delay again.
     pub(crate) fn end_checks(&mut self) {
         self.turns.iter_mut().for_each(Turns::end_checks);
     }
@@ -479,48 +446,41 @@ impl Waits {
         self.order.first().map(|sort_key| sort_key.due)
     }
 
-    /// Returns whether a woken thread is waiting for the scheduler to let it run.
     pub(crate) fn has_ready(&self) -> bool {
         !self.ready.is_empty()
     }
 
-    /// Returns the span of virtual time for which the start of a child process was last delayed
-    /// (`slow_children`); `None` in an unseeded run.
+    /// Returns `None` in an unseeded run.
     pub(crate) fn slow_start(&self) -> Option<Range<Duration>> {
         let Range { start, end } = self.turns.as_ref()?.slow_start;
         Some(Duration::from_nanos(start)..Duration::from_nanos(end))
     }
 
-    /// Returns the thread that currently has permission to run, in a run whose threads run one at a
-    /// time.
     pub(crate) fn holder(&self) -> Option<ThreadId> {
         self.holder
     }
 
-    /// Returns whether the one thread that may run now is running, and can be expected to send a
-    /// message when it blocks, because it has always done so. If so, `/proc` need not be polled
-    /// often.
+    /// Returns whether the holder is running, and has announced all its waits so far. If so,
+    /// `/proc` need not be polled often.
     pub(crate) fn holder_announces(&self) -> bool {
         let holder = self.holder.and_then(|holder| self.waiter_of(holder));
         holder.is_some_and(|holder| holder.phase == Phase::Running && !holder.was_silent)
     }
 
-    /// Returns whether a process has just started: it has a single thread, whose only message to
-    /// the simulation so far has asked for permission to run.
+    /// Returns whether a process has just started: it has a single thread, whose only message so
+    /// far has asked for a turn.
     pub(crate) fn awaits_first_turn(&self, process: u32) -> bool {
         let first = self.waiter_of(ThreadId::main_of(process));
         first.is_some_and(|it| it.wait.number == 1 && it.wait.kind == WaitKind::Turn)
             && process::threads(process).len() == 1
     }
 
-    /// Returns the threads that are blocked in a real call such as `poll`. The kernel can wake them
-    /// without the simulation, so their state must be read from `/proc`.
     pub(crate) fn polling(&self) -> impl Iterator<Item = ThreadId> {
         self.polling.values().copied()
     }
 
-    /// Returns whether a thread is connected to the virtual clock, and so asks for permission to
-    /// run when a signal wakes it.
+    /// Returns whether a thread is connected to the virtual clock, and so asks for a turn when a
+    /// signal wakes it.
     pub(crate) fn contains(&self, thread: ThreadId) -> bool {
         self.by_thread.contains_key(&thread)
     }
@@ -542,8 +502,8 @@ impl Waits {
         }
     }
 
-    /// Describes for the user the wait that a thread has reported to the simulation, as in
-    /// `waits in poll until 2.000s`. Returns `None` if the thread is in no such wait.
+    /// Describes a thread's announced wait for the user, as in `waits in poll until 2.000s`.
+    /// Returns `None` if the thread is in no such wait.
     pub(crate) fn describe(&self, thread: ThreadId) -> Option<String> {
         let Waiter { phase, wait, .. } = self.waiter_of(thread)?;
         let call = wait.call.name();
@@ -566,9 +526,8 @@ impl Waits {
             .map(|(thread, _)| *thread)
     }
 
-    /// Returns the pid of each thread that has told the simulation that it is blocked. If threads
-    /// run one at a time, includes the running threads that are connected to the simulation too. A
-    /// process may be listed more than once.
+    /// Returns the pid of each thread that is in an announced wait, and in a seeded run also of
+    /// each running thread that is connected. A process may be listed more than once.
     pub(crate) fn processes(&self) -> impl Iterator<Item = u32> {
         let counts = |waiter: &&Waiter| self.turns.is_some() || waiter.phase != Phase::Running;
         self.waiters
@@ -577,8 +536,7 @@ impl Waits {
             .map(|waiter| waiter.id.process)
     }
 
-    /// Returns the pid of a process that has polled in a busy loop for a second of virtual time, so
-    /// that the user can be warned. Counting then starts again for that process.
+    /// Takes a process that has reached `BUSY_WAITS`. Counting then starts again for that process.
     pub(crate) fn take_busy_process(&mut self) -> Option<u32> {
         let mut busy = self.busy_waits.iter();
         let (&process, _) = busy.find(|(_, count)| **count >= BUSY_WAITS)?;
@@ -586,15 +544,12 @@ impl Waits {
         Some(process)
     }
 
-    /// Takes the name of a program in which two threads have multicast on one libcpg handle at
-    /// once, which can corrupt their messages. Each process is reported once.
     pub(crate) fn take_concurrent_sender(&mut self) -> Option<String> {
         self.concurrent.values_mut().find_map(Option::take)
     }
 }
 
-/// Sends a reply to a waiting thread. Errors are ignored, because they mean that the thread has
-/// exited.
+/// Errors are ignored, because they mean that the thread has exited.
 fn reply(connection: &OwnedFd, reply: &WaitReply) {
     let _ = send(connection, &reply.to_bytes(), SendFlags::NOSIGNAL);
 }

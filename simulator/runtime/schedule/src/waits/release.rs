@@ -1,10 +1,9 @@
-//! Schedules the threads that blocked or were woken during a turn (one thread's time to run), and
-//! releases each thread when its virtual time comes.
+//! Schedules the threads that blocked or were woken during a turn, and releases each thread when
+//! its virtual time comes.
 //!
 //! To *admit* a thread is to queue it for the virtual time at which it may run: a seeded delay
-//! after its wake-up, or after its deadline. To *release* it is to send the reply that lets it run.
-//! An *urgent* thread belongs to a command that checks the scenario, or was woken while one runs,
-//! and is released without a delay.
+//! after its wake-up, or after its deadline. An *urgent* thread belongs to a check command, or was
+//! woken while one runs, and is released without a delay.
 
 use std::time::Duration;
 
@@ -19,16 +18,13 @@ use crate::process;
 use crate::turns::TurnPlan;
 
 impl Waits {
-    /// Ends the current turn (one thread's time to run), and schedules the threads that blocked or
-    /// were woken during it.
     pub(crate) fn end_turn(&mut self, page: &mut Page) {
         page.next_turn();
         self.admit_all(page);
     }
 
-    /// Chooses the virtual time at which each thread that has just blocked or been woken will
-    /// continue, and queues it for that time. Unlike `end_turn`, this leaves a thread that is still
-    /// running its permission to run.
+    /// Admits the threads that have just blocked or been woken. Unlike `end_turn`, this leaves a
+    /// thread that is still running its permission to run.
     pub(crate) fn admit_all(&mut self, page: &Page) {
         let holder = self
             .holder
@@ -61,10 +57,7 @@ impl Waits {
         }
     }
 
-    /// Plans when a thread that has just blocked or been woken runs next, and queues it for that
-    /// virtual time. A woken thread runs after a random delay. A blocked thread runs a random delay
-    /// after its deadline, and is not queued if it has none. Does nothing unless threads run one at
-    /// a time.
+    /// A blocked thread without a deadline is not queued. Does nothing in an unseeded run.
     fn admit(&mut self, id: WaitId, page: &Page) {
         let (Some(turns), Some(waiter), now) =
             (&mut self.turns, self.waiters.get_mut(&id), page.now())
@@ -79,8 +72,6 @@ impl Waits {
         let delay = if stream.is_check { 0 } else { stream.delay };
         // A check command that keeps yielding is waiting for something, so let virtual time pass.
         let is_urgent = turns.is_exempt(stream, now) && !stream.keeps_yielding();
-        // A woken thread runs after its delay. A waiting thread is queued for its deadline, if it
-        // has one.
         let due = match waiter.phase {
             Phase::Ready if is_urgent => return self.urgent.push_back(id),
             Phase::Ready => now + stream.delay,
@@ -94,8 +85,6 @@ impl Waits {
         });
     }
 
-    /// Returns the node id for each long stall (an injected pause of a thread) that has begun since
-    /// the last call.
     pub(crate) fn take_stalls(&mut self) -> Vec<u32> {
         let processes = self
             .turns
@@ -104,8 +93,8 @@ impl Waits {
         processes.filter_map(process::node_of).collect()
     }
 
-    /// Lets the thread run whose timeout or delay ends first, and returns that thread. Virtual time
-    /// must have reached that moment.
+    /// Releases the thread whose timeout or delay ends first. Virtual time must have reached that
+    /// moment.
     pub(crate) fn release_next(&mut self, page: &mut Page) -> Option<ThreadId> {
         let id = self.order.first()?.id;
         let waiter = self.waiters.get(&id)?;
@@ -115,10 +104,8 @@ impl Waits {
         self.release(id, page)
     }
 
-    /// Wakes one thread that must run before virtual time advances, and returns it, or `None` if
-    /// there is none. Threads that get no scheduling delay come first, such as those of a command
-    /// that checks the scenario's expectations. Next come threads that must retry a call to learn
-    /// whether their wait is over, as on a shared semaphore.
+    /// Releases one thread that must run before virtual time advances. Urgent threads come first,
+    /// and then the threads that must retry a call.
     pub(crate) fn release_urgent(&mut self, page: &mut Page) -> Option<ThreadId> {
         if let Some(id) = self.urgent.pop_front() {
             return self.release(id, page);
@@ -134,9 +121,8 @@ impl Waits {
         self.holder
     }
 
-    /// Lets all woken threads of some processes run at once, although threads should run one at a
-    /// time and another is still running. That thread may be waiting for them. `is_chosen` selects
-    /// the processes by pid. Returns whether any thread was let run.
+    /// Releases all ready threads of the chosen processes out of turn, because the thread that is
+    /// still running may be waiting for them. Returns whether any thread was released.
     pub(crate) fn release_early(
         &mut self,
         page: &mut Page,
@@ -158,9 +144,7 @@ impl Waits {
         !chosen.is_empty()
     }
 
-    /// Sends a blocked thread the reply that lets it continue, and returns the thread. If threads
-    /// run one at a time, it becomes the one thread that may run, and is told at which call to
-    /// pause, if any.
+    /// In a seeded run, this begins the thread's turn.
     fn release(&mut self, id: WaitId, page: &mut Page) -> Option<ThreadId> {
         let waiter = self.waiters.get_mut(&id)?;
         let thread @ ThreadId { process, .. } = waiter.id;
