@@ -64,8 +64,9 @@ impl ControlServer {
         self.waits.values().any(ClientWait::has_end)
     }
 
-    /// Returns the process ids of the control clients that wait for a reply, and of their
-    /// ancestors. Virtual time does not wait for these processes to block.
+    /// Returns the process ids of the control clients that wait for a reply, or that make the
+    /// manual pace follow the wall clock, and of their ancestors. Virtual time does not wait for
+    /// these processes to block.
     pub(crate) fn waiting_processes(&self) -> Vec<u32> {
         self.waits
             .values()

@@ -90,8 +90,8 @@ impl ProgramNetwork {
         ))
     }
 
-    /// Returns a description for a warning if a program connects or sends to another machine, or to
-    /// a process of this machine that is on no node.
+    /// Returns a description for a warning if a program connects to another machine by TCP, or
+    /// connects or sends to a process of this machine that is on no node.
     pub(super) fn look_for_outside_server(
         &mut self,
         from: NodeId,
