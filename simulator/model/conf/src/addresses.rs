@@ -16,9 +16,9 @@ use crate::nodelist::NodeConfig;
 /// The nodes and links that will not work although corosync accepts the file.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Addresses {
-    /// The nodes that will not start or will not join the cluster, because they have no address, or
-    /// the same address or name as another node. Of two such nodes, the later one in the node list
-    /// is listed.
+    /// The nodes that will not start or will not join the cluster. Such a node has no address,
+    /// lacks a link that other nodes have and that has no interface section, or has the same
+    /// address or name as an earlier node in the node list.
     pub absent: Vec<NodeId>,
     /// The links on which a node reaches no other machine, because it has a loopback address there.
     /// Each entry is a node and a link number.

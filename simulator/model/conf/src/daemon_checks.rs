@@ -15,8 +15,8 @@ use crate::machine::{Machine, strerror};
 use crate::quorum_config::quorum_config;
 use crate::totem::Totem;
 
-/// The most messages that corosync can retransmit in one round of the token. `window_size` and
-/// `max_messages` together must not exceed this number.
+/// The most messages that corosync keeps for retransmission (`QUEUE_RTR_ITEMS_SIZE_MAX` in
+/// `totemsrp.c`). `window_size` and `max_messages` together must not exceed this number.
 const RETRANSMITS_MAX: i32 = 16384;
 
 /// The default directory is not checked, because corosync's package creates it.

@@ -188,7 +188,7 @@ problems! {
         "totem.interface.mcastaddr: not a multicast address; use 239.192.0.0 to 239.255.255.255";
     Version: "This totem parser can only parse version 2 configurations.",
         "totem.version: expected 2";
-    // totemconfig.c: totem_volatile_config_validate
+    // totemconfig.c: totem_volatile_config_validate, and then the rest of totem_config_validate
     NetworkDelay: "The max_network_delay parameter ({0} ms) may not be less than ({1} ms).",
         "totem.max_network_delay: {0} ms; expected at least {1}";
     Token: "The token timeout parameter ({0} ms) may not be less than ({1} ms).",
@@ -236,7 +236,7 @@ problems! {
     Window: "Assertion `check >= 0' failed.",
         "totem.window_size: {0} and totem.max_messages {1} are above 16384 together; corosync \
          aborts";
-    // cfg.c: only at a reload
+    // totemconfig.c: only at a reload
     AddressChanged:
         "To reconfigure an interface it must be deleted and recreated. A working interface needs \
          to be available to corosync at all times",

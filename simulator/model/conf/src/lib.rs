@@ -78,8 +78,8 @@ use quorate_engine::NodeId;
 use error::Rejection;
 use totem::{Totem, crypto};
 
-/// The most errors that are reported for one corosync.conf. This number also limits warnings and
-/// advice.
+/// The most errors that the parser reports for one corosync.conf, and the most that the later
+/// checks add. The limits of some kinds of warnings and advice also follow from this number.
 const MAX_ERRORS: usize = 100;
 
 /// A cluster's configuration that corosync accepts: the cmap keys of a corosync.conf, and the
