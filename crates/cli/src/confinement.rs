@@ -5,8 +5,10 @@
 //! cannot be loaded into static and set-user-ID programs, which would therefore reach the machine's
 //! corosync. The kernel's Landlock prevents that, unless the user gives `--no-confine`.
 //!
-//! The command confines itself rather than each program. Its programs thus inherit one common
-//! restriction, and can still reach each other.
+//! `run`, `search` and `exec` confine themselves rather than each program. Their programs thus
+//! inherit one common restriction, and can still reach each other. `serve` must reach the sockets
+//! of all programs, so it confines each of its programs separately, with
+//! `quorate launch --confine`.
 
 use quorate_spawn::confinement::{Sockets, corosync, restrict};
 

@@ -19,8 +19,8 @@ use quorate_client::{
 use quorate_cluster::notification;
 use quorate_scenario::log::{LogEvent, NodeView, OWN_FLAGS, View};
 
-/// How long to wait for a reply of corosync, unless `QUORATE_TIMEOUT_MS` is set. Without a timeout,
-/// a stopped daemon would block the command.
+/// How long `record` and `watch` wait for a reply of corosync, unless `QUORATE_TIMEOUT_MS` is set.
+/// Without a timeout, a stopped daemon would block the command.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the options for connections to the local corosync, or to the simulated node on which
@@ -273,7 +273,8 @@ fn quorum_event(event: &quorum::Event) -> String {
     }
 }
 
-/// The prefixes of the cmap keys that are recorded. Each is a section of corosync.conf.
+/// The prefixes of the cmap keys that are recorded from the start. Each is a section of
+/// corosync.conf. Of the keys under `config.`, only changes are recorded.
 const SECTIONS: [&str; 3] = ["totem.", "quorum.", "nodelist."];
 
 /// A recording contains neither the secret `totem.key` nor `nodelist.local_node_pos`, which

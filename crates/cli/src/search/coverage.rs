@@ -16,8 +16,8 @@ use quorate_timeline::text::{plural, wrap};
 /// The width of the column with the titles of the rows.
 const INDENT: usize = 14;
 
-/// Returns the table, wrapped to `width` columns. Operations and events that were possible but
-/// never happened are listed too, with a count of 0.
+/// Returns the table, wrapped to `width` columns. The enabled operations, and the events of the
+/// services that programs have used, are listed even if their count is 0.
 pub(super) fn text(explored: &Explored, width: usize) -> String {
     let coverage = &explored.coverage;
     let mut rows = vec![

@@ -278,8 +278,8 @@ impl Arguments {
 
 /// Converts the programs of the command line to a scenario's `[main]` and `[[program]]` entries.
 ///
-/// The programs of `--on` become `[[program]]` entries. In `quorate run` they are further main
-/// programs, but a scenario can have only one `[main]`.
+/// The programs of `--on` become `[[program]]` entries. In `quorate run` they run in the foreground
+/// like the main program, but a scenario can have only one `[main]`.
 fn as_scenario_programs(placement: Placement, scenario: &Scenario) -> (Option<Main>, Vec<Program>) {
     let Placement {
         words,

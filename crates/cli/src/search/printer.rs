@@ -133,8 +133,8 @@ impl Printer<'_> {
     /// user from overrating a search that has found nothing.
     fn report_untried(&self, explored: &Explored, generator: &Generator) {
         let mut untried = self.arguments.possible_kinds(generator.scenario());
-        // A kind also counts as tried if it has run as one of the scenario's own steps, or together
-        // with a fault.
+        // A kind that is not enabled also counts as tried if it has run among the random steps
+        // anyway. The coverage does not count the scenario's own steps.
         let counts = &explored.coverage.operations.0;
         let has_run = |kind: &StepKind| {
             counts
