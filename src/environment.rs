@@ -21,9 +21,10 @@ static CACHED_OPTIONS: OnceRef<'static, Options> = OnceRef::new();
 
 /// Returns the options for a new connection.
 ///
-/// Only the process's first connection reads the environment, because a later read could race with
-/// another thread's `setenv`. The exception is a process whose first connection was to a simulated
-/// node: each of its connections reads the environment, so that a test can switch to another node.
+/// In each shared library, only the process's first connection reads the environment, because a
+/// later read could race with another thread's `setenv`. The exception is a process whose first
+/// connection was to a simulated node: each of its connections reads the environment, so that a
+/// test can switch to another node.
 pub(crate) fn options() -> Result<Cow<'static, Options>, Failure> {
     match CACHED_OPTIONS.get() {
         Some(old) if matches!(old.endpoint, Endpoint::RunDir(_)) => Ok(Cow::Owned(read()?)),
@@ -42,7 +43,7 @@ pub(crate) fn configure_guard() {
     unsafe { quorate_ffi::set_blocks_signals(!is_zero) };
 }
 
-/// Also applies `QUORATE_BLOCK_SIGNALS`, which affects the whole process.
+/// Also applies `QUORATE_BLOCK_SIGNALS`, which affects all calls of this library, in all threads.
 fn read() -> Result<Options, Failure> {
     configure_guard();
     let run_dir = variable(c"QUORATE_RUN_DIR")?;

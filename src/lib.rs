@@ -44,7 +44,7 @@ mod sync;
 pub mod votequorum;
 
 /// Keeps panics from printing to the program's standard error. The dynamic linker calls this
-/// function when it loads a shared library of this crate.
+/// function when it loads a library of the group `guarded` in `abi/libraries.txt`.
 #[unsafe(no_mangle)]
 extern "C" fn quorate_library_loaded() {
     quorate_ffi::silence_panics();

@@ -1,7 +1,8 @@
 //! Turns the records of a log into the lines of a web page, and decides which lines are folded.
 //!
-//! A page has a line for each event, but a reader should first see only the changes of the cluster
-//! and the unusual output. All other lines are *routine*, and consecutive routine lines are folded.
+//! A page has a line for each event, but a reader should first see only the steps, the changes of
+//! the cluster, failures, refused calls, and unusual output or cpg messages. All other lines,
+//! including those of changes of quorum, are *routine*, and consecutive routine lines are folded.
 //! Beside its text, each line has a *lane* for each node: a colored stripe that shows the node's
 //! state.
 //!

@@ -49,7 +49,8 @@ const TRACK_FLAGS: [&str; 3] = [
     "CS_TRACK_CHANGES_ONLY",
 ];
 
-/// Returns the page's text for any event. Events that are not votequorum's keep their logged text.
+/// Returns the page's text for any event. Events of neither votequorum nor the quorum service keep
+/// their logged text.
 pub(super) fn describe(event: &LogEvent) -> String {
     let sentence = match event {
         LogEvent::Notification {
