@@ -210,8 +210,8 @@ impl<'a> Testbed<'a> {
         Ok(self.state.hardware_faults.validate(scheduler)?)
     }
 
-    /// Takes the signals, starts and power cuts that operations have requested for programs. The
-    /// caller must carry them out.
+    /// Takes the signals, starts, power cuts and updates of corosync.conf that operations have
+    /// requested for programs. The caller must carry them out.
     pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
         if self.state.programs.has_actions() {
             self.note(Influence::Disturbed);

@@ -9,9 +9,11 @@
 //! and `syscall` routes the calls that programs make by number to them. `scheduling` and `support`
 //! serve all groups.
 //!
-//! Without `QUORATE_RUN_DIR`, and in set-user-ID programs, every call goes to the original. If the
-//! cluster runs in real time, so do the calls that concern time. With `QUORATE_SCENARIO` in place
-//! of `QUORATE_RUN_DIR`, the library starts a cluster: see `processes::own_cluster`.
+//! Outside a cluster, and in set-user-ID programs, every call goes to the original. If the cluster
+//! runs in real time, so do the calls that concern time. On a real node `QUORATE_RUN_DIR` is empty,
+//! so no connection is redirected, but the library still reports failures, and may replace the host
+//! name and random numbers. With `QUORATE_SCENARIO` in place of `QUORATE_RUN_DIR`, the library
+//! starts a cluster: see `processes::own_cluster`.
 //!
 //! # Terms
 //!

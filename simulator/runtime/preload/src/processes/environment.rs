@@ -230,8 +230,8 @@ pub(crate) type Extra<'a> = Option<(&'static CStr, &'a [u8])>;
 ///
 /// `envp` must be null or a valid, null-terminated array of strings.
 unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>; 9] {
-    // A program on a real node without a seeded schedule has only `FIRST_PROCESS`, and may drop the
-    // library.
+    // A program on a real node without a seeded schedule or seeded random numbers has only
+    // `FIRST_PROCESS`, and may drop the library.
     let is_in_cluster = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED]
         .iter()
         .any(|variable| variable.get().is_some());
