@@ -5,8 +5,9 @@
 //! kernel ignore it: in the requested message size, in the handshake's padding, and in an unused
 //! argument of `poll`.
 //!
-//! `docs/security.md` lists all side channels of the libraries, including those of other crates.
-//! Only a [`Hint`] and [`PROBE_MESSAGE_SIZE`] also occur with a real corosync.
+//! `docs/security.md` lists all side channels of the libraries, including those of other crates. Of
+//! the side channels in this module, only a [`Hint`] and [`PROBE_MESSAGE_SIZE`] also occur with a
+//! real corosync.
 
 use crate::sys::pause;
 use std::time::Duration;

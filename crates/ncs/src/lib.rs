@@ -68,7 +68,7 @@
 //! repeats the request when another process leaves, which may have been the oldest member, and
 //! discards requests made before a new ring, as it may have been separated from the sender.
 //! [`Input::RetryTransfer`] asks another member, in case the oldest is stopped. If a new ring comes
-//! between the request and *ready*, the process starts over ([`Effect::Rejoin`]).
+//! between the arrival of the state and *ready*, the process starts over ([`Effect::Rejoin`]).
 //! `machine/state_transfer.rs` explains why repeated requests cost no further copy of the state.
 //!
 //! Without members there is no reply. So after every *view change* (of the group or the ring) each

@@ -40,7 +40,7 @@ impl Default for Limits {
 }
 
 /// Returns the default range of message sizes for a service, which suffices for 384 nodes. Corosync
-/// grants any size, and the C libraries request 1 MiB, but only cpg and cmap need that much.
+/// grants any size, and its own libraries request 1 MiB, but only cpg and cmap need that much.
 fn message_size(service: Service) -> RangeInclusive<u32> {
     match service {
         // An event with 4,096 bytes of extra information, or with joined and left nodes.

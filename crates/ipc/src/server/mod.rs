@@ -1,7 +1,7 @@
 //! The server half of a connection: accepts clients, reads requests, sends replies and events.
 //!
 //! A [`Server`] listens for any number of services of any number of simulated nodes. One thread
-//! drives it through [`Server::poll`], the only function that blocks:
+//! drives it through [`Server::poll`]. Only `poll` and `wait` block:
 //!
 //! ```no_run
 //! # use quorate_ipc::{Service, server::{Limits, Server, ServerEvent}};

@@ -111,7 +111,7 @@ fn create(path: &Path) -> Result<File, Error> {
 /// request.
 ///
 /// Requests that were read are not marked as consumed. A client that increments the semaphore
-/// without writing therefore makes the server read old requests again, at most one ring full.
+/// without writing therefore makes the server read old requests again.
 #[derive(Debug)]
 pub(super) struct Consumer {
     files: RingFiles,

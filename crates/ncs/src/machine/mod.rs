@@ -50,8 +50,8 @@ pub struct Position {
     pub initiator: Address,
     /// The initiator's [`Config::instance`], because one process may bootstrap twice in one ring.
     pub instance: u64,
-    /// The ring of the last merge and the head of the branch that won; initially the ring and
-    /// initiator of the bootstrap.
+    /// The ring of the last merge by the 0.1.0 rules, and the head of the branch that won;
+    /// initially the ring and initiator of the bootstrap.
     pub branch: (u64, Address),
     /// The last ring that was applied.
     pub ring: u64,
