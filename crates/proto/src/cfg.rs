@@ -112,7 +112,7 @@ pub const INTERFACES_MAX: usize = 16;
 pub struct LinkStatus<'a> {
     /// The link's number and its address, separated by a space.
     pub name: &'a [u8],
-    /// The link's state in words, for example "OK".
+    /// With knet, one character for each node. With the other transports, the text "OK".
     pub status: &'a [u8],
 }
 
@@ -251,13 +251,15 @@ pub struct NodeStatus {
     pub reachable: u8,
     /// 1 if the node is reached through another node, otherwise 0.
     pub remote: u8,
-    /// 1 if the node is outside knet's mesh, otherwise 0.
+    /// 1 if knet has learned of the node from another node and not from the configuration,
+    /// otherwise 0.
     pub external: u8,
-    /// The lowest version of knet's packet format that both nodes support.
+    /// The lowest version of knet's packet format that the node supports. knet reports it only for
+    /// the local node, and gives 0 for other nodes.
     pub onwire_min: u8,
-    /// The highest version of knet's packet format that both nodes support.
+    /// The highest version of knet's packet format that the node supports.
     pub onwire_max: u8,
-    /// The version of knet's packet format that the two nodes use.
+    /// The version of knet's packet format that the node uses.
     pub onwire_version: u8,
     pad: [u8; 2],
     /// A link that is not configured is all zeros.

@@ -71,8 +71,9 @@ requests! {
             kind: u32 as Word,
         };
     }
-    /// One of the zero-copy requests of old corosync versions, for which the daemon opened a path
-    /// that the client named. The reply must be `CS_ERR_NOT_SUPPORTED`.
+    /// One of the zero-copy requests, for which corosync up to 3.1.10 opens a path that the client
+    /// names. Its main branch has dropped them, and the reply must be `CS_ERR_NOT_SUPPORTED`, as
+    /// there.
     9..=11 => ZeroCopy;
     without reply: MCAST;
 }

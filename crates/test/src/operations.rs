@@ -1,7 +1,8 @@
 //! The methods of [`Cluster`] that change the cluster.
 //!
-//! Each operation that a scenario's step can contain has a method of the same name. Most methods
-//! send that operation to the cluster, which validates and runs it as it would a step.
+//! Each operation that a scenario's step can contain has a method of the same name, except
+//! `qdevice`, which has several, such as `qdevice_vote`. Most methods send that operation to the
+//! cluster, which validates and runs it as it would a step.
 
 use std::path::Path;
 use std::process::Command;

@@ -6,9 +6,10 @@
 //! apply the rings as the verdict says, and all other members leave. So at most one side continues
 //! whatever the votes are, and one running member is enough to decide for its side.
 //!
-//! A majority sends its verdict at once. Any other side sends a [`Claim`] and first waits for the
-//! claims of the other sides, which may complete its proof or rank higher. A stopped process sends
-//! nothing, so [`Input::Silence`](super::Input::Silence) ends that wait.
+//! A majority sends its verdict at once, and so does a side that has a proof and no rival in the
+//! group. Any other side sends a [`Claim`] and first waits for the claims of the other sides, which
+//! may complete its proof or rank higher. A stopped process sends nothing, so
+//! [`Input::Silence`](super::Input::Silence) ends that wait.
 
 use std::collections::BTreeMap;
 

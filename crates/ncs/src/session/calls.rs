@@ -61,8 +61,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         progress: &mut Deregistration,
     ) -> Result<Step<(), Wait>, Code> {
         let mut core = self.lock_core();
-        // The counter makes the library's threads stay joinable when they exit, instead of
-        // detaching themselves.
+        // The counter `deregistrations` makes the library's threads stay joinable when they exit,
+        // instead of detaching themselves.
         if *progress == Deregistration::New {
             core.registered(handle)?;
             // A simulated cluster may inject an error, which leaves the handle registered.
