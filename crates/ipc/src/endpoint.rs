@@ -59,8 +59,8 @@ pub(crate) enum Daemon {
     Simulated,
     /// A daemon whose user the client cannot determine, and whose files it does not map. This
     /// happens in a rootless container, where the kernel reports the same id for the machine's root
-    /// and for all other users. It also happens if a sandbox refuses `getsockopt` on a socket in
-    /// `QUORATE_RUN_DIR`.
+    /// and for all other users. It also happens if a sandbox refuses to set `SO_PASSCRED` on a
+    /// socket in `QUORATE_RUN_DIR`.
     UnknownUser,
 }
 
@@ -105,7 +105,8 @@ impl Endpoint {
 
     /// Classifies a daemon by its address and its user, and rejects a daemon of another user. The
     /// check is needed because any user can listen on corosync's abstract socket while corosync is
-    /// down. `uid` is `None` if a sandbox refuses `getsockopt`.
+    /// down. `uid` is `None` if the client could not learn the user, as when a sandbox refuses to
+    /// set `SO_PASSCRED`.
     pub(crate) fn classify(is_system: bool, uid: Option<u32>) -> Result<Daemon, Error> {
         match (is_system, uid) {
             (true, None | Some(0)) => Ok(Daemon::System),

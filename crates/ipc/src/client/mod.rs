@@ -7,8 +7,8 @@
 //! diagram.
 //!
 //! Replies have no sequence number. A reply that arrives after its call has timed out would be
-//! mistaken for the reply to the next call. So the connection counts late replies, and discards
-//! them before it sends another request.
+//! mistaken for the reply to the next call. So the connection counts requests and replies, and
+//! discards a late reply before the next call sends its request.
 //!
 //! The modules divide the work like this:
 //!
@@ -383,7 +383,8 @@ impl Connection {
     ///
     /// # Errors
     ///
-    /// As [`Self::take_event`]; [`Error::TooBig`]: see [`RecvBuf::without_truncation`].
+    /// As [`Self::take_event`]; [`Error::TooBig`]: see [`RecvBuf::without_truncation`];
+    /// `Error::Pending`: a stopped process holds the connection's lock.
     pub fn try_take_event(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
         let died = self.daemon_gone.load(Ordering::Acquire);
         self.check_readable()?;
