@@ -22,9 +22,10 @@ pub struct Check {
     pub failure: Option<String>,
     /// The reason for which the check was skipped.
     pub skipped: Option<String>,
-    /// Where or when a program first did what the simulation cannot model, as in
-    /// `on node 1, at 5s`. It is `None` unless the check was skipped for such a limit. It is no
-    /// part of the reason in `skipped`, so that a search can count equal reasons over many runs.
+    /// The details of the first time that a program did what the simulation cannot model, such as
+    /// `on node 1, at 5s` or the cmap key that the program has read. It is `None` unless the check
+    /// was skipped for such a limit. It is no part of the reason in `skipped`, so that a search can
+    /// count equal reasons over many runs.
     pub occasion: Option<String>,
     pub command: Option<CommandResult>,
     /// The kind of failure, by which the failures of different runs are compared. `None` stands for

@@ -28,8 +28,7 @@ const EPOCH: Signature = ("epoch", &["epoch", "members", "failed", "master"]);
 pub struct ClientEvent {
     /// The name of the service, or [`NCSSDK`].
     pub service: &'static str,
-    /// The callback's name in C without the service, `_notify` and `_fn`: `cpg_deliver_fn` is
-    /// `deliver`.
+    /// The callback's name, shortened from its name in C: `cpg_deliver_fn` is `deliver`.
     pub name: &'static str,
     /// The callback's arguments, apart from contexts and process ids.
     pub arguments: Vec<(&'static str, Argument)>,

@@ -129,8 +129,9 @@ impl Function {
         }
     }
 
-    /// Returns whether the function only reads corosync's state. A program may call such a function
-    /// in a busy loop, so the simulator limits the rate of these calls.
+    /// Returns whether the function asks for corosync's state: it gets a value, begins an
+    /// iteration, or is a `trackstart`. A program may call such a function in a busy loop, so the
+    /// simulator limits the rate of these calls.
     #[must_use]
     pub fn is_query(self) -> bool {
         ["_get", "_iter_init", "_iteration_initialize", "_trackstart"]

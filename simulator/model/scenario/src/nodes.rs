@@ -52,7 +52,8 @@ pub trait Nodes {
     fn violations(&self) -> Vec<String>;
     /// Returns a message for each brief time in which two partitions were quorate at once. In the
     /// simulation, an overlap is a violation that only a quorum device's outdated vote has caused.
-    /// On real daemons it is any passing split, and is not among the `violations`.
+    /// On real daemons it is a passing split of any cause, unless it is very short, and is not
+    /// among the `violations`.
     fn overlaps(&self) -> Vec<String> {
         Vec::new()
     }

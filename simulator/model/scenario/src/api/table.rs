@@ -14,9 +14,9 @@ pub(crate) struct Api {
     /// The ids of the requests that corosync can answer with `CS_ERR_TRY_AGAIN`, because they may
     /// need a message to the other nodes.
     pub(crate) refusable: &'static [i32],
-    /// The name of each callback, with the names of its arguments. A callback's name is its name in
-    /// C without the service, `_notify` and `_fn`: `cpg_deliver_fn` is `deliver`. Contexts and
-    /// process ids are left out of the arguments.
+    /// The name of each callback, with the names of its arguments. A callback's name is shortened
+    /// from its name in C: `cpg_deliver_fn` is `deliver`, and `votequorum_qdevice_extra_info_fn` is
+    /// `extra_info`. Contexts and process ids are left out of the arguments.
     pub(crate) events: &'static [(&'static str, &'static [&'static str])],
     /// Returns `None` if the daemon's message is malformed or is not an event.
     pub(crate) decode_event: fn(&[u8]) -> Option<EventParts>,

@@ -5,6 +5,8 @@
 //! the events that count, and `received_exactly` holds if the list equals those events. For
 //! `received` and `received_exactly`, an event counts if a program has read it and no earlier step
 //! has used it up. For `callbacks`, an event counts if it has run a callback since the step began.
+//! A step without an operation counts callbacks from the start of the last step that had an
+//! operation or the key `callbacks`.
 //!
 //! In this example a program has read event A before the step, and events B and C during the step.
 //! Its callback for C is NULL.
