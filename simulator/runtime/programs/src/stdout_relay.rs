@@ -133,7 +133,7 @@ impl Relay {
 
 impl Drop for Relay {
     fn drop(&mut self) {
-        // An unfinished relay is dropped only while the command is reporting another error.
+        // The error is ignored. A caller that wants to report lost output calls `finish` itself.
         let _ = self.finish();
     }
 }

@@ -110,8 +110,8 @@ impl Disk {
         files.try_for_each(|(path, text)| self.add_file(path, text.as_bytes(), 0o644))
     }
 
-    /// Returns the mounts that put the private directories and files in place when it boots, and
-    /// creates those directories that are missing. The mounts always include a new `/dev/shm`.
+    /// Returns the mounts that put the private directories and files in place when the node boots,
+    /// and creates those directories that are missing. The mounts always include a new `/dev/shm`.
     ///
     /// # Errors
     ///

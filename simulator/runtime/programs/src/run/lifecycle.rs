@@ -27,7 +27,8 @@ pub(super) enum Phase {
     /// The programs are running, and each step waits for them to react.
     Running(Part),
     /// The main program has ended, or the run is cut short, as by a timeout. The remaining steps
-    /// run without giving the programs time to react, and the properties are still examined.
+    /// run without giving the programs time to react. The properties are still examined, unless the
+    /// run is cut short.
     Remainder(Part),
     /// The scenario is over, or is given up. The programs that are left get SIGTERM, and SIGKILL if
     /// they do not end in time.

@@ -5,8 +5,8 @@ use quorate_scenario::NodeId;
 /// The options that say when a run ends, and what it examines.
 #[derive(Clone, Copy, Debug)]
 pub struct RunOptions {
-    /// The node of the main program, on which checks and properties run unless they name another
-    /// node.
+    /// The node of the main program, on which checks, invariants and `eventually` run unless they
+    /// name other nodes.
     pub node: NodeId,
     /// Whether the main program is sent SIGTERM when the scenario is over.
     pub stops_at_end: bool,

@@ -15,7 +15,7 @@ impl Supervisor<'_> {
         self.stays_stopped(node) || (self.may_stay_ended(node) && self.can_spare(node, cluster))
     }
 
-    /// The run starts these programs itself, when it repairs the cluster.
+    /// The run itself starts the programs that steps have ended, when it repairs the cluster.
     pub(crate) fn cancel_restarts_after_steps(&mut self) {
         for program in &mut self.all {
             if program.awaits_restart_after_step() {

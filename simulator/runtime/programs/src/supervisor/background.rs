@@ -114,7 +114,8 @@ impl Program {
             return true;
         }
         let is_client = awaits_client || background.clients.contains(&process);
-        // A late orphan is a worker rather than a daemon.
+        // An orphan that has lost its parent only after the program's SIGTERM is a worker rather
+        // than a daemon.
         let is_late = background
             .before_sigterm
             .as_ref()

@@ -230,7 +230,8 @@ impl Program {
     }
 
     /// Returns whether the program has failed by a crash or a sanitizer's report. Unlike an error
-    /// status, those fail the run even if they happen while the run is terminating the program.
+    /// status, those fail a `[[program]]` even during the cleanup, when the exits have already been
+    /// judged.
     pub(crate) fn has_crashed(&self) -> bool {
         self.failure
             .is_some_and(|ended| self.report.is_some() || crash_of(ended.code).is_some())

@@ -77,8 +77,8 @@ impl RealCluster {
         Ok(CsError::CS_OK)
     }
 
-    /// The log has no kind of entry for these operations, so each is logged as a `Fault` with the
-    /// operation's text.
+    /// The log has no kind of entry for the operations that this function carries out, so each is
+    /// logged as a `Fault` with the operation's text.
     fn inject_fault(&mut self, operation: &Operation) -> io::Result<()> {
         match operation {
             Operation::Cut(cut) => self.cut(cut),
