@@ -25,7 +25,8 @@ pub struct Program {
     pub words: Vec<OsString>,
     /// Each of these nodes runs one instance.
     pub nodes: Vec<NodeId>,
-    /// How long after a failure the program is started again, or `None` if it is not restarted.
+    /// How long the run waits before it restarts the program after a failure, an excused error or a
+    /// step's SIGKILL. `None` means that the program is not restarted.
     pub restart_after: Option<Duration>,
     /// How long the program may take to end after the SIGTERM at the end of the run, before it gets
     /// SIGKILL. `None` selects the default.

@@ -68,7 +68,7 @@ struct Connection {
 }
 
 impl ControlSocket {
-    /// The directory must be closed to other users.
+    /// Other users must not be able to write to the directory.
     pub fn open(directory: &Path) -> io::Result<Self> {
         let handle = std::fs::File::open(directory)?;
         // A socket's path is limited to 108 bytes, so name the directory by its descriptor.

@@ -20,7 +20,7 @@ use crate::time;
 use crate::toml_schema::OLD_KEYS;
 use crate::toml_values::{Word, ids};
 
-/// The keys are all nodes that a scenario may name at that point.
+/// The keys are all nodes that a scenario may name in the table or step that is being validated.
 pub(super) type NodeStates = BTreeMap<NodeId, DaemonState>;
 
 /// A function that returns the content of the file with a given name, or the reason why it cannot
