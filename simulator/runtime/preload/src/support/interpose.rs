@@ -25,8 +25,8 @@ use libc::c_void;
 use crate::processes::environment::object_of;
 
 /// The name prefixes of the functions that have an obsolete symbol version with other data
-/// structures, each with the current version. Before glibc 2.36, `dlsym` with `RTLD_NEXT` returns
-/// the obsolete version (bug 14932). Newer architectures have neither version.
+/// structures or behaviour, each with the current version. Before glibc 2.36, `dlsym` with
+/// `RTLD_NEXT` returns the obsolete version (bug 14932). Newer architectures have neither version.
 const VERSIONS: [(&[u8], &CStr); 3] = [
     (b"posix_spawn", c"GLIBC_2.15"),
     (b"pthread_cond_", c"GLIBC_2.3.2"),

@@ -57,8 +57,9 @@ impl Debugging {
         Ok(())
     }
 
-    /// Returns the oldest process that matches `--debug` and passes `is_eligible`. A name in
-    /// `--debug` is tried as the name of a program, and then as the name of an executable.
+    /// Returns the first process that matches `--debug` and passes `is_eligible`, with parents
+    /// before their children. A name in `--debug` is tried as the name of a program, and then as
+    /// the name of an executable.
     fn choose(
         &self,
         programs: &Supervisor<'_>,

@@ -243,9 +243,9 @@ pub fn code(status: ExitStatus) -> i32 {
     status.code().or(signal).unwrap_or(1)
 }
 
-/// Returns the signals that a launcher reads from a descriptor: SIGCHLD, [`KILL`], and the signals
-/// that it forwards to its program. Those include an ignored SIGHUP, for which the program may have
-/// installed a handler.
+/// Returns the signals that a launcher reads from a descriptor, apart from `END`: SIGCHLD,
+/// [`KILL`], and the signals that it forwards to its program. Those include an ignored SIGHUP, for
+/// which the program may have installed a handler.
 pub(crate) fn supervised() -> SigSet {
     use Signal::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
     SIGCHLD | KILL | SIGHUP | SIGINT | SIGQUIT | SIGTERM | SIGUSR1 | SIGUSR2

@@ -558,8 +558,8 @@ impl<'a, 'b> Run<'a, 'b> {
                 || self.scenario.operations().any(acts))
     }
 
-    /// Signals and starts programs as the scenario's latest steps have requested. If a step has run
-    /// or the membership has changed, also schedules a check of the invariants.
+    /// Signals and starts programs as the scenario's latest steps have requested. Also schedules a
+    /// check of the invariants after each step, and by chance after a change of the membership.
     fn follow_steps(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
         self.programs.follow(testbed)?;
         // With `progress_while_ended`, the programs that steps have ended must not restart by
@@ -622,8 +622,8 @@ impl<'a, 'b> Run<'a, 'b> {
     }
 
     /// Records and logs the failures for `misuse`. This is done once, at the end of the scenario,
-    /// and not at all if the run has ended early, as by a signal. Running programs are examined
-    /// only if they `have_settled`.
+    /// and not at all if the run is abandoned, or if a signal has left something untested. Running
+    /// programs are examined only if they `have_settled`.
     pub(super) fn judge_usage(&mut self, testbed: &mut Testbed<'_>, have_settled: bool) {
         if self.misuse.is_some() || self.left_unexamined(testbed).is_some() || self.is_abandoned() {
             return;

@@ -110,8 +110,9 @@ impl RunEnd {
     }
 
     /// Returns the exit status that is compared with the scenario's `exit_code`: that of the main
-    /// program, or without one, that of the first program to fail, or else 0. Returns `None` if no
-    /// program has run to its end.
+    /// program, or without one, that of the first program to fail, or else 0. With a main program,
+    /// returns `None` if `main_exit` is `None`. Without one, returns `None` if the run has no
+    /// programs, was interrupted, or was cut short before a program had failed.
     pub(super) fn exit_code(&self, programs: &[Program]) -> Option<i32> {
         if Program::main_of(programs).is_some() {
             return self.main_exit.map(|ended| ended.code);
