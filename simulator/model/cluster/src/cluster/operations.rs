@@ -156,7 +156,7 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// If the configuration is invalid.
+    /// If `up` fails for one of these nodes. The nodes that have started by then keep running.
     pub fn start_all(&mut self) -> Result<(), OperationError> {
         let nodes = self.config().nodes().iter().map(|node| node.id);
         for node in nodes.collect::<Vec<_>>() {
@@ -278,7 +278,7 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// If a node is unknown or listed twice.
+    /// If a node is unknown or listed twice, or if `corosync-qnetd` is listed but not simulated.
     pub fn partition(&mut self, groups: &[Vec<NodeId>]) -> Result<(), OperationError> {
         let mut named = BTreeMap::new();
         let of_qnetd = groups

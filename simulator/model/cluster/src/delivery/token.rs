@@ -89,9 +89,9 @@ impl Token {
     /// Moves the token to the member that would hold it after a phase that the simulation leaves
     /// out.
     ///
-    /// In a new ring, real corosync synchronizes cmap or cfg before cpg, and the quorum service
-    /// before votequorum. Each shifts the order of senders for the next service, which the model
-    /// must match.
+    /// In a new ring, real corosync synchronizes cmap before cpg, and the quorum service before
+    /// votequorum. Each shifts the order of senders for the next service, which the model must
+    /// match.
     pub(super) fn skip_phase(&mut self, rng: &mut Rng) {
         if let Some(&last) = self.rounds_by_delay(rng).iter().flatten().next_back() {
             self.hold(last, self.at);

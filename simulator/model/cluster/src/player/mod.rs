@@ -64,7 +64,7 @@ pub fn set_up<E>(
 }
 
 /// Creates a scenario's cluster and runs its setup, without sockets for programs. Fails if the
-/// configuration is invalid.
+/// configuration is invalid, or an operation of the setup fails.
 pub fn start(scenario: &Scenario) -> Result<Cluster, OperationError> {
     let mut cluster = new_cluster(scenario);
     set_up(scenario, |change| change(&mut cluster))?;
@@ -76,7 +76,7 @@ pub fn start(scenario: &Scenario) -> Result<Cluster, OperationError> {
 ///
 /// # Errors
 ///
-/// If the configuration is invalid.
+/// If the configuration is invalid, or an operation of the setup fails.
 pub fn run(scenario: &Scenario) -> Result<(Verdict, Cluster), OperationError> {
     let mut cluster = start(scenario)?;
     let mut player = ScenarioPlayer::new(scenario);

@@ -26,10 +26,10 @@
 //!
 //! # What is checked
 //!
-//! The scenario is run once without programs. The recorded node must receive the same notifications
-//! in the same order, and report the same state of all nodes. Every difference is a [`Deviation`]
-//! that names the line of the recording. Ring sequence numbers are reproduced if possible, but are
-//! not compared.
+//! Each candidate is compared with the recording while it is simulated, without programs. The
+//! recorded node must receive the same notifications in the same order, and report the same state
+//! of all nodes. Every difference is a [`Deviation`] that names the line of the recording. Ring
+//! sequence numbers are reproduced if possible, but are not compared.
 
 mod candidate;
 mod causes;

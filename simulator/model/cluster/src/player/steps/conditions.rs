@@ -9,8 +9,8 @@
 //! Due --start_command--> Running --command_ended--> Failed --activity--> Outdated --retry--> Due
 //! ```
 //!
-//! A success or a timeout ends the condition instead. The first failure leads straight to
-//! `Outdated`.
+//! A success or a timeout ends the condition instead. The failure of an attempt that began as soon
+//! as the condition did leads straight to `Outdated`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -57,8 +57,8 @@ impl<'a> ScenarioPlayer<'a> {
         let failure = match result.status {
             0 => None,
             _ if now < self.times.previous + condition.within => {
-                // Always retry the first attempt, because a program may still have been reacting to
-                // the step.
+                // Always retry an attempt that began as soon as the condition did, because a
+                // program may still have been reacting to the step.
                 *attempt = if *attempt == Attempt::Running(self.times.previous) {
                     Attempt::Outdated(now)
                 } else {

@@ -180,7 +180,7 @@ impl<'a> ScenarioPlayer<'a> {
     /// example, a kill then skips a node that a fence agent has already powered off.
     ///
     /// Call it when something besides the scenario changes the cluster. It has no effect in a
-    /// scenario without programs.
+    /// scenario without a `[[program]]`, even if there is a main program.
     pub fn expect_interference(&mut self) {
         self.is_lenient = !self.scenario.programs.is_empty();
     }
