@@ -1,8 +1,10 @@
 //! Lists what it takes to change each key outside the node list, with corosync 3.1.7 and
 //! corosync-qdevice 3.0.
 //!
-//! `tests/simulator/conformance/check_edits.rs` compares these tables with real daemons. The effect
-//! of any other key counts as unknown, even if corosync's source suggests an answer.
+//! `tests/simulator/conformance/check_edits.rs` compares these tables with real daemons. Any other
+//! key of the quorum device needs a restart of the device, and `changes` decides some keys itself,
+//! such as the transport and a link's port. The effect of the remaining keys counts as unknown,
+//! even if corosync's source suggests an answer.
 
 use quorate_engine::NodeId;
 

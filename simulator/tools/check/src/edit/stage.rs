@@ -31,8 +31,8 @@ impl<'a> Stage<'a> {
         Self { task, edit, to }
     }
 
-    /// Removed nodes stop before the reload, and added nodes start after it. If the reload ignores
-    /// a change, the nodes then restart one at a time.
+    /// Removed nodes stop before the reload, and added nodes start after it. If corosync reads a
+    /// changed key only at its start, the nodes then restart one at a time.
     pub(super) fn by_reload(&self, before: &DryRun) -> Result<DryRun, Rejection> {
         self.check_feasible(|need| {
             matches!(need, Need::Reload | Need::DeviceRestart | Need::Restart)

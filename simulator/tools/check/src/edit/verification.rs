@@ -106,7 +106,8 @@ fn changed_keys(edit: &Edit<'_>) -> Vec<String> {
 }
 
 /// knet's ping timeout is worth verifying, because a single reload computes it from the previous
-/// token timeout. Returns `None` if the edit cannot have changed the timeout of the first link.
+/// token timeout. The command asks for the timeout of the first link. Returns `None` if the token
+/// timeout stays the same, and no link is new or has changed its addresses, port or protocol.
 fn ping_timeout(edit: &Edit<'_>) -> Option<Verification> {
     let link = *edit.new.links().first()?;
     let timeout = edit.new.pings(link)?.timeout.as_millis();

@@ -5,7 +5,8 @@
 //!
 //! A small cluster is simulated with the loss of every set of nodes, in every order. A large
 //! cluster loses only the nodes with the most votes, and among equal nodes those that decide a tie.
-//! That is the worst case, because no other choice leaves fewer votes.
+//! That is the worst case, because no other choice leaves fewer votes, unless a node runs the
+//! quorum device's server. For failures at once, losing that node first is tried too.
 
 use std::collections::BTreeSet;
 

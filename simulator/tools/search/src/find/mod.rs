@@ -31,7 +31,8 @@ pub struct Find {
     /// Notes for the user on how this search has run the find, such as which program or property
     /// the command line has replaced.
     pub remarks: Vec<Remark>,
-    /// How many runs of this search have shown the find's failure.
+    /// How many runs of this search have shown the find's failure, apart from the runs that retry,
+    /// shrink or replay the find itself.
     pub runs: u64,
 }
 
