@@ -212,7 +212,8 @@ impl<'a> Search<'a> {
         explored.failures = explored.failures.saturating_sub(withdrawn);
         let result = explored.error.take().map_or(Ok(()), Err);
         explored.is_complete = result.is_ok();
-        // After such an error, the statistics are shown only if some run has failed.
+        // After a usage error, or a fault of Quorate or the machine, the statistics are shown only
+        // if some run has failed.
         if matches!(result, Err(SearchError::Broken(_) | SearchError::Usage(_)))
             && explored.failures == 0
         {

@@ -181,8 +181,8 @@ impl History {
                 step.when = When::Idle;
             }
             state.carry_out(&operation);
-            // A wait for a call or event may take no time at all, and any other wait is taken to
-            // outlast the shutdown.
+            // A fixed delay adds to the time since the shutdown began. A wait for a call or event
+            // may take no time at all, and any other wait is taken to outlast the shutdown.
             stopping = match (&step.when, stopping) {
                 (When::After(wait), Some(since)) => Some(since + *wait),
                 (When::Call(_) | When::Event(_), since) => since,

@@ -124,7 +124,8 @@ pub(super) struct RandomSteps<'a> {
     all_kinds: &'a [StepKind],
     programs: &'a [Program],
     services: &'a [Service],
-    /// Only with a seeded schedule do the draws favour certain nodes and sequences of steps.
+    /// Only with a seeded schedule do the draws favour certain nodes. Most preferences for
+    /// sequences of steps need a seeded schedule too.
     is_seeded: bool,
     /// Whether a cut may separate a node from only some peers, which needs real daemons.
     cuts_partly: bool,

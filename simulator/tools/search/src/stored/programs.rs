@@ -46,8 +46,8 @@ pub struct GivenPrograms {
 struct ProgramTable {
     name: String,
     keys: Table,
-    /// The key `nodes` of a `[[program]]`, or `node` of `[main]`. `None` if the user has not chosen
-    /// any nodes.
+    /// The key `nodes` of a `[[program]]`, which defaults to `all`, or `node` of `[main]`. `None`
+    /// if `[main]` names no node, or if the program is to inherit the nodes of the stored program.
     nodes: Option<Value>,
     is_main: bool,
 }
