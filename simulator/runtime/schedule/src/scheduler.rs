@@ -293,7 +293,7 @@ impl Scheduler {
         self.threads.set_time(now);
     }
 
-    /// Returns whether any wait has begun or ended.
+    /// Returns whether a program has sent anything to the virtual clock, or a timer has changed.
     ///
     /// # Errors
     ///

@@ -34,8 +34,9 @@ impl std::ops::Deref for MappedPage {
     type Target = ClockPage;
 
     fn deref(&self) -> &ClockPage {
-        // SAFETY: the mapping lives as long as `self`, and all its bytes are valid for atomic
-        // integers.
+        // SAFETY: the mapping lives as long as `self`, and all fields of the page are atomic. The
+        // file starts as zeros, which are valid for each field, and is changed only through these
+        // fields.
         unsafe { &*self.0 }
     }
 }

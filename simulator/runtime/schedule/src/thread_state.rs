@@ -83,7 +83,8 @@ pub(crate) struct Thread {
     statistics: File,
     stat: File,
     children: File,
-    /// This is `None` if the simulator may not trace the thread.
+    /// This is `None` if the file cannot be opened, as for another user's thread. Under Yama the
+    /// file opens, but reading it fails.
     syscall: Option<File>,
     /// The text of `statistics` as last read.
     last: String,

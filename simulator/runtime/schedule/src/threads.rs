@@ -161,8 +161,9 @@ pub struct Processes {
     /// The processes whose calls corosync refuses until time has passed. Such a process counts as
     /// blocked if it retries in a busy loop.
     pub refused: Vec<u32>,
-    /// Control clients that are waiting for a reply, and their ancestors. Virtual time does not
-    /// wait for these processes to block, except for those in `started` at the idle pace.
+    /// Control clients that are waiting for a reply, tests that are inside a call of libncssdk, and
+    /// the ancestors of both. Virtual time does not wait for these processes to block, except for
+    /// those in `started` at the idle pace.
     pub ignored: Vec<u32>,
 }
 

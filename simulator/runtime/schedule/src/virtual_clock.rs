@@ -246,7 +246,8 @@ impl VirtualClock {
         Ok(())
     }
 
-    /// The first such message on a connection registers that connection as belonging to the thread.
+    /// A connection's first message about a wait registers that connection as belonging to the
+    /// thread.
     fn receive_wait(
         &mut self,
         id: WaitId,
