@@ -48,7 +48,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let Some(text) = &arguments.operation else {
         let mut last = None;
         loop {
-            // The cluster kills this process when the node's corosync ends.
+            // Reconnect for ever. The cluster kills this process when the node's corosync ends.
             drop(observe(&options, &mut last));
             std::thread::sleep(RETRY);
         }
@@ -67,6 +67,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
+/// Carries out a step of a scenario on the local corosync. Fails if the operation is not a request
+/// to corosync.
 fn request(options: &Options, operation: &Operation) -> Result<(), Error> {
     match operation {
         Operation::SetVotes(set) => VoteQuorum::connect(options)?.set_votes(set.node, set.votes),

@@ -76,7 +76,7 @@ pub(crate) struct ClusterArguments {
 
 pub(crate) struct LoadedScenario {
     pub(crate) scenario: Scenario,
-    /// Without `--scenario`, the text is generated from the options.
+    /// The TOML text of the scenario. Without `--scenario`, the text is generated from the options.
     pub(crate) text: String,
     /// All files that were read for the scenario. No output may overwrite these files.
     pub(crate) inputs: Vec<PathBuf>,
@@ -89,8 +89,9 @@ impl ClusterArguments {
         self.scenario.is_some()
     }
 
-    /// Returns the default settings, of which each subcommand overrides what it needs. Also raises
-    /// this process's open-file limit as far as the nodes require.
+    /// Returns the default settings with which to start `scenario`'s cluster and `programs`. Each
+    /// subcommand overrides what it needs. Also raises this process's open-file limit as far as the
+    /// nodes require.
     pub(crate) fn setup<'a>(
         &'a self,
         scenario: &'a Scenario,
@@ -218,6 +219,7 @@ impl ClusterArguments {
             }
             None => ("cluster".to_owned(), self.table().to_string()),
         };
+        // Finds a file that the scenario names.
         let path = |name: &str| match source {
             Some(scenario) => input::directory_of(scenario).join(name),
             None => {
@@ -259,6 +261,7 @@ impl ClusterArguments {
         })
     }
 
+    /// Returns the TOML table of a scenario without steps, whose cluster the options describe.
     fn table(&self) -> toml::Table {
         let (key, value) = match &self.config {
             Some(config) => ("config", config.display().to_string().into()),
@@ -275,6 +278,8 @@ impl ClusterArguments {
     }
 }
 
+/// Raises the soft open-file limit if it is too low for this number of nodes. Fails if the hard
+/// limit is too low.
 fn raise_open_file_limit(nodes: usize) -> anyhow::Result<()> {
     /// The number of descriptors that are budgeted for each node.
     const PER_NODE: u64 = 10;

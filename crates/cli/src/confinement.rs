@@ -47,7 +47,8 @@ impl Confinement {
     }
 }
 
-/// `quorate env` cannot confine the user's shell, so it only warns.
+/// Warns the user of `quorate env` if a corosync runs on this machine, because the command cannot
+/// confine the user's shell.
 pub(crate) fn warn_about_shell() {
     if corosync().is_some() {
         output::report(format_args!(

@@ -55,8 +55,8 @@ const MAX_ATTEMPTS: usize = 100;
 /// corosync, and query its state.
 pub(crate) struct Connections {
     events: VoteQuorum,
-    /// corosync sends part of the answer to a query as notifications. A separate connection keeps
-    /// those out of the recorded events.
+    /// The connection for queries. corosync sends part of the answer to a query as notifications,
+    /// and a separate connection keeps those out of the recorded events.
     queries: VoteQuorum,
     quorum: Quorum,
     cmap: Cmap,
@@ -64,7 +64,7 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
-    /// Also returns the id of the local node.
+    /// Connects to corosync, and returns the connections and the id of the local node.
     pub(crate) fn connect(options: &Options) -> Result<(Self, NodeId), Error> {
         let connections = Self {
             queries: VoteQuorum::connect(options)?,
@@ -110,7 +110,8 @@ impl Connections {
         (&self.queries, &self.cmap)
     }
 
-    /// Does not block, and returns `None` if no event is queued.
+    /// Returns the next change that corosync has reported, as an event for the log, or `None` if
+    /// there is none. Does not block.
     pub(crate) fn next_event(&mut self) -> Result<Option<LogEvent>, Error> {
         loop {
             if let Some(change) = self.cmap.queued_events().next().transpose()? {
@@ -277,8 +278,8 @@ fn quorum_event(event: &quorum::Event) -> String {
 /// corosync.conf. Of the keys under `config.`, only changes are recorded.
 const SECTIONS: [&str; 3] = ["totem.", "quorum.", "nodelist."];
 
-/// A recording contains neither the secret `totem.key` nor `nodelist.local_node_pos`, which
-/// corosync derives.
+/// Returns whether a cmap key belongs in a recording. The secret `totem.key` does not, nor does
+/// `nodelist.local_node_pos`, which corosync derives.
 fn is_recorded(key: &str) -> bool {
     let derived = ["totem.key", "nodelist.local_node_pos"].contains(&key);
     !derived && SECTIONS.iter().any(|section| key.starts_with(section))

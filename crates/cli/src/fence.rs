@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     delay: Option<u32>,
 }
 
-/// The parameters on standard input.
+/// The parameters that a fencer, such as Pacemaker, has written to the agent's standard input.
 #[derive(Default)]
 struct Input {
     action: Option<Action>,
@@ -72,7 +72,8 @@ enum Action {
     ValidateAll,
 }
 
-/// The limit in bytes that keeps endless input from exhausting the memory.
+/// The maximum number of bytes that the fence agent reads from standard input, so that endless
+/// input cannot exhaust its memory.
 const LONGEST_INPUT: u64 = 1 << 20;
 
 const METADATA: &str = r#"<?xml version="1.0"?>
@@ -115,8 +116,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     act(arguments).map_err(|error| error.cause.into())
 }
 
-/// The parameters come from the command line and, unless that has `--action`, from standard input.
-/// An option overrides the same parameter on standard input.
+/// Carries out the fence action. The parameters come from the command line and, unless that has
+/// `--action`, from standard input. An option overrides the same parameter on standard input.
 fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     let input = match arguments.action {
         Some(_) => Input::default(),

@@ -21,8 +21,8 @@ use quorate_scenario::log::{LogLine, LogReader};
 
 use crate::output;
 
-/// The maximum number of lines for `--replay`. A replay looks ahead, and so keeps the whole
-/// recording in memory.
+/// The maximum number of lines in a recording for `--replay`. A replay looks ahead, and so keeps
+/// the whole recording in memory.
 const REPLAY_LINES: usize = 200_000;
 /// The maximum size of a recording for `--replay`, in bytes.
 const REPLAY_SIZE: u64 = 32 << 20;
@@ -74,6 +74,7 @@ pub(crate) fn create(path: &Path, replace: bool) -> io::Result<File> {
     OpenOptions::new().write(true).create_new(true).open(path)
 }
 
+/// Writes `text` to a file, which it replaces, or to standard output for `-`.
 pub(crate) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     let written = create(path, true).and_then(|mut file| file.write_all(text.as_bytes()));
     written.with_context(|| path.display().to_string())
@@ -92,7 +93,8 @@ enum FileIdentity {
 }
 
 impl FileIdentity {
-    /// Returns `None` for a device, FIFO or directory, which an output cannot overwrite.
+    /// Returns the identity of a file, or `None` for a device, FIFO or directory, which an output
+    /// cannot overwrite.
     fn of(path: &Path) -> Option<Self> {
         match path.metadata() {
             Ok(meta) => meta.is_file().then(|| Self::Inode(meta.dev(), meta.ino())),
@@ -130,8 +132,8 @@ pub(crate) fn named_by<'a>(
 /// Returns whether a file is worth protecting: it is a regular file, is not empty, and does not
 /// look like Quorate's own output.
 fn has_user_content(path: &Path) -> bool {
-    /// Strings near the beginning of an event log, a TAP report, a JUnit report and a find, in this
-    /// order.
+    /// The strings by which Quorate's own output is recognized. They occur near the beginning of an
+    /// event log, a TAP report, a JUnit report and a find, in this order.
     const MARKS: [&str; 4] = [
         "{\"time_us\":",
         "TAP version",

@@ -10,8 +10,8 @@ use quorate_timeline::text::truncate;
 /// The maximum number of characters with which a command is quoted.
 const COMMAND_WIDTH: usize = 100;
 
-/// Prints a line for each change. This is for a find that is replayed by itself, outside a
-/// directory of `--finds`.
+/// Prints a line for each change that the command line has made to a find. This is for a find that
+/// is replayed by itself, outside a directory of `--finds`.
 pub(crate) fn show(remarks: &[Remark]) {
     let is_change = |remark: &&Remark| !matches!(remark, Remark::Kept { .. });
     for remark in remarks.iter().filter(is_change) {
@@ -19,7 +19,8 @@ pub(crate) fn show(remarks: &[Remark]) {
     }
 }
 
-/// Returns a phrase that completes a sentence which begins with "the find runs" or "it ran".
+/// Returns a remark as a phrase, such as "with 'a' in place of 'b'". The phrase completes a
+/// sentence that begins with "the find runs" or "it ran".
 pub(crate) fn text(remark: &Remark) -> String {
     let short = |command: &str| truncate(&command.replace('\n', " "), COMMAND_WIDTH);
     match remark {

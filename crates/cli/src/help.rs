@@ -62,7 +62,8 @@ fn reflow(text: &str, width: usize) -> String {
         };
         let mut line = item.label;
         for (at, word) in words(&item.text, item.is_example).enumerate() {
-            // The first word always stays beside the label.
+            // Begin a new line if the word does not fit. The first word always stays beside the
+            // label.
             if at > 0 && line.chars().count() + 1 + word.chars().count() + end.len() > width {
                 lines.push(std::mem::replace(&mut line, indent.clone()) + end);
             } else if at > 0 {
@@ -75,7 +76,8 @@ fn reflow(text: &str, width: usize) -> String {
     lines.join("\n")
 }
 
-/// A line continues the previous item if it starts in the same column as that item's text.
+/// Splits a help text into items. A line continues the previous item if it starts in the same
+/// column as that item's text.
 fn items(text: &str) -> Vec<Item> {
     let (mut items, mut is_example) = (Vec::<Item>::new(), false);
     for line in text.lines() {
@@ -106,6 +108,7 @@ fn items(text: &str) -> Vec<Item> {
 fn words(text: &str, is_example: bool) -> impl Iterator<Item = &str> {
     let mut quote = None;
     let has_quotes = is_example && !text.starts_with('#');
+    // The closure sees each character in turn, and keeps the quote that is open in `quote`.
     let words = text.split(move |c| {
         match quote {
             None if has_quotes && matches!(c, '\'' | '"') => quote = Some(c),

@@ -58,6 +58,7 @@ struct Process {
 }
 
 impl LockGroup {
+    /// Asks the processes that use libncssdk for their lock table.
     pub(crate) fn observe(options: &Options) -> anyhow::Result<Self> {
         // Postpone Ctrl-Z, because a stopped process in the group can make registrations wait.
         let mask = SigSet::from(Signal::SIGTSTP).thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
@@ -81,6 +82,7 @@ impl LockGroup {
         })
     }
 
+    /// Returns a group whose locks, epoch and master are unknown.
     fn new(state: TableState, mut processes: Vec<Address>) -> Self {
         processes.sort_unstable();
         Self {
@@ -111,8 +113,8 @@ impl LockGroup {
 }
 
 impl Lock {
-    /// In `queue`, the holder precedes the waiters. Returns `None` for an empty queue, because
-    /// nobody holds that lock.
+    /// Converts an entry of libncssdk's lock table. In `queue`, the holder precedes the waiters.
+    /// Returns `None` for an empty queue, because nobody holds that lock.
     fn new((key, queue): (Vec<u8>, Vec<Address>)) -> Option<Self> {
         let mut queue = queue.into_iter().map(Process::from);
         Some(Self {

@@ -110,14 +110,16 @@ fn main() -> ExitCode {
     result.unwrap_or_else(failed).into()
 }
 
-/// A program may start the command with a small `RLIMIT_STACK`, so this function moves it to a new
-/// thread. The main thread blocks all signals, so only the new thread receives them.
+/// Runs the command in a new thread with a large stack, because a program may start the command
+/// with a small `RLIMIT_STACK`. The main thread blocks all signals, so only the new thread receives
+/// them.
 fn run_with_large_stack() -> Result<Exit, CommandError> {
     let blocked = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK);
     let thread = std::thread::Builder::new()
         .stack_size(STACK_SIZE)
         .spawn(move || {
-            // Setting a mask that was set before cannot fail.
+            // Give the new thread the original signal mask. Setting a mask that was set before
+            // cannot fail.
             let _ = blocked.map(|before| before.thread_set_mask());
             run_command()
         });
@@ -135,6 +137,7 @@ fn run_launch(arguments: &launch::Launch) -> Result<Exit, CommandError> {
     Ok(Exit::Program(status))
 }
 
+/// Prints the help, the version or the usage error with which clap has ended the parsing.
 fn print_help_or_error(error: clap::Error) -> Exit {
     // Parse again, with help texts that fit the terminal. Fitting them takes time, so the first
     // attempt does without.

@@ -52,11 +52,13 @@ pub(crate) fn print(text: impl Display) -> anyhow::Result<()> {
     print_text(&output)
 }
 
+/// Writes lines to standard output. [`Text`] has already escaped their control characters.
 pub(crate) fn print_text(text: &Text) -> anyhow::Result<()> {
     print_bytes(text.as_str().as_bytes())
 }
 
-/// The command continues if standard error is closed.
+/// Writes text to standard error, with its control characters escaped. The command continues if
+/// standard error is closed.
 pub(crate) fn eprint(text: impl Display) {
     let mut output = Text::default();
     output.lines(text);
@@ -75,6 +77,7 @@ pub(crate) fn describe(error: &anyhow::Error) -> String {
     message
 }
 
+/// Prints an error, a warning or progress on standard error, with the prefix `quorate: `.
 pub(crate) fn report(message: impl Display) {
     eprint(format_args!("quorate: {message}"));
 }
@@ -122,7 +125,7 @@ pub(crate) fn relayed(
 }
 
 /// Prints the programs' output, and messages about the programs, on this command's standard output
-/// and standard error.
+/// and standard error. A test cluster calls it through the trait [`Console`].
 #[derive(Debug)]
 pub(crate) struct Terminal;
 

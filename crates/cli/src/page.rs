@@ -25,6 +25,7 @@ pub(crate) const BAD: Style = Style::new().fg(Color::Red).add_modifier(Modifier:
 /// The style of a node that is down, or whose state is outdated.
 pub(crate) const ABSENT: Style = Style::new().add_modifier(Modifier::DIM);
 const HEADING: Style = Style::new().add_modifier(Modifier::BOLD);
+/// The style of the bars at the top and the bottom of the screen.
 const BAR: Style = Style::new().add_modifier(Modifier::REVERSED);
 
 #[derive(Clone, Debug, Default)]
@@ -43,7 +44,7 @@ pub(crate) struct Page {
     pub(crate) summary: Vec<(Style, String)>,
     pub(crate) heading: String,
     pub(crate) rows: Vec<Row>,
-    /// The oldest event comes first.
+    /// A line for each recent event of the cluster, with the oldest event first.
     pub(crate) events: Vec<String>,
     /// The index of the first visible row, if the rows do not all fit on the screen.
     pub(crate) scroll: usize,
@@ -135,6 +136,7 @@ impl Widget for &Page {
     }
 }
 
+/// Escapes a text, and cuts or pads it to exactly `width` characters.
 fn cell(text: &str, width: usize, style: Style) -> Span<'static> {
     let text = truncate(&escape(text), width);
     Span::styled(format!("{text:<width$}"), style)
@@ -147,6 +149,8 @@ impl Page {
         let width = usize::from(area.width);
         let (rows, columns) = self.grid(area);
         let count = self.rows.len();
+        // If each node has a line of its own, show the full rows. Otherwise show the short forms of
+        // as many nodes as fit, beginning at the scroll position.
         if columns == 1 && rows == count {
             let nodes = self
                 .rows

@@ -71,6 +71,8 @@ fn is_preloaded() -> bool {
     env::var_os("LD_PRELOAD").is_some_and(|list| list.to_string_lossy().contains(LIBRARY))
 }
 
+/// Returns the options of the `quorate run` that the variables stand for: `--scenario`, the
+/// defaults `-q` and `--libraries=quorate`, and the words of `QUORATE_OPTIONS`.
 fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
     if scenario.is_empty() {
         return Err(CommandError::usage(anyhow!(
@@ -103,8 +105,9 @@ fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
     Ok(options)
 }
 
-/// Returns `name`, the program's original `argv[0]`, if looking that up in `PATH` finds the
-/// executable `file`. Otherwise returns `file`.
+/// Chooses the name by which `quorate run` executes the user's program. Returns `name`, the
+/// program's original `argv[0]`, if looking that up in `PATH` finds the executable `file`.
+/// Otherwise returns `file`.
 fn program<'a>(file: &'a OsStr, name: &'a OsStr) -> &'a OsStr {
     let found = find_program(name, &env::var_os("PATH").unwrap_or("/bin:/usr/bin".into()));
     match found.and_then(std::fs::canonicalize) {

@@ -62,6 +62,7 @@ pub(crate) struct NodeCommand {
     pub(crate) words: Vec<OsString>,
 }
 
+/// The programs that the command line starts, with the nodes on which they run.
 pub(crate) struct Placement {
     /// The command line of the main program, or empty if there is none. A typed program that
     /// replaces a `[[program]]` is in the scenario instead.
@@ -78,14 +79,15 @@ pub(crate) struct Placement {
 }
 
 impl ProgramArguments {
-    /// If the typed program replaces a `[[program]]`, this function changes that entry in
-    /// `scenario`. `recorded` is the node on which the recording of `--replay` was made, which is
-    /// then the default node.
+    /// Decides which programs run on which nodes. If the typed program replaces a `[[program]]`,
+    /// this function changes that entry in `scenario`. `recorded` is the node on which the
+    /// recording of `--replay` was made, which is then the default node.
     pub(crate) fn place(
         &self,
         scenario: &mut Scenario,
         recorded: Option<NodeId>,
     ) -> anyhow::Result<Placement> {
+        // Resolve the nodes of `--node` and `--on`, and check that the cluster has them all.
         let known = scenario.nodes();
         let names = NodeNames::of_config(&scenario.config);
         let named = match &self.node {
@@ -126,6 +128,8 @@ impl ProgramArguments {
         if is_list && words.is_empty() {
             bail!("--node: several nodes require a program, after --");
         }
+        // Take the node from `--node`, the recording or the scenario, in this order, or else the
+        // first node.
         let stored = scenario.main.as_ref().and_then(|main| main.node);
         let stored = stored.or(scenario.default_node);
         let node = named.first().copied().or(recorded).or(stored);
@@ -153,6 +157,7 @@ impl ProgramArguments {
         if typed.is_empty() || programs.is_empty() {
             return Ok(Vec::new());
         }
+        // An entry can be replaced if `--node` is absent, or names exactly the nodes of the entry.
         let has_nodes = |index: &usize| nodes.is_empty() || nodes == programs[*index].nodes;
         let all = 0..programs.len();
         // A scenario that a user has written marks its replaceable programs. In a find, or with

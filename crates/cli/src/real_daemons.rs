@@ -27,8 +27,8 @@ pub(crate) struct RealArguments {
 }
 
 impl RealArguments {
-    /// Returns `None` without `--real`. Fails if the scenario has a key that only the simulation
-    /// supports.
+    /// Finds the corosync executable for `--real`, or returns `None` without that option. Fails if
+    /// the scenario has a key that only the simulation supports.
     pub(crate) fn corosync(&self, scenario: &Scenario) -> anyhow::Result<Option<Corosync>> {
         if !self.real {
             return Ok(None);

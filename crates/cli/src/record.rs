@@ -102,10 +102,10 @@ impl Recorder {
         }
     }
 
-    /// Records until a termination signal arrives or the connection fails. Sets `connected` to true
-    /// after connecting, so that the caller tells the user about the next outage. The error is an
-    /// [`Error`] if the connection has failed, and has another type if the recording cannot be
-    /// written.
+    /// Connects to corosync, and records until a termination signal arrives or the connection
+    /// fails. Sets `connected` to true after connecting, so that the caller tells the user about
+    /// the next outage. The error is an [`Error`] if the connection has failed, and has another
+    /// type if the recording cannot be written.
     fn record_connection(&mut self, connected: &mut bool) -> anyhow::Result<()> {
         let (mut connections, node) = Connections::connect(&self.options)?;
         self.log.node = Some(node);
@@ -118,6 +118,7 @@ impl Recorder {
             while let Some(event) = connections.next_event()? {
                 self.log.write(event)?;
             }
+            // A corosync that does not answer in time is recorded as paused.
             let view = match connections.view() {
                 Err(Error::Ipc(IpcError::TimedOut)) => None,
                 view => Some(view?),
@@ -144,7 +145,7 @@ impl Recorder {
         Ok(())
     }
 
-    /// Consumes a pending termination signal, and does not block.
+    /// Returns whether a termination signal has arrived. Consumes that signal, and does not block.
     fn is_terminated(&self) -> anyhow::Result<bool> {
         let signal = self.termination.read_signal();
         Ok(signal?.is_some())
@@ -164,7 +165,7 @@ fn is_refusal(error: &Error) -> bool {
     }
 }
 
-/// Each line of the file has the time since the file was created.
+/// The file that `quorate record` writes. Each line has the time since the file was created.
 struct RecordingFile {
     file: File,
     name: String,
@@ -190,7 +191,8 @@ impl RecordingFile {
         Ok(log)
     }
 
-    /// The line is written immediately and in one piece, so that a crash loses nothing.
+    /// Appends an event as one line. The line is written immediately and in one piece, so that a
+    /// crash loses nothing.
     fn write(&mut self, event: LogEvent) -> anyhow::Result<()> {
         let record = Record {
             at: self.began.elapsed(),

@@ -105,6 +105,7 @@ pub(crate) struct Snapshot {
     flags: Vec<&'static str>,
     nodes: Vec<Node>,
     qdevice: Option<Qdevice>,
+    /// The processes and locks of libncssdk, which are queried only for `--locks`.
     #[serde(skip_serializing_if = "Option::is_none")]
     ncssdk: Option<LockGroup>,
 }
@@ -160,7 +161,8 @@ struct Qdevice {
 }
 
 impl Snapshot {
-    /// Leaves the links and the locks of libncssdk unknown, because they need other connections.
+    /// Asks corosync for the membership, the votes and the names of the nodes. Leaves the links and
+    /// the locks of libncssdk unknown, because they need other connections.
     pub(crate) fn take(votequorum: &VoteQuorum, cmap: &Cmap) -> Result<Self, Error> {
         let mut nodes = configured_nodes(cmap)?;
         let cluster = text(cmap, "totem.cluster_name")?;
@@ -199,8 +201,9 @@ impl Snapshot {
         })
     }
 
-    /// An error only leaves the links unknown. In particular, `Cfg` refuses to send the request to
-    /// an old corosync, which would crash.
+    /// Asks corosync for the state of its links to each other node. An error only leaves the links
+    /// unknown. In particular, `Cfg` refuses to send the request to an old corosync, which would
+    /// crash.
     fn add_links(&mut self, options: &Options) {
         let Ok(cfg) = Cfg::connect(options) else {
             return;
@@ -285,7 +288,7 @@ fn serialize_state<S: serde::Serializer>(state: &NodeState, to: S) -> Result<S::
     to.serialize_str(state_name(*state))
 }
 
-/// Returns `None` if the key is missing or not a string.
+/// Returns the value of a cmap key, or `None` if the key is missing or not a string.
 fn text(cmap: &Cmap, key: &str) -> Result<Option<String>, Error> {
     Ok(match cmap.get(key)? {
         Some(Value::Text(text)) => Some(text),

@@ -26,7 +26,8 @@ fn output_of<'a>(verdict: &'a Verdict, check: &'a Check) -> Option<&'a str> {
     }
 }
 
-/// The version is 13, because the `prove` of Debian 12 refuses version 14.
+/// Formats a verdict in the Test Anything Protocol. The version is 13, because the `prove` of
+/// Debian 12 refuses version 14.
 pub(crate) fn tap(verdict: &Verdict) -> String {
     let mut tap = format!(
         "TAP version 13\n# {}, seed {}\n1..{}\n",
@@ -70,7 +71,8 @@ pub(crate) fn tap(verdict: &Verdict) -> String {
     tap
 }
 
-/// The duration of each test case is the virtual time since the previous check.
+/// Formats a verdict as a JUnit XML document. The duration of each test case is the virtual time
+/// since the previous check.
 pub(crate) fn junit(verdict: &Verdict) -> String {
     let name = xml_text(&verdict.name);
     let mut suite = TestSuite::new(&name);

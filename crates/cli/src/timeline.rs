@@ -93,6 +93,7 @@ impl Arguments {
             .into_owned()
     }
 
+    /// Returns the period of the log that `--since` and `--until` select.
     fn shown(&self) -> anyhow::Result<RangeInclusive<Duration>> {
         let shown = self.since.unwrap_or_default()..=self.until.unwrap_or(Duration::MAX);
         if shown.is_empty() {

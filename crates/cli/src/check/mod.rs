@@ -81,7 +81,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         down: arguments.down.clone(),
         watchdog: arguments.watchdog,
     };
-    // A file that corosync would refuse is a result, and not an error here.
+    // Analyse the file. A file that corosync would refuse is a result, and not an error here.
     let (machine, warnings) = question.machine();
     warnings.iter().for_each(output::warn);
     let verdict = Assessment::new(&question, &machine).map_err(|error| match error {
@@ -119,8 +119,8 @@ fn read(path: &Path) -> Result<SourceFile, CommandError> {
     }
 }
 
-/// On Proxmox the original corosync.conf is in `/etc/pve`, where only root can read it. Other users
-/// get the copy in `/etc/corosync`.
+/// Returns the path of this machine's corosync.conf. On Proxmox the original is in `/etc/pve`,
+/// where only root can read it, and other users get the copy in `/etc/corosync`.
 fn installed_file() -> Result<PathBuf, CommandError> {
     let [proxmox, plain] = ["/etc/pve/corosync.conf", "/etc/corosync/corosync.conf"];
     let found = [proxmox, plain]

@@ -17,13 +17,13 @@ const SHOWN: usize = 20;
 /// The widths of the four columns in the table of failures, without the spaces between them.
 const COLUMNS: [usize; 4] = [35, 19, 16, 6];
 
-/// Green.
+/// The ANSI code for green.
 const GOOD: &str = "32";
-/// Yellow.
+/// The ANSI code for yellow.
 const WARNING: &str = "33";
-/// Bold red.
+/// The ANSI code for bold red.
 const BAD: &str = "1;31";
-/// Bold.
+/// The ANSI code for bold.
 const TITLE: &str = "1";
 
 fn color(effect: Effect) -> &'static str {
@@ -60,6 +60,7 @@ impl Report {
         for line in wrap(&escape(text).replace(" -", "\0-"), WIDTH - indent.len()) {
             let line = line.replace('\0', " ");
             self.line(&[
+                // Only the first line shows the mark. Later lines get spaces instead.
                 (color, std::mem::replace(&mut mark, indent.clone())),
                 ("", line),
             ]);
@@ -81,7 +82,8 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
     if let Some(edit) = &verdict.edit {
         report.edit(edit);
     }
-    // A file that is refused can still have a summary, which then holds for corosync 2.
+    // Describe the cluster. A file that is refused can still have a summary, which then holds for
+    // corosync 2.
     if !verdict.summary.is_empty() {
         let name = verdict.cluster_name.as_deref().unwrap_or("without a name");
         let version = if verdict.valid {
@@ -94,7 +96,8 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
     report.statements(&verdict.summary);
     report.advice("Advice", (WARNING, "!"), &verdict.advice);
     report.advice("Notes", ("", "-"), &verdict.notes);
-    // The column "Stall" says for how long corosync delivers no messages.
+    // The table has a row for each kind of failure: who keeps quorum, who runs without it, and for
+    // how long corosync delivers no messages.
     if !verdict.rows.is_empty() {
         report.line(&[]);
         report.table_line(TITLE, ["Failure", "Quorate", "Without quorum", "Stall"]);
@@ -114,6 +117,8 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
 }
 
 impl Report {
+    /// Appends a list item for each statement, with a mark that shows whether it is good or bad
+    /// news.
     fn statements(&mut self, statements: &[Statement]) {
         for statement in statements {
             let (color, mark) = match statement.sign {
@@ -126,7 +131,8 @@ impl Report {
         }
     }
 
-    /// Appends the sections for `--from`.
+    /// Appends the sections for `--from`: each changed key with what a reload would do to it, and
+    /// the steps that apply the changes.
     fn edit(&mut self, edit: &EditVerdict) {
         self.title(&format!("Changes from {}", edit.from));
         // A single change that corosync refuses keeps a reload from applying the others.
@@ -165,6 +171,7 @@ impl Report {
         self.title(&format!("What to do: {what}"));
         let (precautions, rest) = edit.precautions_and_rest();
         self.statements(&precautions);
+        // Only the first line of a step shows its number. Further lines are aligned below it.
         for (number, step) in (1..).zip(&edit.steps) {
             let mut mark = format!("{number}.");
             for line in step.lines() {
@@ -175,6 +182,8 @@ impl Report {
         self.statements(&rest);
     }
 
+    /// Appends the line that says whether corosync accepts the file, and then the errors in the
+    /// file.
     fn errors(&mut self, verdict: &Assessment) {
         let Assessment { file, errors, .. } = verdict;
         let (color, text) = if verdict.valid {
@@ -226,7 +235,8 @@ impl Report {
         }
     }
 
-    /// Appends a section of advice or notes, unless `items` is empty.
+    /// Appends a section of advice or notes, unless `items` is empty. Each item is followed by the
+    /// drawbacks of taking the advice.
     fn advice(&mut self, title: &str, (color, mark): (&str, &str), items: &[Advice]) {
         if !items.is_empty() {
             self.title(title);
@@ -248,6 +258,8 @@ impl Report {
         self.more(items.len());
     }
 
+    /// Appends a row to the table of failures. The row takes as many lines as its longest wrapped
+    /// cell.
     fn table_line(&mut self, color: &str, cells: [&str; 4]) {
         let mut columns =
             [0, 1, 2, 3].map(|column| wrap(cells[column], COLUMNS[column]).into_iter());

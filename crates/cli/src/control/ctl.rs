@@ -106,6 +106,7 @@ fn command_line() -> String {
     words.trim_end().to_owned()
 }
 
+/// Translates a subcommand into a request, sends that to the cluster, and waits for the reply.
 fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
     let mut nodes = NodeResolver(&mut client);
     let change = |operation| Request::from(&operation);
@@ -249,8 +250,8 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
 struct NodeResolver<'a>(&'a mut Client);
 
 impl NodeResolver<'_> {
-    /// The first call of `read` knows no node names, which is enough for ids. If it fails, `read`
-    /// is called again with the cluster's names.
+    /// Parses node arguments with `read`. The first attempt knows no node names, which is enough
+    /// for ids. If it fails, this function asks the cluster for the names, and calls `read` again.
     fn read<T>(
         &mut self,
         read: impl Fn(&NodeNames) -> Result<T, quorate_scenario::NodeNameError>,
@@ -272,7 +273,8 @@ impl NodeResolver<'_> {
         self.read(|names| words.iter().map(|word| list(names, word)).collect())
     }
 
-    /// For example, the arguments `1 3-5` give 1, 3, 4 and 5.
+    /// Returns the ids of all nodes that a subcommand's arguments name. For example, `1 3-5` gives
+    /// 1, 3, 4 and 5.
     fn all(&mut self, list: &ctl_commands::Nodes) -> Result<Vec<NodeId>, CommandError> {
         Ok(self.lists(&list.nodes)?.concat())
     }

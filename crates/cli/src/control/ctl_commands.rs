@@ -217,7 +217,7 @@ pub(super) enum Switch {
     Off,
 }
 
-/// Returns the time in microseconds.
+/// Parses a time such as `1.5s`, and returns it in microseconds.
 fn time(text: &str) -> anyhow::Result<u64> {
     let time = quorate_scenario::parse_time(text);
     let micros = time.and_then(|time| u64::try_from(time.as_micros()).ok());

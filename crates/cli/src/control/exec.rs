@@ -86,8 +86,8 @@ fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf,
     })
 }
 
-/// Returns the program's exit status. `ignores_interrupt` says whether this command was started
-/// with SIGINT ignored.
+/// Runs `quorate exec`, and returns the program's exit status. `ignores_interrupt` says whether
+/// this command was started with SIGINT ignored.
 pub(crate) fn exec(arguments: &Exec, ignores_interrupt: bool) -> Result<Exit, CommandError> {
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = cluster_directory(&run_dir);
@@ -147,6 +147,8 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
     // The shell outlives this command, so the path of the preload library must stay valid.
     let library = preload::lasting_library().map_err(anyhow::Error::from)?;
     let variables = environment::of_node(&run_dir, &library);
+    // Warn of what variables cannot do: keep the shell away from this machine's real corosync, and
+    // move it into the node's namespaces.
     if !run_dir.parent().is_some_and(is_run) {
         warn_about_shell();
     }

@@ -80,6 +80,8 @@ pub(crate) fn timeout() -> Option<Duration> {
     timeout_or(TIMEOUT)
 }
 
+/// Returns how long to wait for a reply: the time that `QUORATE_TIMEOUT_MS` sets, or else
+/// `default`.
 fn timeout_or(default: Duration) -> Option<Duration> {
     let options = Options::from_environment().ok();
     options

@@ -26,6 +26,7 @@ pub(crate) fn page(status: &Status) -> Page {
             programs.push(name);
         }
     }
+    // The first column fits the longest node id, and at least its heading "node".
     let ids = status.nodes.iter().map(|node| node.id.to_string().len());
     let width = ids.max().unwrap_or(0).max(4);
     let rows = status.nodes.iter().map(|node| {
@@ -67,8 +68,9 @@ fn program_name(connection: &Connection) -> String {
     }
 }
 
+/// Returns the lines above the table of nodes.
 fn summary(status: &Status) -> Vec<(Style, String)> {
-    // A paused or leaving node counts as up.
+    // The first line counts the nodes. A paused or leaving node counts as up.
     let up = status
         .nodes
         .iter()
@@ -105,7 +107,8 @@ fn summary(status: &Status) -> Vec<(Style, String)> {
     summary
 }
 
-/// `width` is the width of the column with the node ids.
+/// Returns one node's row of the table. `width` is the width of the column with the node ids, and
+/// `programs` lists the programs that are connected to the node.
 fn row(node: &NodeStatus, width: usize, programs: &str) -> Row {
     let (id, running) = (node.id, node.running.as_str());
     if node.state() == DaemonState::Down {

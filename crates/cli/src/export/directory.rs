@@ -72,7 +72,7 @@ impl Content {
         }
     }
 
-    /// Fails if the path exists.
+    /// Creates a new file or symbolic link with this content. Fails if the path exists.
     fn create(&self, file: &Path) -> io::Result<()> {
         let create = |mode| {
             File::options()
@@ -89,13 +89,14 @@ impl Content {
     }
 }
 
-/// Writes the entries and a new manifest into `root`.
+/// Writes the entries and a new manifest into `root`. Fails without changing any file if an entry
+/// would overwrite a file of the user.
 pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
     let manifest_file = root.join("lib").join(EXPORT_LIST);
     let earlier = Manifest::read(&manifest_file).ok_or_else(|| conflict(&manifest_file))?;
 
-    // A path is ours if nothing exists there, or if an earlier export has written its present
-    // content.
+    // First find the files that must be written, and fail if one of them is the user's. A path is
+    // ours if nothing exists there, or if an earlier export has written its present content.
     let mut manifest = Manifest::new();
     let mut outdated = Vec::new();
     for entry in entries {
@@ -113,6 +114,8 @@ pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
         }
     }
 
+    // Then write all new contents under temporary names, and rename them only when all are
+    // complete.
     let mut staged = Vec::new();
     for entry in outdated {
         staged.push(StagedFile::write(root.join(&entry.name), &entry.content)?);

@@ -25,8 +25,8 @@ impl Manifest {
         ))
     }
 
-    /// Returns an empty manifest if the file is missing, and `None` if the file is unreadable or is
-    /// not a manifest.
+    /// Reads a manifest. Returns an empty manifest if the file is missing, and `None` if the file
+    /// is unreadable or is not a manifest.
     pub(super) fn read(file: &Path) -> Option<Self> {
         if file.symlink_metadata().is_err() {
             return Some(Self::new());

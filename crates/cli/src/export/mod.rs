@@ -71,6 +71,7 @@ fn libraries() -> Result<Vec<Entry>, CommandError> {
     let mut entries = Vec::new();
     for (file, bytes) in embedded::libraries() {
         entries.push(Entry::new("lib", file, Content::Executable(bytes.to_vec())));
+        // Only a library with a full version in its name gets links.
         if let [name, "so", major, _, _] = Vec::from_iter(file.split('.'))[..] {
             for link in [format!("{name}.so.{major}"), format!("{name}.so")] {
                 entries.push(Entry::new("lib", &link, Content::Link(file)));
@@ -107,6 +108,7 @@ fn manual() -> Vec<Entry> {
     entries
 }
 
+/// Fills in the template of a pkg-config file, for an export into the directory `prefix`.
 fn fill_in(template: &str, prefix: &str) -> String {
     let log_directory = if Path::new("/etc/debian_version").exists() {
         "/var/log/corosync"

@@ -22,6 +22,8 @@ const UNESCAPED: &str = "/._-+=@^~()";
 pub(super) struct Prefix(String);
 
 impl Prefix {
+    /// Makes the directory of an export absolute. Fails if its path is not UTF-8, or has a
+    /// character that the build tools would misread.
     pub(super) fn new(directory: &Path) -> anyhow::Result<Self> {
         let path = without_parents(directory);
         let path = path.with_context(|| directory.display().to_string())?;

@@ -160,6 +160,8 @@ impl From<Pace> for quorate_schedule::Pace {
     }
 }
 
+/// Everything that `quorate run` needs to start, after its files have been read and its arguments
+/// validated.
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) scenario: Scenario,
@@ -181,8 +183,8 @@ pub(super) struct Plan {
 
 impl Arguments {
     pub(super) fn plan(&self) -> anyhow::Result<Plan> {
-        // `inputs` are the files that were read, and `recorded` is the node on which the recording
-        // was made.
+        // Get the scenario from the cluster options or from a recording. `inputs` are the files
+        // that were read, and `recorded` is the node on which the recording was made.
         let (mut scenario, mut inputs, deviations, recorded) = match &self.replay {
             None => {
                 let loaded = self.cluster.scenario()?;
@@ -221,6 +223,7 @@ impl Arguments {
         if programs.is_empty() && !has_steps {
             bail!("expected a program or a scenario; see --help");
         }
+        // Refuse outputs that would overwrite an input, a program or each other.
         let words = programs.iter().flat_map(|spec| &spec.words);
         inputs.extend(named_by(&scenario, words.map(AsRef::as_ref)));
         let outputs = [
@@ -272,6 +275,7 @@ impl Arguments {
         })
     }
 
+    /// Reads the file of `--replay`, and derives a scenario that reproduces the recorded events.
     fn read_recording(&self, file: &Path) -> anyhow::Result<Replay> {
         let name = file.display().to_string();
         let lines = crate::files::read_recording(file)?;

@@ -23,13 +23,16 @@ pub(super) struct Trace {
     /// The virtual time and the JSON line of each event of the run.
     pub(super) events: Vec<(Duration, String)>,
     pub(super) activities: Vec<Activity>,
+    /// The scheduler's warnings that a program has used real time, or has escaped the seeded order
+    /// of threads.
     pub(super) notices: Vec<WallClockNotice>,
     /// The file name and content of each real daemon's log. Empty in a search, and if `--keep`
     /// saves the logs anyway.
     pub(super) daemon_logs: Vec<(String, Vec<u8>)>,
 }
 
-/// If the runs differ, returns two messages: the first different event, and its probable cause.
+/// Compares the events of two runs. If they differ, returns two messages: the first different
+/// event, and its probable cause.
 pub(super) fn difference(mut runs: [Trace; 2]) -> Option<(String, String)> {
     let [first, second] = &runs;
     let index = index_of_difference(&first.events, &second.events)?;
@@ -103,8 +106,8 @@ fn describe_activity(activity: &Activity) -> String {
     }
 }
 
-/// Returns `None` if both runs have woken their threads alike. Wake-ups are recorded only with a
-/// seeded schedule.
+/// Describes the first point at which the two runs have woken their threads differently, or returns
+/// `None` if there is none. Wake-ups are recorded only with a seeded schedule.
 fn describe_different_wake_up(runs: &[Trace; 2]) -> Option<String> {
     let is_wake_up = |activity: &&Activity| matches!(activity.kind, ActivityKind::Continues(_));
     let first = Vec::from_iter(runs[0].activities.iter().filter(is_wake_up));

@@ -33,8 +33,8 @@ struct LogFile {
 }
 
 impl EventLog {
-    /// Opening a FIFO blocks until it has a reader, so the caller must not have blocked the
-    /// termination signals yet.
+    /// Opens the log file, if there is a `path`. Opening a FIFO blocks until it has a reader, so
+    /// the caller must not have blocked the termination signals yet.
     pub(crate) fn open(quiet: bool, path: Option<&Path>) -> anyhow::Result<Self> {
         let file = path.map(|path| {
             let name = path.display().to_string();
@@ -53,8 +53,9 @@ impl EventLog {
         Ok(Self { quiet, file })
     }
 
-    /// If the file cannot be written, reports and returns that error once, and does without the
-    /// file afterwards so that the run can continue.
+    /// Prints the events, and appends them to the log file. If the file cannot be written, reports
+    /// and returns that error once, and does without the file afterwards so that the run can
+    /// continue.
     pub(crate) fn write(&mut self, records: &[Record]) -> io::Result<()> {
         for record in records.iter().filter(|record| !record.event.is_detail()) {
             if !self.quiet {

@@ -72,6 +72,8 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     output::relayed(|| run_plan(&arguments, &plan).map_err(CommandError::internal))
 }
 
+/// Runs the plan once, or twice for `--check-determinism`, reports the verdict, and returns the
+/// exit status.
 fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     let reports = Reports::open(arguments)?;
     let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
@@ -112,7 +114,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         None => print_verdict(&verdict),
     }
     let daemon_logs = std::mem::take(&mut trace.daemon_logs);
-    // The second run writes neither `--log` nor `--keep`.
+    // For `--check-determinism`, run again without writing `--log` or `--keep`, and compare.
     if plan.options.has_second_run && !signals::is_terminating() {
         let log = EventLog::open(arguments.quiet, None)?;
         let (second_verdict, second) = run_once(arguments, plan, &signals, log, None)?;
@@ -141,8 +143,8 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     Ok(exit)
 }
 
-/// If the runs differ, prints the first difference and its probable cause, and returns a failed
-/// check.
+/// Compares the two runs of `--check-determinism`. If they differ, prints the first difference and
+/// its probable cause, and returns a failed check.
 fn compare_runs(traces: [Trace; 2]) -> Option<Check> {
     let (difference, cause) = determinism::difference(traces)?;
     output::failure(format_args!("the second run differs: {difference}"));
@@ -166,7 +168,8 @@ fn warn_of_old_find(scenario: &Scenario) {
     }
 }
 
-/// `keep` is the directory in which to save the nodes' files.
+/// Starts a test cluster, and runs the programs of `plan` in it. `keep` is the directory in which
+/// to save the nodes' files.
 fn run_once(
     arguments: &Arguments,
     plan: &Plan,
@@ -194,8 +197,8 @@ fn run_once(
         records_activities: is_compared,
         ..arguments.cluster.setup(&plan.scenario, &plan.programs)?
     };
-    // Besides writing the events, the callback keeps an excerpt with which a search explains a
-    // failure, and the events by which two runs are compared.
+    // The callback `log` receives the events of the run. Besides writing them, it keeps an excerpt
+    // with which a search explains a failure, and the events by which two runs are compared.
     let events = RefCell::new(Vec::new());
     let excerpt = RefCell::new(FailureExcerpt::default());
     let log = Box::new(|records: &[Record]| {

@@ -34,7 +34,8 @@ pub(crate) fn print_verdict(verdict: &Verdict) {
     }
 }
 
-/// `channel` is the run's original standard output, which the search reads.
+/// Sends the verdict as JSON to the `quorate search` that has started this run. `channel` is the
+/// run's original standard output, which the search reads.
 pub(super) fn send_to_search(verdict: &Verdict, channel: File) -> io::Result<()> {
     let mut channel = BufWriter::new(channel);
     serde_json::to_writer(&mut channel, verdict)?;
@@ -49,6 +50,7 @@ pub(super) fn take_standard_output() -> io::Result<File> {
     Ok(reserved.into())
 }
 
+/// Writes the test reports that the options `--tap` and `--junit` ask for.
 pub(super) struct Reports<'a> {
     arguments: &'a Arguments,
     /// The original standard output, if a report goes there.
@@ -56,8 +58,8 @@ pub(super) struct Reports<'a> {
 }
 
 impl<'a> Reports<'a> {
-    /// Reserves standard output if a report is to go there. Files are opened only when they are
-    /// written.
+    /// Prepares the reports, and reserves standard output if one of them is to go there. Files are
+    /// opened only when they are written.
     pub(super) fn open(arguments: &'a Arguments) -> io::Result<Self> {
         let mut files = arguments.tap.iter().chain(&arguments.junit);
         let is_reserved = files.any(|file| is_stdio(file));
@@ -68,7 +70,8 @@ impl<'a> Reports<'a> {
         })
     }
 
-    /// A termination signal can interrupt the writing, because opening a FIFO may block.
+    /// Writes the verdict to the files of `--tap` and `--junit`. A termination signal can interrupt
+    /// the writing, because opening a FIFO may block.
     pub(super) fn write(&self, verdict: &Verdict) -> anyhow::Result<()> {
         let write = |file: &Option<PathBuf>, text: String| {
             let Some(file) = file else { return Ok(()) };

@@ -187,7 +187,8 @@ impl Arguments {
         Ok(())
     }
 
-    /// The time limit of `--duration` starts with this call.
+    /// Converts the command line to the settings of the crate `quorate-search`. The time limit of
+    /// `--duration` starts with this call.
     pub(super) fn options(&self, scenario: &Scenario) -> Options {
         let mut replay_options = self.cluster.run_options();
         if self.real.real {
@@ -211,7 +212,8 @@ impl Arguments {
         }
     }
 
-    /// Returns the kinds of `--operations all`.
+    /// Returns the kinds of steps that this search can generate for `scenario`. These are the kinds
+    /// of `--operations all`.
     pub(super) fn possible_kinds(&self, scenario: &Scenario) -> Vec<StepKind> {
         let all = StepKind::ALL.into_iter();
         all.filter(|kind| self.obstacle(*kind, scenario).is_none())
@@ -231,10 +233,14 @@ impl Arguments {
     /// `-` removes a kind, wherever that name stands in the list. For example, `all,-pause` selects
     /// every possible kind but `pause`, and `-pause` alone removes it from the default kinds.
     pub(super) fn kinds(&self, scenario: &Scenario) -> anyhow::Result<Vec<StepKind>> {
+        // Work out what the names `all` and `default` stand for. With real daemons, the default
+        // also includes `cut`.
         let all = self.possible_kinds(scenario);
         let mut default = all.clone();
         default
             .retain(|kind| kind.is_default(scenario) || (self.real.real && *kind == StepKind::Cut));
+        // Separate the names to remove from those to add. If none is to be added, start from the
+        // default kinds.
         let (left_out, added): (Vec<_>, Vec<_>) = self
             .operations
             .iter()
@@ -246,6 +252,8 @@ impl Arguments {
         } else {
             Vec::new()
         };
+        // Add the named kinds, each only once. `--faults` adds `fault`. A kind that this search
+        // cannot generate is an error if the user names it explicitly.
         let faults = self.faults.then_some("fault");
         for name in added.into_iter().chain(faults) {
             let mut named = match (name, StepKind::named(name)) {

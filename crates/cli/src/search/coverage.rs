@@ -27,7 +27,8 @@ pub(super) fn text(explored: &Explored, width: usize) -> String {
         ("errors", items(&coverage.errors)),
         ("events", items(&coverage.events)),
     ];
-    // The rows about new behaviours appear only if the search has observed any.
+    // The rows about new behaviours, which are short sequences of calls and events on a node,
+    // appear only if the search has observed any.
     if let Novelty {
         behaviours,
         runs,
@@ -50,6 +51,7 @@ pub(super) fn text(explored: &Explored, width: usize) -> String {
         .collect()
 }
 
+/// Formats counters as items such as `kill 812`, with the most frequent first.
 fn items(counts: &Counts) -> Vec<String> {
     let mut counts = Vec::from_iter(&counts.0);
     counts.sort_by_key(|(_, times)| std::cmp::Reverse(**times));
@@ -59,10 +61,13 @@ fn items(counts: &Counts) -> Vec<String> {
         .collect()
 }
 
-/// An item is split only if it is longer than a line.
+/// Formats one row of the table, wrapped to `width` columns. An item is split only if it is longer
+/// than a line.
 fn row(title: &str, items: &[String], width: usize) -> String {
     let (space, mut lines) = (width - INDENT - 1, Vec::<String>::new());
     for item in items {
+        // Append the item to the last line if it fits. Otherwise end that line with a comma, and
+        // begin a new one.
         match lines.last_mut() {
             Some(line) if line.len() + item.len() + 2 <= space => *line += &format!(", {item}"),
             last => {

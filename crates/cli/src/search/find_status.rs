@@ -40,6 +40,7 @@ pub(super) fn was_tried(find: &Find) -> bool {
     )
 }
 
+/// Describes how many variants of a find have passed, in this search and in earlier searches.
 fn counts(passes: Passes) -> String {
     match passes.earlier {
         0 => passed(passes.now),

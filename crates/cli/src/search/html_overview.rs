@@ -23,14 +23,14 @@ const WIDTH: usize = 120;
 pub(super) enum Stage<'a> {
     Running,
     Ended {
-        /// `None` if the search has run no histories.
+        /// The statistics of the histories, or `None` if the search has run none.
         explored: Option<&'a Explored>,
         /// The errors and warnings of the search.
         notes: Vec<String>,
     },
 }
 
-/// Returns the page's path. Without `--finds`, writes nothing and returns `None`.
+/// Writes the overview, and returns its path. Without `--finds`, writes nothing and returns `None`.
 pub(super) fn write(
     arguments: &Arguments,
     options: &Options,
@@ -43,7 +43,8 @@ pub(super) fn write(
         .transpose()
 }
 
-/// The finds that still fail come first, and among them the most frequent.
+/// Returns the whole HTML page, with a section for each find. The finds that still fail come first,
+/// and among them the most frequent.
 fn document(options: &Options, mut finds: Vec<&Find>, stage: &Stage<'_>) -> String {
     finds.sort_by_key(|find| (!find.fails_search(), std::cmp::Reverse(find.runs)));
     let failing = finds.iter().filter(|find| find.fails_search()).count();

@@ -1,7 +1,8 @@
 //! `quorate search`: reads the arguments, and prints what the crate `quorate-search` finds.
 //!
-//! With `--finds`, the search is part of a *campaign*: it keeps its finds in a directory, and first
-//! tries the finds of earlier searches again.
+//! A search runs the user's programs through histories. With `--finds`, the search is part of a
+//! *campaign*: it keeps its finds in a directory, and first tries the finds of earlier searches
+//! again.
 //!
 //! `arguments` declares the options, and `plan` decides from them what to run. `printer` and
 //! `progress` report while the search runs, and `results` writes the files at the end. They use
@@ -49,6 +50,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     }
     let arguments = &arguments;
     let options = &arguments.options(plan.work.scenario());
+    // With `--finds`, load the finds of earlier searches, and warn of entries that cannot be used.
     let campaign = arguments
         .finds
         .as_deref()
@@ -61,7 +63,8 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
             path.display()
         ));
     }
-    // The sweeper removes the directories of the runs' clusters if this process is killed.
+    // Prepare the runs, each of which is a `quorate run` subprocess. The sweeper removes their
+    // clusters' directories if this process is killed.
     let _sweeper = Sweeper::start().map_err(CommandError::internal)?;
     if !arguments.real.real {
         arguments.confinement.apply();
@@ -107,7 +110,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     })
 }
 
-/// `runs` is the value of `--runs`.
+/// Runs new histories, or with `--retry` the one given scenario. `runs` is the value of `--runs`.
 fn run_work(search: &mut Search<'_>, work: Work, runs: Option<u64>) -> Result<(), SearchError> {
     match work {
         Work::Explore(generator) => search.run(generator),

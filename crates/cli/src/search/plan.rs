@@ -27,8 +27,12 @@ use crate::cluster_arguments::LoadedScenario;
 use crate::files::{named_by, validate_outputs};
 use crate::program_arguments::Placement;
 
+/// Everything that `quorate search` needs to start, after its files have been read and its
+/// arguments validated.
 pub(super) struct Plan {
     pub(super) work: Work,
+    /// The programs, properties and settings that the user has given. When a find runs again, they
+    /// replace the stored ones.
     pub(super) given: Given,
     /// The directory in which the programs run, if that is not the working directory.
     pub(super) directory: Option<PathBuf>,
@@ -100,8 +104,9 @@ impl Arguments {
         })
     }
 
-    /// `find` was read from `file`. `options` is the scenario that the command line would describe
-    /// without `--scenario`.
+    /// Returns the work for `--retry` of a find, with the programs and options of the command line
+    /// merged in. `find` was read from `file`. `options` is the scenario that the command line
+    /// would describe without `--scenario`.
     fn retry_find(
         &self,
         file: &Path,
@@ -207,7 +212,8 @@ impl Arguments {
         self.generator(base, combined.node).map(Work::Explore)
     }
 
-    /// `node` is where the command of `--check` runs.
+    /// Returns the generator that appends random steps to `base`. `node` is where the command of
+    /// `--check` runs.
     fn generator(&self, base: BaseScenario, node: NodeId) -> anyhow::Result<Generator> {
         let kinds = self.kinds(base.scenario())?;
         let check = self.check.clone().map(|command| HistoryCheck {
@@ -242,6 +248,8 @@ impl Arguments {
         Ok(generator)
     }
 
+    /// Fails if the search has nothing to run, if an output would overwrite an input, or if
+    /// `--keep` or `--confirm` cannot work.
     fn validate(&self, scenario: &Scenario, mut inputs: Vec<PathBuf>) -> anyhow::Result<()> {
         let only_runs_finds = self.finds.is_some() && self.runs == Some(0);
         if scenario.main.is_none() && scenario.programs.is_empty() && !only_runs_finds {

@@ -18,6 +18,7 @@ use crate::output;
 
 const NOT_DETERMINISTIC: &str = "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs";
 
+/// Prints the events of a search, which reports them through the trait [`Observer`].
 pub(super) struct Printer<'a> {
     pub(super) arguments: &'a Arguments,
     pub(super) options: &'a Options,
@@ -116,6 +117,7 @@ impl Observer for Printer<'_> {
 }
 
 impl Printer<'_> {
+    /// Prints how many runs the search will make, from which seed, and for how long at most.
     fn report_extent(&self) {
         let runs = self
             .options
@@ -154,6 +156,7 @@ impl Printer<'_> {
     }
 }
 
+/// Prints the artificial delays of a scenario, such as stalls, and its numbered steps.
 pub(super) fn show_steps(synopsis: &Synopsis) {
     synopsis.delays.iter().for_each(report);
     if !synopsis.steps.is_empty() {

@@ -18,7 +18,7 @@ use crate::output;
 /// continues with other runs.
 static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
 
-/// A thread holds this mutex while it draws a bar or prints a message.
+/// The mutex that a thread holds while it draws a bar or prints a message.
 static SCREEN: Mutex<()> = Mutex::new(());
 
 /// Erases the progress bars, and calls `print`. The next update of a bar draws the bars again,
@@ -42,7 +42,8 @@ pub(super) fn failure(message: impl Display) {
 /// tenth of the elapsed time, so that a night's search does not fill a log.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The progress of one activity of a search, such as running histories or shrinking.
+/// The progress display of one activity of a search, such as running histories or shrinking.
+/// Dropping the value removes the bar from the screen.
 pub(super) struct Bar {
     bar: ProgressBar,
     /// When progress was last printed as a plain line.
@@ -90,7 +91,7 @@ impl Progress for Bar {
             (Activity::Replaying(all), _) => format!("replaying: {runs} of {all}"),
         };
         let _screen = SCREEN.lock();
-        // The bar is hidden if there is no terminal.
+        // The bar is hidden if there is no terminal. Then print a line from time to time instead.
         if !self.bar.is_hidden() {
             self.bar.set_message(message);
         } else if reported.elapsed() >= INTERVAL.max(self.bar.elapsed() / 10) {

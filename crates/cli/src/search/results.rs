@@ -48,14 +48,15 @@ fn is_regular(file: &&Path) -> bool {
     !is_stdio(file) && file.symlink_metadata().map_or(true, |meta| meta.is_file())
 }
 
-/// `error_text` describes the error that has ended the search early, if any.
+/// Writes all results at the end of a search, and prints its warnings. `error_text` describes the
+/// error that has ended the search early, if any.
 pub(super) fn write_results(
     arguments: &Arguments,
     options: &Options,
     search: &Search<'_>,
     error_text: Option<&str>,
 ) -> anyhow::Result<()> {
-    // An error is returned only after the other outputs are done.
+    // Write the find first. An error is returned only after the other outputs are done.
     let mut scenario = String::new();
     let mut scenario_result = Ok(());
     if let Some(found) = &search.found {
@@ -94,6 +95,8 @@ pub(super) fn write_results(
     let warnings = Vec::from_iter(report.warnings().chain(too_short));
     warnings.iter().for_each(output::warn);
 
+    // Write the HTML overview and the JUnit report, and return the first error of all three
+    // outputs.
     let mut notes = Vec::from_iter(error_text.map(str::to_owned));
     notes.extend(warnings);
     let stage = html_overview::Stage::Ended { explored, notes };
@@ -131,8 +134,8 @@ fn write_scenario(
     Ok(())
 }
 
-/// Returns one test case for the runs as a whole, one for each find, and a skipped case for
-/// everything that the search has not examined.
+/// Returns the test cases of the JUnit report: one for the runs as a whole, one for each find, and
+/// a skipped case for everything that the search has not examined.
 fn test_cases(
     arguments: &Arguments,
     options: &Options,

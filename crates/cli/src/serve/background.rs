@@ -14,8 +14,9 @@ use nix::unistd::{Pid, dup2_stderr, dup2_stdin, dup2_stdout, getppid};
 
 use crate::exit::Exit;
 
-/// Returns when the cluster is ready or has failed to start. The server then has none of the
-/// standard streams of this command's caller open, and is not that caller's child.
+/// Starts the server in the background, and returns when its cluster is ready or has failed to
+/// start. The server then has none of the standard streams of this command's caller open, and is
+/// not that caller's child.
 pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
     let words = std::env::args_os().skip(1).map(|word| match word.to_str() {
         Some("--detach") => "--detached".into(),
@@ -35,6 +36,7 @@ pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
         stderr.read_to_end(&mut errors)?;
     }
     crate::output::eprint(String::from_utf8_lossy(&errors));
+    // A server that has printed no introduction has failed, so pass its exit status on.
     if output.is_empty() {
         let status = child.wait()?;
         let code = status.code().and_then(|code| u8::try_from(code).ok());

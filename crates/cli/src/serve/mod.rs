@@ -154,7 +154,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     result.map_err(CommandError::internal)
 }
 
-/// `specs` are the programs that the scenario starts.
+/// Starts the scenario's cluster, serves it until it is stopped, and prints its verdict. `specs`
+/// are the programs that the scenario starts, and `corosync` is the daemon's executable for
+/// `--real`.
 fn serve(
     arguments: &Arguments,
     scenario: &Scenario,
@@ -164,6 +166,8 @@ fn serve(
     if arguments.detached {
         nix::unistd::setsid()?;
     }
+    // Prepare this process before the cluster starts: its output, its signals, and the watch on its
+    // owner.
     let prints_for_programs = !arguments.detached && !specs.is_empty();
     let _relay = prints_for_programs.then(Relay::start).transpose()?;
     let quiet = arguments.quiet || arguments.detached;
@@ -223,8 +227,8 @@ fn serve(
     Ok(Exit::of_run(&verdict))
 }
 
-/// If the directory of the cluster `name` exists after a failed start, another server has taken
-/// that name.
+/// Converts the error with which a cluster has failed to start. If the directory of the cluster
+/// `name` exists, another server has taken that name.
 fn name_error(name: &ClusterName, error: DriverError) -> anyhow::Error {
     if name.directory().exists() {
         anyhow!("--name {name}: a cluster of this name is already served")
@@ -259,7 +263,8 @@ fn introduction(name: &ClusterName, scenario: &Scenario) -> String {
     text
 }
 
-/// Returns a descriptor that becomes readable when the owner exits.
+/// Returns a descriptor that becomes readable when the owner exits. Fails if the owner is not this
+/// process's parent, except in the `detached` background server.
 fn watch_owner(owner: i32, detached: bool) -> anyhow::Result<OwnedFd> {
     let exit = exit_descriptor(owner).with_context(|| format!("--owner {owner}"))?;
     // If the owner has already exited, its process id may have been reused. So check, after opening

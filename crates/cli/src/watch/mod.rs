@@ -57,8 +57,8 @@ const INTERVAL: Duration = Duration::from_millis(200);
 /// The maximum number of corosync's events that the page keeps.
 const MAX_EVENTS: usize = 256;
 
-/// Each variant has what is needed to connect, and the present connection, which is `None` after an
-/// error until the next update has reconnected.
+/// The cluster that `quorate watch` shows. Each variant has what is needed to connect, and the
+/// present connection, which is `None` after an error until the next update has reconnected.
 enum Source {
     /// A test cluster, which reports all its nodes through its control socket.
     Served(ClusterSelection, Option<Box<Client>>),
@@ -80,7 +80,8 @@ impl Source {
         Ok(Source::Corosync(corosync_client::options()?, None))
     }
 
-    /// If the query fails, marks the page as outdated and returns the error.
+    /// Queries the cluster, and puts its present state into `page`. If the query fails, marks the
+    /// page as outdated and returns the error.
     fn update(&mut self, page: &mut Page) -> anyhow::Result<()> {
         let updated = match self {
             Source::Served(cluster, client) => update_from_served(cluster, client, page),
@@ -99,7 +100,8 @@ impl Source {
     }
 }
 
-/// An error leaves `connection` empty, so that the next update reconnects.
+/// Connects to a test cluster if necessary, and replaces the page with the cluster's state. An
+/// error leaves `connection` empty, so that the next update reconnects.
 fn update_from_served(
     cluster: &ClusterSelection,
     connection: &mut Option<Box<Client>>,
@@ -115,6 +117,8 @@ fn update_from_served(
     Ok(())
 }
 
+/// Connects to corosync if necessary, adds its new events to the page, and replaces the rest of the
+/// page with a new snapshot.
 fn update_from_corosync(
     options: &Options,
     connections: &mut Option<Box<Connections>>,

@@ -19,6 +19,7 @@ use crate::page::Page;
 /// How long the main thread waits for a key before it looks for new pages and signals again.
 const TICK: Duration = Duration::from_millis(50);
 
+/// The number of nodes by which Page Up and Page Down scroll.
 const PAGE_ROWS: usize = 10;
 
 const KEYS: &str = " q quits   arrows, Page Up, Page Down: more nodes";
@@ -55,6 +56,8 @@ pub(super) fn show(
     shown.context("terminal")
 }
 
+/// Draws the latest page and scrolls it as the keys ask, until the user quits or a termination
+/// signal arrives.
 fn run(
     terminal: &mut DefaultTerminal,
     mut page: Page,
