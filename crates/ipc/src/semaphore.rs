@@ -79,11 +79,16 @@ fn change(word: &AtomicU64, to: impl Fn(u64) -> Option<u64>) {
 
 /// Increments the semaphore like `sem_post`, and returns whether a thread waits for it, which the
 /// caller must then wake.
+///
+/// Also toggles [`ODD`], which [`posts_are_odd`] reads.
 #[inline(always)]
 pub(crate) fn post(word: &AtomicU64) -> bool {
     word.fetch_add(ODD | 1, Ordering::Release) & WAITERS != 0
 }
 
+/// Returns whether [`post`] has incremented the semaphore an odd number of times. By comparing that
+/// with its own count of sent requests, a caller can tell whether a process was killed before or
+/// after its increment.
 pub(crate) fn posts_are_odd(word: &AtomicU64) -> bool {
     word.load(Ordering::Relaxed) & ODD != 0
 }

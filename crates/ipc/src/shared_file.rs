@@ -73,7 +73,8 @@ impl Header {
         }
     }
 
-    /// Describes a futex wait that ends when the word at `offset` no longer equals `value`.
+    /// Describes a futex wait that ends when the word at `offset` no longer equals `value`. Does
+    /// not wait itself.
     pub(crate) fn until_changed(&self, offset: usize, value: u32) -> Until {
         self.words.until_changed(offset, value)
     }

@@ -17,8 +17,8 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 /// distinguishes libncssdk's connections from the program's own.
 pub const MARKED_MESSAGE_SIZE: u32 = (1 << 20) - 8;
 
-/// The message size of the connection on which libncssdk tests whether the ring works, before it
-/// joins its group. Small buffers make that connection cheap. A simulated node recognizes the
+/// The message size of the connection on which libncssdk tests whether the totem ring works, before
+/// it joins its group. Small buffers make that connection cheap. A simulated node recognizes the
 /// connection by this size, and exempts it from a scenario's faults.
 pub const PROBE_MESSAGE_SIZE: u32 = (64 << 10) - 8;
 
@@ -40,7 +40,8 @@ pub enum Hint {
 }
 
 impl Hint {
-    /// Passes this hint to the preload library. Outside of a simulation, this has no effect.
+    /// Passes this hint to the preload library, by a `poll` without descriptors. Outside of a
+    /// simulation, this has no effect.
     pub fn give(self) {
         pause::poll_nothing(self as usize, 0);
     }
@@ -75,6 +76,7 @@ impl CallbackSet {
     /// program has set that callback. There are at most eight.
     #[must_use]
     pub fn new(are_set: &[bool]) -> Self {
+        // Shift in the last flag first, so that the flag with index 0 becomes the lowest bit.
         let bits = are_set.iter().rev();
         Self(Self::MARK | bits.fold(0, |bits, is_set| (bits << 1) | u32::from(*is_set)))
     }

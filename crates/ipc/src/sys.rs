@@ -202,6 +202,7 @@ pub fn peer(fd: BorrowedFd<'_>) -> Result<libc::ucred, Error> {
 
 /// The result of a non-blocking send or receive.
 pub(crate) enum Transfer {
+    /// This many bytes were sent or received.
     Done(usize),
     /// Nothing was transferred, because the socket is full or empty, or the kernel has no buffer.
     WouldBlock,
@@ -211,6 +212,7 @@ pub(crate) enum Transfer {
 /// errno that means a closed connection as [`Error::Disconnected`].
 fn transfer(what: &'static str, mut call: impl FnMut() -> isize) -> Result<Transfer, Error> {
     loop {
+        // The conversion fails for -1, by which the call reports an error.
         if let Ok(n) = usize::try_from(call()) {
             return Ok(Transfer::Done(n));
         }

@@ -22,8 +22,9 @@ use crate::registry;
 use crate::resumable::call_status;
 use crate::types::{quorate_error_t, quorate_t};
 
-/// The operation is built by a closure, because no value with a destructor may exist while the
-/// function waits for the reply: the thread may be cancelled there.
+/// Makes the cluster run an operation, such as killing a node. The operation is built by a closure,
+/// because no value with a destructor may exist while the function waits for the reply: the thread
+/// may be cancelled there.
 #[inline(always)]
 fn apply(
     function: &str,
@@ -190,7 +191,8 @@ pub unsafe extern "C-unwind" fn quorate_start_program(
     })
 }
 
-/// A null `program` selects all of the node's programs.
+/// Converts the arguments that select the scenario's programs on a node. A null `program` selects
+/// all of the node's programs.
 ///
 /// # Safety
 ///

@@ -15,7 +15,8 @@ use crate::error::Error;
 
 const VARIABLE: &str = "QUORATE_COMMAND";
 
-/// Tries `QUORATE_COMMAND` first, then the usual places relative to this library, and then `PATH`.
+/// Returns the path of the command `quorate`. Tries `QUORATE_COMMAND` first, then the usual places
+/// relative to this library, and then `PATH`.
 fn find_command() -> Result<PathBuf, Error> {
     if let Some(given) = std::env::var_os(VARIABLE).filter(|given| !given.is_empty()) {
         return Ok(given.into());
@@ -56,8 +57,8 @@ pub(crate) struct StartingServer {
     /// The directory that the cluster will have.
     directory: PathBuf,
     child: Child,
-    /// The command writes to this pipe when the cluster is ready, and closes it without writing if
-    /// the start fails.
+    /// The standard output of `quorate serve`. The command writes to this pipe when the cluster is
+    /// ready, and closes it without writing if the start fails.
     stdout: ChildStdout,
 }
 
@@ -86,8 +87,9 @@ impl StartingServer {
         })
     }
 
-    /// Returns the cluster's directory, or an error with the command's message. Call this only when
-    /// `stdout` is readable, because it blocks otherwise.
+    /// Collects the command's output and exit status. Returns the cluster's directory, or an error
+    /// with the command's message. Call this only when `stdout` is readable, because it blocks
+    /// otherwise.
     pub(crate) fn finish(&mut self) -> Result<PathBuf, Error> {
         let program = self.program.display();
         let failed = |error: io::Error| Error::system(format!("{program}: {error}"));
@@ -119,9 +121,9 @@ impl AsFd for StartingServer {
     }
 }
 
-/// Unblocks all signals, because libquorate blocks them during a call. Marks the test program's
-/// descriptors as close-on-exec, because an inherited pipe would stay open as long as the cluster
-/// runs.
+/// Prepares a forked child before it executes `quorate serve`. Unblocks all signals, because
+/// libquorate blocks them during a call. Marks the test program's descriptors as close-on-exec,
+/// because an inherited pipe would stay open as long as the cluster runs.
 fn prepare_child() -> io::Result<()> {
     // SAFETY: sigset_t is plain data, which sigemptyset initializes.
     unsafe {

@@ -31,6 +31,7 @@ impl Error {
         Self::new(quorate_error::QUORATE_ERR_INVALID, text)
     }
 
+    /// Returns the error for a `quorate_t` pointer that does not denote a running cluster.
     pub(crate) fn handle() -> Self {
         let text = "not a cluster, or it was stopped";
         Self::new(quorate_error::QUORATE_ERR_HANDLE, text)

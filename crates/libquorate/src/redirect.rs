@@ -24,8 +24,8 @@ const PRELOAD: &CStr = c"LD_PRELOAD";
 /// The sonames of libqb, which calls `connect` on behalf of corosync's libraries.
 const LIBQB: [&CStr; 2] = [c"libqb.so.100", c"libqb.so.0"];
 
-/// Makes all client libraries of this process and of its future children connect to the node with
-/// `run_dir`.
+/// Sets `QUORATE_RUN_DIR` to `run_dir`, and makes all client libraries of this process and of its
+/// future children connect to the node with that directory.
 ///
 /// # Safety
 ///
@@ -48,7 +48,7 @@ pub(crate) unsafe fn use_node(run_dir: &Path) -> io::Result<()> {
     // clocks alone.
     let directory = library.parent().unwrap_or(&library).as_os_str();
     let library = [directory.as_bytes(), ONLY_CONNECTING.as_bytes()].concat();
-    // Future children get the library through `LD_PRELOAD`.
+    // For future children, append the library to `LD_PRELOAD` unless it is there already.
     let inherited = std::env::var_os(OsStr::from_bytes(PRELOAD.to_bytes())).unwrap_or_default();
     let mut paths = inherited.as_bytes().split(|byte| b" :".contains(byte));
     if !paths.any(|path| path.ends_with(LIBRARY.as_bytes())) {

@@ -25,18 +25,21 @@ use crate::resumable::advance_or_suspend;
 use crate::types::quorate_t;
 use crate::waiting::Wait;
 
-/// The cluster that was started last.
+/// The head of the list, which is the cluster that was started last.
 static FIRST: AtomicPtr<ServedCluster> = AtomicPtr::new(ptr::null_mut());
 
+/// The registry's entry for a cluster that runs in a `quorate serve` process.
 #[derive(Debug)]
 pub(crate) struct ServedCluster {
     /// The cluster's directory, which contains its control socket.
     directory: PathBuf,
+    /// Whether `quorate_stop` has ended the cluster, so that its pointer is no longer valid.
     stopped: AtomicBool,
     /// The cluster that was started before this one, or null at the end of the list.
     next: *const ServedCluster,
 }
 
+/// Registers the cluster in `directory`, and returns the pointer by which C refers to it.
 pub(crate) fn add(directory: &Path) -> *mut quorate_t {
     let cluster = Box::leak(Box::new(ServedCluster {
         directory: directory.to_path_buf(),
@@ -53,8 +56,8 @@ pub(crate) fn add(directory: &Path) -> *mut quorate_t {
     }
 }
 
-/// Fails if the pointer is unknown or the cluster was stopped. The pointer is only compared, so any
-/// value is safe.
+/// Returns the cluster that a pointer from C denotes. Fails if the pointer is unknown or the
+/// cluster was stopped. The pointer is only compared, so any value is safe.
 pub(crate) fn find(pointer: *const quorate_t) -> Result<&'static ServedCluster, Error> {
     let mut next = FIRST.load(Ordering::Acquire).cast_const();
     // SAFETY: `next` is null or points to an entry. Entries are never freed, and once an entry is
@@ -75,7 +78,8 @@ impl ServedCluster {
         self.exchange(|_| Ok(()), |client| Ok(Some(client.run_dir(node))))
     }
 
-    /// Returns [`Error::Pending`] while the reply is outstanding.
+    /// Sends a request to the cluster, and returns the reply. Returns [`Error::Pending`] while the
+    /// reply is outstanding.
     pub(crate) fn ask(&self, request: &Request) -> Result<Reply, Error> {
         self.exchange(|client| client.start(request), Client::advance)
     }
@@ -110,6 +114,7 @@ impl ServedCluster {
         // These two values survive the waits: when the call began, and its connection.
         let initial: (Instant, Option<Client>) = (Instant::now(), None);
         advance_or_suspend(initial, |(began, connection)| {
+            // Connect and begin the request, unless an earlier run of this closure has done so.
             if connection.is_none() {
                 *connection = Client::try_connect(&self.directory, limit)?;
                 connection.as_mut().map(start).transpose()?;

@@ -158,6 +158,7 @@ pub extern "C-unwind" fn quorate_stop(cluster: *mut quorate_t) -> quorate_error_
     })
 }
 
+/// Prints a stopped cluster's failures, the details of crashes, and its warnings on standard error.
 /// Failures are labelled as warnings too, because they do not make `quorate_stop` fail.
 fn print_verdict(summary: Summary) {
     let warn = |line| format!("quorate: warning: {line}\n");

@@ -29,6 +29,8 @@ pub(crate) struct Wait {
 }
 
 impl Wait {
+    /// Describes a wait until one of the poll `events` occurs on `fd`, or the time `left` has
+    /// passed.
     pub(crate) fn until(fd: &impl AsFd, events: c_short, left: Option<Duration>) -> Self {
         Self {
             id: 0,
@@ -47,12 +49,14 @@ impl Wait {
         }
     }
 
-    /// Returns early if a signal arrives.
+    /// Blocks until the descriptor is ready or the timeout expires. Returns early if a signal
+    /// arrives.
     #[inline(always)]
     pub(crate) fn wait(self) {
         self.poll(self.timeout);
     }
 
+    /// Returns whether the descriptor is ready, without blocking.
     pub(crate) fn is_ready(self) -> bool {
         self.poll(0)
     }
@@ -70,7 +74,8 @@ impl Wait {
     }
 }
 
-/// Adds a millisecond, so that rounding never ends the wait too early.
+/// Converts a time to a timeout for poll(2). Adds a millisecond, so that rounding never ends the
+/// wait too early.
 fn milliseconds(time: Duration) -> c_int {
     c_int::try_from(time.as_millis() + 1).unwrap_or(c_int::MAX)
 }

@@ -42,6 +42,7 @@ pub struct Survey {
     pub ring: u64,
     /// The values of `runtime.members.N.join_count`.
     pub joins: JoinCounts,
+    /// The votes of each node, by node id.
     pub votes: BTreeMap<u32, u32>,
     /// The expected votes, including the votes of a quorum device.
     pub expected_votes: u32,
@@ -324,6 +325,7 @@ fn unreported_joins(start: Ring, rings: &[ReportedRing], joins: &JoinCounts) -> 
     unreported
 }
 
+/// Subtracts one join for each of `nodes`.
 fn subtract_joins(joins: &mut JoinCounts, nodes: u32) {
     for node in nodes_of(nodes) {
         if let Some(count) = joins.get_mut(&node) {
@@ -332,6 +334,7 @@ fn subtract_joins(joins: &mut JoinCounts, nodes: u32) {
     }
 }
 
+/// The bits of the nodes whose join count is above zero.
 fn nodes_with_joins(joins: &JoinCounts) -> u32 {
     let nodes = joins.iter().filter(|(_, count)| **count > 0);
     nodes.fold(0, |mask, (node, _)| mask | node_bit(*node))

@@ -21,13 +21,14 @@ use crate::v0_1_0::process_number;
 /// The pause before the library repeats a connection attempt or a request that corosync has
 /// refused.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
-/// How long the library keeps repeating such an attempt.
+/// How long the library keeps repeating what corosync refuses temporarily, for example with
+/// `CS_ERR_TRY_AGAIN`.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The flag for joining that makes corosync report the current ring at once, and each later ring
 /// too.
 pub(crate) const ALL_RINGS: u32 = 1;
-/// Without flags, corosync reports only later rings.
+/// The empty set of flags for joining, with which corosync reports only later rings.
 pub(crate) const NEW_RINGS: u32 = 0;
 
 /// Opens a CPG connection, and joins the group `name`. Returns the connection and the process's
@@ -101,8 +102,8 @@ pub(crate) fn next_members(cpg: &Cpg, end: Option<Instant>) -> Result<Vec<Addres
     }
 }
 
-/// If other processes have filled corosync's listen backlog, tries again until the timeout of
-/// `options` or `RETRY_TIMEOUT` has passed.
+/// Opens a connection by calling `connect`. If other processes have filled corosync's listen
+/// backlog, tries again until the timeout of `options` or `RETRY_TIMEOUT` has passed.
 pub(crate) fn connect_with_retry<S>(
     options: &Options,
     connect: fn(&Options) -> Result<S, Error>,

@@ -105,6 +105,7 @@ impl LockTable {
         queue.any(|request| request.owner == owner)
     }
 
+    /// Counts the keys whose holder satisfies `is_counted`.
     pub(crate) fn count_held(&self, is_counted: impl Fn(&Owner) -> bool) -> u32 {
         let holders = self.queues.values().filter_map(VecDeque::front);
         holders

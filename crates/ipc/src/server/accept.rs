@@ -14,8 +14,10 @@ use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 
 impl Server {
-    /// Accepts up to [`MAX_ACCEPTS`] clients, round-robin from the listening sockets in `ready`.
-    /// `authorize` and `events` are for the handshake of a client that would be evicted.
+    /// Accepts up to [`MAX_ACCEPTS`] clients, round-robin from the listening sockets in `ready`. If
+    /// too many connections are pending, an older client is evicted, unless its handshake has
+    /// arrived. `authorize` then admits or refuses that client, and `events` reports its new
+    /// connection.
     pub(super) fn accept_clients(
         &mut self,
         mut ready: BTreeSet<u64>,
@@ -24,6 +26,7 @@ impl Server {
     ) {
         let mut accepted = 0;
         while !ready.is_empty() {
+            // Start after the socket that has accepted last, and wrap around.
             let mut before = std::mem::take(&mut ready);
             let after = before.split_off(&(self.accept_cursor + 1));
             for id in after.into_iter().chain(before) {
@@ -41,12 +44,15 @@ impl Server {
         }
     }
 
-    /// Returns `None` if no client waits or the call fails.
+    /// Accepts the next client of a listening socket. Returns `None` if no client waits or the call
+    /// fails.
     pub(super) fn accept(&mut self, listener: u64) -> Option<UnixStream> {
         let accepted = self.listeners.get_mut(&listener)?.accept();
         accepted.map_err(|errno| self.record_shortage(errno)).ok()
     }
 
+    /// Starts to wait for the handshake of an accepted client, under a new id. If too many
+    /// handshakes are outstanding, first evicts another client.
     pub(super) fn add_pending(
         &mut self,
         stream: UnixStream,
@@ -82,14 +88,15 @@ impl Server {
         }
     }
 
-    /// Reads what has arrived of a handshake. Once the handshake is complete, admits or refuses the
-    /// client.
+    /// Reads what has arrived of the handshake of the pending connection `id`. Once the handshake
+    /// is complete, admits the client and adds it to `events`, or refuses it.
     pub(super) fn read_handshake(
         &mut self,
         id: u64,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
         events: &mut Vec<ServerEvent>,
     ) {
+        // Return if the client is unknown, or if its handshake is still incomplete.
         let request = match self.pending.get_mut(id).map(PendingConnection::read) {
             None | Some(Ok(None)) => return,
             // A malformed handshake gets no response.

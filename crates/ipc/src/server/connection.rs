@@ -33,15 +33,17 @@ pub const QUEUE_FULL: &str = "the client does not receive its messages";
 /// The server's state for one client.
 #[derive(Debug)]
 pub(super) struct Connection {
-    /// The id of the listening socket.
+    /// The id of the listening socket that the client has connected to.
     pub(super) listener: u64,
     client: ClientInfo,
     stream: UnixStream,
     rings: RingSet,
+    /// The replies that are not in their ring yet, because the ring is full or they are held.
     replies: VecDeque<Vec<u8>>,
+    /// The events that are not in their ring yet, because the ring is full or they are held.
     events: VecDeque<Vec<u8>>,
-    /// The total size of `replies` and `events`. If it would exceed `queue_limit`, the client is
-    /// disconnected.
+    /// The total size in bytes of `replies` and `events`. If it would exceed `queue_limit`, the
+    /// client is disconnected.
     queued_bytes: usize,
     queue_limit: usize,
     /// The number of notification bytes that did not fit into the socket.
@@ -58,7 +60,9 @@ pub(super) struct Connection {
 pub(super) enum Output {
     Reply(Vec<u8>),
     Event(Vec<u8>),
+    /// With true, holds the connection's replies. With false, sends those that were held.
     HoldReplies(bool),
+    /// With true, holds the connection's events. With false, sends those that were held.
     HoldEvents(bool),
     Close,
 }
@@ -103,6 +107,7 @@ impl Connection {
         for _ in 0..MAX_READS {
             match sys::recv(self.stream.as_fd(), &mut bytes) {
                 Ok(Transfer::Done(0)) | Err(Error::Disconnected) => return Ok(false),
+                // A full buffer means that more bytes may be waiting.
                 Ok(Transfer::Done(n)) if n == bytes.len() => {}
                 Ok(_) => break,
                 Err(error) => return Err(error),
@@ -154,6 +159,7 @@ impl Connection {
     }
 
     pub(super) fn reply(&mut self, bytes: Vec<u8>) -> Result<(), Error> {
+        // The request counts as answered, even while its reply is queued.
         self.skip_reply();
         self.enqueue(bytes, |connection| &mut connection.replies)?;
         self.flush()
@@ -178,7 +184,8 @@ impl Connection {
         self.flush()
     }
 
-    /// Fails if both queues together would exceed their limit.
+    /// Adds a reply or event to the queue that `queue` selects. Fails if both queues together would
+    /// exceed their limit.
     fn enqueue(
         &mut self,
         bytes: Vec<u8>,
@@ -192,8 +199,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Moves the queued replies and events that are not held into their rings, as far as they fit,
-    /// and sends the notification bytes.
+    /// Moves the queued replies and events that are not held into their rings, as far as they fit.
+    /// Then sends one notification byte for each new event.
     pub(super) fn flush(&mut self) -> Result<(), Error> {
         let (mut reply_bytes, mut events, mut event_bytes) = (0, 0, 0);
         if !self.replies_held {
@@ -216,7 +223,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns whether a reply or event waits for room in its ring.
+    /// Returns whether a reply or event waits for room in its ring. The server must then retry,
+    /// because the client gives no notice when it makes room.
     pub(super) fn is_blocked(&self) -> bool {
         let replies = !self.replies_held && !self.replies.is_empty();
         replies || (!self.events_held && !self.events.is_empty())
@@ -280,7 +288,8 @@ impl AsFd for Connection {
     }
 }
 
-/// Returns the number of moved messages, and their size in bytes.
+/// Moves messages from the queue into the ring while they fit. Returns the number of moved
+/// messages, and their size in bytes.
 fn flush_queue(
     queue: &mut VecDeque<Vec<u8>>,
     ring: &mut Producer,
@@ -298,6 +307,7 @@ fn flush_queue(
 }
 
 fn is_disconnect(request: &[u8]) -> bool {
+    // A request begins with its id.
     request.first_chunk() == Some(&DISCONNECT.to_ne_bytes())
 }
 
@@ -350,13 +360,13 @@ impl Server {
         }
     }
 
-    /// Holds a connection's replies, or sends those that were held. A connection with a held reply
-    /// can still count as [drained](Self::is_drained).
+    /// With `hold`, holds a connection's replies. Without `hold`, sends those that were held. A
+    /// connection with a held reply can still count as [drained](Self::is_drained).
     pub fn hold_replies(&mut self, conn: ConnId, hold: bool) {
         self.output(conn, Output::HoldReplies(hold));
     }
 
-    /// Holds a connection's events, or sends those that were held.
+    /// With `hold`, holds a connection's events. Without `hold`, sends those that were held.
     pub fn hold_events(&mut self, conn: ConnId, hold: bool) {
         self.output(conn, Output::HoldEvents(hold));
     }
@@ -430,6 +440,7 @@ impl Server {
         connection.map_or(0, |connection| connection.unanswered)
     }
 
+    /// Returns the client of a connection, or `None` if the connection has ended.
     pub fn client_info(&self, conn: ConnId) -> Option<ClientInfo> {
         Some(self.connections.get(&conn.0)?.client)
     }

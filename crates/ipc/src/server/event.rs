@@ -21,6 +21,7 @@ pub struct ClientInfo {
     pub credentials: Credentials,
     /// The message size that the client has requested, in bytes. The server may grant another size.
     pub requested_size: u32,
+    /// The callbacks that the client's program has set, if its library has reported them.
     pub callbacks: CallbackSet,
 }
 
@@ -39,8 +40,8 @@ pub enum ServerEvent {
     /// A connection ended other than by [`Server::close`](super::Server::close).
     Disconnected {
         conn: ConnId,
-        /// [`Error::Disconnected`] if the client left. Otherwise the client has violated the
-        /// protocol, a message was too big for its ring, or a system call has failed.
+        /// The reason is [`Error::Disconnected`] if the client left. Otherwise the client has
+        /// violated the protocol, a message was too big for its ring, or a system call has failed.
         why: Error,
         /// The number of events that were sent to the client and that the client has not taken.
         unread: usize,

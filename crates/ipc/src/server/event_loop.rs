@@ -18,8 +18,9 @@ const MAX_REQUESTS: usize = 64;
 const MAX_REQUEST_BYTES: usize = 16 << 20;
 
 impl Server {
-    /// Handles a connection whose socket epoll has reported. The requests in the ring are taken
-    /// later, unless the client has left.
+    /// Handles a connection whose socket epoll has reported: marks it as readable for
+    /// `poll_requests`, and sends the notification bytes that did not fit before. If the client has
+    /// left, takes its last requests at once, and ends the connection.
     pub(super) fn handle_ready(&mut self, ready: &Readiness, events: &mut Vec<ServerEvent>) {
         let Some(connection) = self.connections.get_mut(&ready.token) else {
             return;
@@ -48,8 +49,10 @@ impl Server {
     /// readable, the fewer requests are taken from each in a row, so that a client's wait stays
     /// bounded.
     pub(super) fn poll_requests(&mut self, events: &mut Vec<ServerEvent>) {
+        // Start after the connection that was served last, and wrap around.
         let mut before = std::mem::take(&mut self.readable);
         let after = before.split_off(&(self.request_cursor + 1));
+        // Divide the limit among the readable connections, but give each at least one request.
         let batch = (MAX_REQUESTS / (after.len() + before.len()).max(1)).clamp(1, MAX_BATCH);
         let mut waiting = after.into_iter().chain(before);
         let (mut requests, mut bytes) = (0, 0);
@@ -66,7 +69,8 @@ impl Server {
         self.readable.extend(waiting);
     }
 
-    /// Returns the number of requests that were added to `events`, and their size in bytes.
+    /// Adds up to `limit` requests of a connection to `events`. Returns the number of these
+    /// requests and their size in bytes.
     pub(super) fn take_requests(
         &mut self,
         id: u64,
@@ -94,7 +98,8 @@ impl Server {
         taken
     }
 
-    /// Does nothing until [`RETRY_INTERVAL`] has passed since the last retry.
+    /// Tries again to write the messages that did not fit into their rings, at most once per
+    /// [`RETRY_INTERVAL`].
     pub(super) fn retry_full_rings(&mut self) {
         if self.blocked.is_empty() || self.last_retry.elapsed() < RETRY_INTERVAL {
             return;
@@ -105,8 +110,9 @@ impl Server {
         }
     }
 
-    /// Runs `act` on a connection, and disconnects the client if that fails. Then updates `queued`,
-    /// `blocked` and `want_writable`.
+    /// Runs `act` on a connection, and disconnects the client if that fails. Then updates the total
+    /// size of the queued messages, and records whether the connection must be retried because its
+    /// ring or socket is full.
     pub(super) fn update_connection(
         &mut self,
         id: u64,
@@ -174,7 +180,8 @@ impl Server {
         }
     }
 
-    /// Dropping the result removes the connection's files.
+    /// Removes a connection from all of the server's records. Dropping the result removes the
+    /// connection's files.
     pub(super) fn remove_connection(&mut self, id: u64) -> Option<Connection> {
         for set in [
             &mut self.readable,
@@ -190,6 +197,8 @@ impl Server {
         Some(connection)
     }
 
+    /// Closes the sockets of clients that have not completed their handshake in time, at most
+    /// `MAX_ACCEPTS` per call.
     pub(super) fn expire_pending(&mut self) {
         self.pending.expire(self.limits.half_open_time, MAX_ACCEPTS);
     }

@@ -55,7 +55,7 @@ fn message_size(service: Service) -> RangeInclusive<u32> {
 }
 
 /// Returns an upper bound for the size in bytes of a service's requests. While this much of a ring
-/// is free, the server can put off publishing its read index.
+/// is free, the server can put off publishing its read index, which saves system calls.
 pub(super) fn largest_request(service: Service) -> usize {
     match service {
         // 4,096 bytes of extra information.

@@ -32,6 +32,8 @@ impl Listener {
     /// Listens on the service's socket in `dir`. Other users must have no access to the directory.
     /// With `open`, other users may traverse the directory (mode 0711) and connect.
     pub(super) fn bind(dir: &Path, service: Service, open: bool) -> Result<Self, Error> {
+        // The group and others may never read or write the directory, and traverse it only with
+        // `open`.
         let handle = open_private_dir(dir, if open { 0o066 } else { 0o077 })?;
         let path = dir.join(service.name());
         remove_stale(&path)?;
@@ -82,8 +84,9 @@ impl Listener {
         }
     }
 
-    /// Accepts a client with the spare descriptor, and closes its socket at once. Otherwise epoll
-    /// would report the waiting client forever.
+    /// Turns away one waiting client when the process has run out of descriptors: closes the spare
+    /// descriptor, accepts the client, and closes its socket at once. Otherwise epoll would report
+    /// the waiting client forever.
     fn refuse_one(&mut self) {
         if self.spare.take().is_some() {
             let _ = self.socket.accept();

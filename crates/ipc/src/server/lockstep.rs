@@ -28,18 +28,21 @@ use super::connection::{Connection, Output};
 use super::{ClientInfo, ConnId, SIDE_CHANNEL, Server, ServerEvent, UNREPORTED, WATCHED};
 use crate::error::Error;
 
+/// The clients' input that waits for [`Server::poll`], and the outputs that wait for
+/// [`Server::release`].
 #[derive(Debug, Default)]
 pub(super) struct Lockstep {
     /// The new clients that wait for `Server::poll` to answer their handshake.
     arrived: Vec<AcceptedClient>,
-    /// The requests that were still unread when their clients disconnected.
+    /// The requests that were still unread when their clients disconnected. The next `Server::poll`
+    /// returns them.
     last_requests: Vec<ServerEvent>,
     /// The held outputs by connection id, oldest first.
     held: BTreeMap<u64, VecDeque<Output>>,
     /// Describes the outputs that were added to `held` since the last call of
     /// [`Server::take_held`].
     new: Vec<Held>,
-    /// The process that the last [`Server::poll`] has woken.
+    /// The id of the process that the last [`Server::poll`] has woken.
     woken: Option<u32>,
 }
 
@@ -176,6 +179,7 @@ impl Server {
         }
     }
 
+    /// Returns how many events for connection `id` wait for `Server::release`.
     pub(super) fn held_events(&self, id: u64) -> usize {
         let held = self.lockstep.iter().filter_map(|all| all.held.get(&id));
         let is_event = |output: &&Output| matches!(output, Output::Event(_));
@@ -188,8 +192,9 @@ impl Server {
         }
     }
 
-    /// Calls [`Self::collect_input`] until no client's socket is ready. Returns whether a
-    /// descriptor that the owner watches is readable.
+    /// Records all new clients, requests and disconnects for the next `poll`: asks epoll and calls
+    /// [`Self::collect_input`] until no client's socket is ready. Returns whether a descriptor that
+    /// the owner watches is readable.
     pub(super) fn collect_all_input(&mut self) -> Result<bool, Error> {
         loop {
             self.ready = self.poller.wait(Some(Duration::ZERO))?;
@@ -204,14 +209,15 @@ impl Server {
     /// without answering them. Other descriptors stay in `self.ready`. Returns whether any
     /// descriptor was handled.
     ///
-    /// Notification bytes are read at once, because libqb's client spins on a full socket.
+    /// The notification bytes by which a client signals its requests are read at once, because
+    /// libqb's client spins on a full socket.
     pub(super) fn collect_input(&mut self) -> bool {
         let reported = std::mem::take(&mut self.ready);
         let (mut arrived, mut requests) = (Vec::new(), Vec::new());
         for ready in &reported {
             if self.listeners.contains_key(&ready.token) {
                 let listener = ready.token;
-                // A client whose process id cannot be read is dropped.
+                // Accept all waiting clients. One whose process id cannot be read is dropped.
                 let accepted = std::iter::from_fn(|| self.accept(listener));
                 arrived.extend(accepted.filter_map(|stream| {
                     let pid = crate::sys::peer(stream.as_fd()).ok()?.pid as u32;
@@ -235,6 +241,8 @@ impl Server {
         self.ready.len() < reported.len()
     }
 
+    /// Implements `Server::poll` in lockstep. Returns the requests and disconnects that
+    /// `collect_input` has recorded, or wakes at most one client if there are none.
     pub(super) fn poll_in_lockstep(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
@@ -281,6 +289,7 @@ impl Server {
                 return Some(process);
             }
         }
+        // Otherwise choose among the new clients whose listening socket is not paused.
         let arrived = self.lockstep.as_ref()?.arrived.iter().enumerate();
         let open = arrived.filter(|(_, client)| !self.is_listener_paused(client.listener));
         // Process ids wrap around, so count from the server's own id.
@@ -305,6 +314,7 @@ impl Server {
     /// Sends what did not fit before to the first blocked client that has made room, and returns
     /// its process id. Returns `None` if nothing could be sent.
     pub(super) fn refill_ring(&mut self) -> Option<u32> {
+        // Flush one connection after another, and stop at the first where something was sent.
         self.blocked.clone().into_iter().find_map(|id| {
             let state = |server: &Self| server.connections.get(&id).map(Connection::unsent);
             let (process, before) = (self.connections.get(&id)?.process(), state(self));

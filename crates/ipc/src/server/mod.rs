@@ -37,7 +37,8 @@
 //! * `runtime_dir.rs` creates a connection's files, and `ring.rs` reads and writes them.
 //! * `event_loop.rs` takes requests from all clients fairly, and reports them by the types in
 //!   `event.rs`. `connection.rs` queues and sends replies and events.
-//! * `lockstep.rs` is the mode in which the owner decides when each client is served and woken.
+//! * `lockstep.rs` is the mode for reproducible runs, in which the owner decides when each client
+//!   is served and woken.
 //! * `limits.rs` bounds what clients may use, and `shortage.rs` recognizes that the machine has run
 //!   out of a resource. `sys.rs` and `proc_file.rs` wrap system calls.
 
@@ -109,7 +110,7 @@ pub struct Server {
     ready: Vec<Readiness>,
     busy_poll: BusyPoll,
     limits: Limits,
-    /// Listening sockets and connections share one series of ids.
+    /// The id that was assigned last. Listening sockets and connections share one series of ids.
     last_id: u64,
     listeners: BTreeMap<u64, Listener>,
     pending: PendingConnections,
@@ -133,10 +134,12 @@ pub struct Server {
     want_writable: BTreeSet<u64>,
     /// The listening sockets that [`Server::set_paused`] has paused.
     paused: BTreeSet<u64>,
-    /// The disconnects that the next [`Server::poll`] returns.
+    /// The disconnects that the next [`Server::poll`] returns. A connection that `close` has ended
+    /// is not listed.
     ended: Vec<ServerEvent>,
     /// Copies of the messages that were sent, or `None` until [`Server::record_sent`] is called.
     sent: Option<Vec<Sent>>,
+    /// This is `None` until [`Server::begin_lockstep`] is called.
     lockstep: Option<Lockstep>,
     shortage: Option<Shortage>,
     runtime_dir: RuntimeDir,
@@ -190,19 +193,23 @@ impl Server {
         })
     }
 
-    /// Returns the first shortage that has made a connection fail.
+    /// Returns the first resource, such as disk space or descriptors, for lack of which a
+    /// connection has failed.
     #[must_use]
     pub fn shortage(&self) -> Option<&Shortage> {
         self.shortage.as_ref()
     }
 
+    /// Records the shortage that `errno` indicates, if any, for `Server::shortage`. An earlier
+    /// record is kept.
     fn record_shortage(&mut self, errno: i32) {
         if self.shortage.is_none() {
             self.shortage = Shortage::of_errno(errno, self.runtime_dir.path());
         }
     }
 
-    /// Must be called before the files of a connection that has ended are removed.
+    /// Records a shortage if the file system of the ring files is full. Must be called before the
+    /// files of a connection that has ended are removed.
     ///
     /// The rings are sparse files, so a full file system can end a connection at any time: by an
     /// error in the server, or by SIGBUS in the client.
@@ -257,7 +264,7 @@ impl Server {
     }
 
     /// Returns the directory that contains the ring files. It is removed when the server is
-    /// dropped.
+    /// dropped, or by the next server in the same place if this server is killed.
     pub fn runtime_dir(&self) -> &Path {
         self.runtime_dir.path()
     }
@@ -389,6 +396,7 @@ impl Server {
         if self.is_in_lockstep() {
             return Ok(self.poll_in_lockstep(&mut authorize));
         }
+        // Ask epoll only if an earlier `wait` has left no ready sockets to handle.
         if self.ready.is_empty() {
             self.wait(timeout)?;
         }
@@ -416,6 +424,7 @@ impl Server {
         }
         self.accept_clients(ready_listeners, &mut authorize, &mut events);
         self.poll_requests(&mut events);
+        // Send what did not fit before, drop overdue handshakes, and report the disconnects last.
         self.retry_full_rings();
         self.expire_pending();
         events.append(&mut self.ended);

@@ -23,7 +23,7 @@ use zerocopy::{FromBytes, FromZeros, IntoBytes};
 #[derive(Debug)]
 pub(super) struct PendingConnection {
     pub(super) stream: UnixStream,
-    /// The id of the listening socket.
+    /// The id of the listening socket that has accepted the client.
     pub(super) listener: u64,
     /// When the timeout of the handshake has started, or `None` while the listening socket is
     /// paused.
@@ -59,7 +59,8 @@ impl PendingConnection {
         })
     }
 
-    /// Reads without blocking. Returns `None` while the request is incomplete.
+    /// Reads the client's connection request without blocking. Returns `None` while the request is
+    /// incomplete.
     pub(super) fn read(&mut self) -> Result<Option<Handshake>, Error> {
         let buffer = &mut self.request[self.received..];
         let (received, credentials) = sys::recv_with_credentials(self.stream.as_fd(), buffer)?;
@@ -70,6 +71,7 @@ impl PendingConnection {
         }
         // Two processes that share a socket must not combine their credentials.
         let credentials = credentials.ok_or(Error::Protocol("a handshake without credentials"))?;
+        // The first read stores the credentials, and each later read is compared with them.
         if *self.credentials.get_or_insert(credentials) != credentials {
             return Err(Error::Protocol("a handshake from several processes"));
         }
@@ -89,6 +91,8 @@ impl PendingConnection {
         }))
     }
 
+    /// Accepts the client: sends the connection's id, the granted message size and the paths of the
+    /// rings.
     pub(super) fn send_accepted(&self, id: u64, size: u32, rings: &RingSet) -> Result<(), Error> {
         let mut response = empty_response();
         response.connection_type = TYPE_SHM;
@@ -101,7 +105,8 @@ impl PendingConnection {
         self.send(&response)
     }
 
-    /// A failure to send is ignored, because the socket is closed next.
+    /// Refuses the client with an errno. A failure to send is ignored, because the socket is closed
+    /// next.
     pub(super) fn send_refused(&self, errno: i32) {
         let mut response = empty_response();
         // The error must be negative, because 0 would admit the client.
@@ -186,7 +191,7 @@ impl PendingConnections {
     /// Returns the oldest pending connection of the process that has the most. If several processes
     /// have equally many, returns the oldest connection among them.
     pub(super) fn eviction_candidate(&self) -> Option<u64> {
-        // Ids only grow, so the lowest is the oldest.
+        // Ids only grow, so the lowest is the oldest. `Reverse` makes it win a tie in `max`.
         let oldest = self.by_process.values().filter_map(|ids| {
             let oldest = ids.first()?;
             Some((ids.len(), Reverse(*oldest)))
@@ -210,6 +215,7 @@ impl PendingConnections {
         }
     }
 
+    /// Closes the pending connections of a listening socket that was closed.
     pub(super) fn remove_listener(&mut self, listener: u64) {
         for id in self.ids_of(listener) {
             self.remove(id);

@@ -53,7 +53,8 @@ struct RingFiles {
 }
 
 impl RingFiles {
-    /// Creates an empty ring, with the header that libqb's client expects.
+    /// Creates the files of an empty ring for messages of up to `max` bytes, with the header that
+    /// libqb's client expects.
     fn create(base: &Path, max: usize) -> Result<Self, Error> {
         let [header_path, data_path] = SUFFIXES.map(|suffix| with_suffix(base, suffix));
         let (header, data) = (create(&header_path)?, create(&data_path)?);
@@ -115,9 +116,10 @@ fn create(path: &Path) -> Result<File, Error> {
 #[derive(Debug)]
 pub(super) struct Consumer {
     files: RingFiles,
-    /// The index of the next unread request, in words.
+    /// The index of the next unread request, in 32-bit words.
     at: usize,
-    /// The number of requests that were taken since the last `publish`.
+    /// The number of requests that were taken, but whose space `publish` has not yet returned to
+    /// the client.
     lag_chunks: u32,
     /// The size of these requests in words.
     lag_words: usize,
@@ -184,7 +186,8 @@ impl Consumer {
         Ok(chunk)
     }
 
-    /// Lets the client reuse the space of the requests that were taken.
+    /// Lets the client reuse the space of the requests that were taken: subtracts them from the
+    /// semaphore, and stores the new read index.
     fn publish(&mut self) -> Result<(), Error> {
         let chunks = std::mem::take(&mut self.lag_chunks);
         self.lag_words = 0;
@@ -211,7 +214,7 @@ pub(super) struct Producer {
     /// The index, in words, at which the next chunk is written. The client does not need this
     /// index, so it is never published.
     at: usize,
-    /// The client's read index, as the server has last seen it.
+    /// The client's read index in words, as the server has last seen it.
     read: usize,
     /// The index at which each unread chunk ends, oldest first.
     ends: VecDeque<u32>,
@@ -227,7 +230,8 @@ impl Producer {
         })
     }
 
-    /// Appends a message, and returns false if the ring is full.
+    /// Appends a message as one chunk, and wakes the client if it waits for the semaphore. Returns
+    /// false if the ring is full.
     pub(super) fn put(&mut self, payload: &[u8]) -> Result<bool, Error> {
         if payload.len() > self.files.max {
             return Err(Error::TooBig {
@@ -254,6 +258,7 @@ impl Producer {
         Ok(true)
     }
 
+    /// Returns whether the client has read all messages in the ring.
     pub(super) fn drained(&mut self) -> Result<bool, Error> {
         Ok(self.untaken()? == 0)
     }

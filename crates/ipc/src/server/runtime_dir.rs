@@ -43,7 +43,9 @@ const CONTROL_SOCKET: &str = "control";
 #[derive(Debug)]
 pub(super) struct RuntimeDir {
     path: PathBuf,
+    /// Whether other users may traverse the directory.
     open: bool,
+    /// The open directory, whose `flock` shows other servers that this server is alive.
     _lock: File,
 }
 
@@ -197,7 +199,8 @@ pub(super) struct RingSet {
 }
 
 impl RingSet {
-    /// Returns the base paths of the request, response and event rings.
+    /// Returns the base paths of the request, response and event rings, which the handshake sends
+    /// to the client.
     pub(super) fn bases(&self) -> &[PathBuf; 3] {
         &self.directory.bases
     }
@@ -230,9 +233,11 @@ fn is_server_name(name: &str) -> bool {
     rest.starts_with("served-") || rest.split_once('-').is_some_and(are_numbers)
 }
 
-/// Returns whether a directory has the marks of a server's directory. The name does not suffice,
-/// because a user's directory can be called `quorate-20270103-1200` too.
+/// Returns whether a directory was created by a server: it must have mode 0700 or 0711, and either
+/// the sticky bit or a control socket. The name does not suffice, because a user's directory can be
+/// called `quorate-20270103-1200` too.
 fn is_made_by_server(path: &Path) -> bool {
+    // The mask keeps the permissions and the sticky bit. A missing directory gets mode 0.
     let mode = fs::symlink_metadata(path).map_or(0, |meta| meta.mode() & 0o1777);
     let control = fs::symlink_metadata(path.join(CONTROL_SOCKET));
     let has_control_socket = control.is_ok_and(|meta| meta.file_type().is_socket());
@@ -264,8 +269,9 @@ fn make_writable(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the descriptor that holds the lock, or `None` if a running server holds the lock or the
-/// directory belongs neither to this user nor to root.
+/// Takes the `flock` of a directory, and returns the descriptor that holds the lock. Returns `None`
+/// if a running server holds the lock, or if the directory belongs neither to this user nor to
+/// root.
 fn lock_if_abandoned(path: &Path) -> Option<File> {
     let before = fs::symlink_metadata(path).ok()?;
     if !before.is_dir() || !is_trusted_owner(before.uid()) {

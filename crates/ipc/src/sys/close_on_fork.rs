@@ -28,7 +28,8 @@ const CAPACITY: usize = 64;
 
 /// The sockets that a forked child must close. A zeroed table is empty.
 struct SocketTable {
-    /// The number of forked children that have begun to close the sockets.
+    /// The number of forked children that have begun to close the sockets. If the number changes
+    /// while the parent adds a socket, a child may have missed that socket.
     children: AtomicU64,
     /// Each element is a [`SocketId`]. It is free if it is 0, or if its socket has been closed.
     sockets: [AtomicU64; CAPACITY],
@@ -48,7 +49,7 @@ thread_local! {
 struct SocketId(u64);
 
 impl SocketId {
-    /// Returns `None` unless `fd` is an open socket.
+    /// Identifies the socket that `fd` refers to. Returns `None` unless `fd` is an open socket.
     fn of(fd: RawFd) -> Option<Self> {
         let mut status = MaybeUninit::<libc::stat>::uninit();
         // SAFETY: `status` is writable, and initialized if the call succeeds.
@@ -69,10 +70,11 @@ impl SocketId {
 }
 
 impl SocketTable {
-    /// Fails if no element is free.
+    /// Stores a socket in the first free element, and fails if there is none.
     fn insert(&self, socket: &OwnedFd) -> Result<(), Error> {
         let new = SocketId::of(socket.as_raw_fd()).ok_or_else(|| Error::last_os("fstat"))?;
         for slot in &self.sockets {
+            // Take the element atomically, unless it still names an open socket.
             let replaced = slot.fetch_update(SeqCst, SeqCst, |old| {
                 (!SocketId(old).is_open()).then_some(new.0)
             });
@@ -96,7 +98,7 @@ pub(crate) fn enable_in_this_thread() -> Result<(), Error> {
     Ok(())
 }
 
-/// Returns `None` unless the calling thread has called `enable_in_this_thread`.
+/// Returns the table, or `None` unless the calling thread has called `enable_in_this_thread`.
 fn table_of_this_thread() -> Option<&'static SocketTable> {
     // Check `TABLE` first, so that only libncssdk reaches the thread-local, whose first use can
     // abort for lack of memory.
@@ -122,6 +124,8 @@ pub(super) fn socket(create: impl Fn() -> Result<OwnedFd, Error>) -> Result<Owne
     }
 }
 
+/// Returns whether the calling thread has called `enable_in_this_thread`, so that forked children
+/// must not keep the connections that it opens.
 pub(super) fn is_enabled() -> bool {
     table_of_this_thread().is_some()
 }

@@ -10,9 +10,12 @@ use crate::sys::RecvBuf;
 use std::ffi::c_void;
 use std::mem::MaybeUninit;
 
+/// Whether to copy with one atomic access per word, which loom and Miri can check, instead of
+/// `memcpy`.
 const BY_WORDS: bool = cfg!(any(loom, miri));
 
-/// Appends the first `len` bytes of `from` to `room`. Bytes that do not fit are left out.
+/// Appends the first `len` bytes of the shared words `from` to `room`. Bytes that do not fit are
+/// left out.
 #[inline(always)]
 pub(crate) fn load(from: &[AtomicU32], len: usize, room: &mut RecvBuf<'_>) {
     // SAFETY: only initialized bytes are written to `to`.
@@ -69,7 +72,8 @@ fn load_words(from: &[AtomicU32], to: &mut [MaybeUninit<u8>]) {
     }
 }
 
-/// Preserves the other bytes of the first and last word.
+/// Copies `bytes` to the byte `offset` with one atomic store per word, and preserves the other
+/// bytes of the first and last word.
 fn store_words(to: &[AtomicU32], offset: usize, mut bytes: &[u8]) {
     // The position of the first byte within its word. Later words are filled from their start.
     let mut start = offset % 4;

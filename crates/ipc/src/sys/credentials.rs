@@ -10,10 +10,10 @@ use std::os::fd::{AsRawFd, BorrowedFd};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(C)]
 pub struct Credentials {
-    /// This is 0 if the sender is not in the receiver's pid namespace or below it.
+    /// The process id, or 0 if the sender is not in the receiver's pid namespace or below it.
     pub pid: i32,
     pub uid: u32,
-    /// Supplementary groups are not transmitted.
+    /// The real group id. Supplementary groups are not transmitted.
     pub gid: u32,
 }
 

@@ -12,8 +12,8 @@ use std::ptr::NonNull;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use zerocopy::FromZeros;
 
-/// The wait for the lock is limited because signals are blocked meanwhile. The lock is held for
-/// microseconds, unless its holder is stopped.
+/// The longest wait for the lock. The wait is limited because signals are blocked meanwhile. The
+/// lock is held for microseconds, unless its holder is stopped.
 const LOCK_TIMEOUT_NS: libc::c_long = 100_000_000;
 
 /// A value and `len` bytes, protected by a lock, in memory that is shared with forked children.
@@ -29,7 +29,7 @@ pub(crate) struct ForkShared<T> {
     clones: NonNull<AtomicUsize>,
 }
 
-/// The start of the shared mapping.
+/// The mutex and the value that it protects, at the start of the shared mapping.
 #[repr(C)]
 struct Block<T> {
     lock: libc::pthread_mutex_t,
@@ -42,9 +42,11 @@ unsafe impl<T: Send + Sync> Send for ForkShared<T> {}
 // SAFETY: the value is `Sync`, and the bytes after it are accessed only under the lock.
 unsafe impl<T: Send + Sync> Sync for ForkShared<T> {}
 
+/// Holds the lock of a [`ForkShared`] until it is dropped, and gives access to the protected data.
 pub(crate) struct Locked<'a, T> {
     shared: &'a ForkShared<T>,
-    /// A mutex must be unlocked by the thread that locked it.
+    /// Keeps this guard from being sent to another thread, because a mutex must be unlocked by the
+    /// thread that locked it.
     not_send: PhantomData<*mut ()>,
 }
 
@@ -93,6 +95,7 @@ impl<T: FromZeros + Sync> ForkShared<T> {
         unsafe { &(*self.block.as_ptr()).value }
     }
 
+    /// Takes the lock, and waits for it at most for [`LOCK_TIMEOUT_NS`].
     #[inline(always)]
     pub(crate) fn lock(&self) -> LockResult<'_, T> {
         // SAFETY: the mutex was initialized by `new`.
@@ -125,6 +128,8 @@ impl<T: FromZeros + Sync> ForkShared<T> {
         }
     }
 
+    /// Converts an error from locking the robust mutex to a result. `EOWNERDEAD` and `EDEADLK` mean
+    /// that the caller now holds a lock that was abandoned. Every other error counts as busy.
     #[cold]
     fn after_error(&self, error: libc::c_int) -> LockResult<'_, T> {
         match error {

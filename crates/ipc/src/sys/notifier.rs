@@ -37,7 +37,8 @@ impl Notifier {
         unsafe { syscall(libc::SYS_futex, self.0.as_ptr(), operation, i32::MAX) };
     }
 
-    /// Blocks until the count differs from `seen`, at most for `limit`. Can return early.
+    /// Blocks until `notify` is called, at most for `limit`. `seen` is an earlier result of
+    /// `count`: if `notify` was called since then, the function returns at once. Can return early.
     #[inline]
     pub fn wait(&self, seen: u32, limit: Option<Duration>) {
         let limit = limit.map(|limit| libc::timespec {

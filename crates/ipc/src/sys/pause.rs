@@ -168,9 +168,9 @@ impl EventWait {
         }
     }
 
-    /// Packs the two descriptors into one nonzero number. A C library stores that number in an
-    /// atomic, so that a function such as `cpg_dispatch` can wait for events without a reference to
-    /// the connection.
+    /// Packs the two descriptors to poll into one nonzero number. A C library stores that number in
+    /// an atomic, so that a function such as `cpg_dispatch` can wait for events without a reference
+    /// to the connection.
     pub fn to_bits(self) -> u64 {
         // Descriptors are never negative, so the inverted value is never 0.
         !((self.event as u64) << 32 | self.setup as u64)
@@ -193,6 +193,7 @@ impl EventWait {
         } else {
             wait_descriptors([(self.event, READ), (self.setup, END)], limit)
         };
+        // After an error nothing counts as ready, and `errno` reports the error.
         let [mut ready, setup] = result.unwrap_or_default();
         ready.hung_up |= setup.hung_up;
         let errno = result.err().unwrap_or(0);
@@ -200,7 +201,8 @@ impl EventWait {
     }
 }
 
-/// Sleeps for `time` by [`poll_nothing`]. Continues after a signal, but not after another error.
+/// Sleeps for `time` by [`poll_nothing`]. `hint` tells the preload library what the sleep is for.
+/// Continues after a signal, but not after another error.
 pub(crate) fn sleep(time: Duration, hint: usize) {
     let end = now().saturating_add(time);
     let mut left = time;
@@ -216,7 +218,7 @@ pub(crate) fn sleep(time: Duration, hint: usize) {
 }
 
 /// Calls `poll` with `hint` as the address of an empty array, which the kernel ignores and the
-/// preload library reads.
+/// preload library reads. Sleeps for `timeout_ms`, and returns the result of `poll`.
 pub(crate) fn poll_nothing(hint: usize, timeout_ms: i32) -> i32 {
     // SAFETY: the count is 0, so nothing is read at the address.
     unsafe { poll(ptr::without_provenance_mut(hint), 0, timeout_ms) }

@@ -7,6 +7,7 @@ use std::mem::{self, MaybeUninit};
 /// A cursor that appends the bytes of a reply or event to a byte slice or a [`RecvArray`].
 #[derive(Debug)]
 pub struct RecvBuf<'a> {
+    /// The part of the buffer that has not been filled yet.
     left: &'a mut [MaybeUninit<u8>],
     /// The count of received bytes of the [`RecvArray`], if the cursor writes into one.
     filled: Option<&'a mut usize>,

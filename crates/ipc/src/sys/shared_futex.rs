@@ -17,8 +17,8 @@ const ADD_BIT: u32 = ADD | 8 << 28;
 /// bits.
 const OPERAND_BITS: u32 = 12;
 
-/// Whether the kernel sign-extends the operand, so that it can add a negative number. gVisor does
-/// not, so there the missing upper bits are added one by one.
+/// Whether the kernel's `FUTEX_WAKE_OP` sign-extends the operand, so that it can add a negative
+/// number. gVisor does not, so there the missing upper bits are added one by one.
 static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
     // Add -1 to 1. Without sign extension the operand is 4095, and the sum is 4096.
     let mut word = 1;
@@ -29,6 +29,7 @@ static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
 
 /// Encodes the `FUTEX_WAKE_OP` operation that adds `delta` to a word.
 fn add(delta: i8) -> u32 {
+    // Cut `delta` to 12 bits of two's complement, and shift it into the operand's place.
     ADD | (i32::from(delta) as u32 & ((1 << OPERAND_BITS) - 1)) << OPERAND_BITS
 }
 
@@ -77,6 +78,7 @@ impl SharedFutex {
         } else {
             0..0
         };
+        // Without sign extension, first add each upper bit that the operand lacks.
         let mut operations = missing_bits
             .map(|bit| ADD_BIT | bit << OPERAND_BITS)
             .chain([add(delta)]);
@@ -85,6 +87,7 @@ impl SharedFutex {
     }
 
     /// Describes a futex wait that ends when the word at a byte offset no longer equals `value`.
+    /// Does not wait itself.
     pub(crate) fn until_changed(&self, offset: usize, value: u32) -> Until {
         Until::Changed(self.0.address(offset) as usize, value)
     }

@@ -56,6 +56,7 @@ pub(crate) fn kernel_id() -> u32 {
     !(clock >> FLAG_BITS) as u32
 }
 
+/// The signal mask of a new thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signals {
     /// The new thread inherits the calling thread's mask. This suits threads that run the program's
@@ -66,6 +67,7 @@ pub enum Signals {
     Blocked,
 }
 
+/// The name and the closure that [`Thread::start`] passes to a new thread.
 struct Start {
     name: &'static CStr,
     code: Box<dyn FnOnce() + Send>,
@@ -166,7 +168,7 @@ impl Drop for Thread {
     }
 }
 
-/// `start` is a boxed [`Start`].
+/// Names a new thread and runs its closure. `start` is the boxed [`Start`].
 extern "C-unwind" fn run(start: *mut c_void) -> *mut c_void {
     // SAFETY: `Thread::start` has passed the box to this thread.
     let Start { name, code } = *unsafe { Box::from_raw(start.cast::<Start>()) };

@@ -13,6 +13,7 @@ pub enum Input<'a> {
     Deliver { from: Address, bytes: &'a [u8] },
     /// CPG reported a change of the group.
     Configuration {
+        /// The processes that are in the group now.
         members: &'a [Address],
         left: &'a [(Address, Reason)],
         joined: &'a [(Address, Reason)],

@@ -144,6 +144,7 @@ enum Progress {
 }
 
 impl Machine {
+    /// A machine for a process that is about to join the group.
     #[must_use]
     pub fn new(config: Config) -> Self {
         Self {
@@ -234,6 +235,7 @@ impl Machine {
         }
     }
 
+    /// Whether this machine's membership has ended.
     #[must_use]
     pub fn is_lost(&self) -> bool {
         matches!(self.phase, Phase::Lost)

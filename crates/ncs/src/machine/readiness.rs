@@ -14,6 +14,7 @@ use crate::wire::Verdict;
 /// A delivery that decides how the rings before it are applied.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) enum Decision {
+    /// A verdict, and the member that has sent it.
     Verdict(Address, Verdict),
     /// A process of the group runs version 0.1.0, so the 0.1.0 rules apply. A merge must also wait
     /// for [`Self::Winner`].
