@@ -33,6 +33,7 @@ use thiserror::Error;
 /// the messages that all members have received.
 const PRUNE_INTERVAL: usize = 4096;
 
+/// A violation of extended virtual synchrony.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum Error {
     /// A ring must contain the node that reports it, have the same members on all nodes, and have a
@@ -72,6 +73,7 @@ type MessageId = (u32, u64);
 /// A ring id as its representative and its sequence number, which can be the key of a map.
 type SortableRingId = (u32, u64);
 
+/// Checks the rings and messages that nodes report against the rules of extended virtual synchrony.
 /// After the checker has returned an error, its further results mean nothing.
 #[derive(Clone, Debug, Default)]
 pub struct Checker {
@@ -80,6 +82,7 @@ pub struct Checker {
     rings: BTreeMap<SortableRingId, RingHistory>,
 }
 
+/// What the checker remembers of one running node.
 #[derive(Clone, Debug, Default)]
 struct NodeHistory {
     ring: Option<SortableRingId>,
@@ -89,6 +92,8 @@ struct NodeHistory {
     last: BTreeMap<u32, (u64, bool)>,
 }
 
+/// What the members of one ring have reported: with whom they entered the ring, and which messages
+/// they have received in it.
 #[derive(Clone, Debug, Default)]
 struct RingHistory {
     members: Vec<u32>,
@@ -153,6 +158,8 @@ impl Checker {
         if is_repeated || is_lower || new.members != members || !contains(members, node) {
             return Err(Error::Ring { node, ring });
         }
+        // Compare the node with the first node that made the same transition. Both must have
+        // received the same messages in the old ring.
         let old = from.and_then(|from| self.rings.get(&from));
         // A node that has just started counts as coming from a ring of its own.
         let alone = [node];
@@ -196,6 +203,8 @@ impl Checker {
             number,
         };
         let key = receiver.ring.ok_or(wrong_ring.clone())?;
+        // The message is in the wrong ring if another ring has carried it, or if its sender is not
+        // a member of this one.
         let has_it = |ring: &RingHistory| {
             ring.numbers
                 .get(&sender)
@@ -268,6 +277,7 @@ impl RingHistory {
         if !contains(nodes, node) {
             return None;
         }
+        // Each of `nodes` must be in both rings, and in no other transition.
         for &other in nodes {
             if !contains(old_members, other) || !contains(&self.members, other) {
                 return None;

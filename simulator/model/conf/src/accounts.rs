@@ -17,10 +17,12 @@ fn account_id(file: &str, name: &str) -> Option<u32> {
     find_account(&String::from_utf8_lossy(&bytes), name)
 }
 
-/// In both files, the name is the first field and the id is the third.
+/// Finds an account's id in the text of `/etc/passwd` or `/etc/group`. In both files, the name is
+/// the first field and the id is the third.
 fn find_account(table: &str, name: &str) -> Option<u32> {
     table.lines().find_map(|line| {
         let mut fields = line.split(':');
+        // The name has been consumed, so `nth(1)` is the third field of `name:x:1000:…`.
         (fields.next()? == name)
             .then(|| fields.nth(1))?
             .and_then(|number| number.parse().ok())

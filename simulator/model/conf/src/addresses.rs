@@ -88,6 +88,8 @@ impl ClusterConfig {
         Some(Address::Unresolved(self.keys.text(&key)?.to_lowercase()))
     }
 
+    /// Checks the addresses and names in the node list, and returns the nodes and links that will
+    /// not work.
     #[must_use]
     pub fn addresses(&self) -> Addresses {
         let mut found = Addresses::default();
@@ -189,6 +191,7 @@ impl Addresses {
                 self.advise(&key, reason, "give each link a network of its own");
             } else if let Some(name) = typo.filter(|name| config.machine.has_made_up(name, address))
             {
+                // The text looks like an address, but is neither one nor a known host name.
                 let reason = format!(
                     "'{name}' is not an address: corosync starts only if it is a host's name"
                 );

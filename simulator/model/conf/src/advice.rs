@@ -32,6 +32,7 @@ pub struct Advice {
 }
 
 impl Advice {
+    /// Creates advice without a fix. `sets` and `removes` add the fix afterwards.
     pub fn new(key: &str, reason: impl Into<String>, change: impl Into<String>) -> Self {
         Advice {
             key: key.to_owned(),

@@ -19,7 +19,8 @@ use crate::totem::Totem;
 /// `totemsrp.c`). `window_size` and `max_messages` together must not exceed this number.
 const RETRANSMITS_MAX: i32 = 16384;
 
-/// The default directory is not checked, because corosync's package creates it.
+/// Checks that the directory in `system.state_dir` exists. The default directory is not checked,
+/// because corosync's package creates it.
 pub(super) fn check_state_dir(keys: &Keys, machine: &Machine) -> Result<(), Rejection> {
     let Some(directory) = keys.str("system.state_dir") else {
         return Ok(());
@@ -32,7 +33,8 @@ pub(super) fn check_state_dir(keys: &Keys, machine: &Machine) -> Result<(), Reje
         })
 }
 
-/// Makes the checks that `corosync -t` omits.
+/// Makes the checks that `corosync -t` omits: of `system.priority`, the quorum provider with its
+/// options, and `totem.window_size`.
 pub(super) fn check_daemon(keys: &Keys, totem: &Totem, rejections: &mut Vec<Rejection>) {
     let was_valid = rejections.is_empty();
     let mut fail = |problem, key: &str, values: &[String]| {

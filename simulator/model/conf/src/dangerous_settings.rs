@@ -15,7 +15,8 @@ use crate::{ClusterConfig, Transport};
 
 /// The highest quorum that corosync 3.1 can store, because it uses 8 bits.
 const QUORUM_MAX: u64 = 255;
-/// The most partial sums of votes that `closest_to_half` remembers, which bounds its work.
+/// The most partial sums of votes that `closest_to_half` remembers, which bounds its work. A
+/// cluster with very many unequal votes may then get a less even division.
 const SUMS_MAX: usize = 4096;
 
 const TWO_NODE: &str = "quorum.two_node";
@@ -78,6 +79,7 @@ impl ClusterConfig {
         self.keys.str("quorum.provider") == Some("corosync_votequorum")
     }
 
+    /// Returns a warning for each setting that corosync accepts but that endangers the cluster.
     #[must_use]
     pub fn advice(&self) -> Vec<Advice> {
         let mut advice = self.addresses().advice;
@@ -134,7 +136,7 @@ impl ClusterConfig {
         Advice::new(key, reason, change)
     }
 
-    /// `logged` is a line that votequorum logs about an ignored option.
+    /// Turns a line that votequorum logs about an ignored option into advice to remove the option.
     fn advise_on_ignored(&self, logged: &str) -> Advice {
         let (key, reason) = logged.split_once(": ").unwrap_or(("quorum", logged));
         let removal = Advice::removal(key, reason, "correct or remove it");
@@ -153,6 +155,8 @@ impl ClusterConfig {
             .sum()
     }
 
+    /// Warns if `expected_votes` is too low or too high for the nodes' votes, or if quorum
+    /// overflows corosync's 8 bits.
     fn advise_on_votes(&self, quorum: &QuorumConfig, advice: &mut Vec<Advice>) {
         let sum = self.sum_of_votes();
         let device = quorum.device.as_ref().and_then(|device| device.votes);
@@ -195,7 +199,8 @@ impl ClusterConfig {
     /// both halves stay quorate, as with `two_node`, or neither does.
     fn advise_on_ties(&self, quorum: &QuorumConfig, options: &VoteOptions) -> Option<Advice> {
         let nodes = self.nodes.len();
-        // The fix adds a quorum device only if the device needs no other change.
+        // The fix adds a quorum device only if the device needs no other change: every node has one
+        // vote, the cluster has a name, and no option that conflicts with a device is set.
         let suits_device = self.has_single_votes()
             && self.cluster_name().is_some()
             && !(quorum.last_man_standing || quorum.auto_tie_breaker || quorum.allow_downscale)

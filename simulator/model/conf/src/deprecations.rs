@@ -6,10 +6,12 @@ use crate::keys::Keys;
 use crate::parser::Setting;
 use crate::totem::crypto;
 
+/// Returns one note for each key that is deprecated or that corosync's main branch refuses, and a
+/// note if the cluster is not encrypted.
 pub(super) fn notes(keys: &Keys, settings: &[Setting]) -> Vec<Advice> {
     let mut notes = Vec::new();
-    // The keys of `logging` are recognized by their name, because they can stand in its subsections
-    // too.
+    // Most keys are recognized by their whole path. The keys of `logging` are recognized by their
+    // name, because they can stand in its subsections too.
     for setting in settings {
         let path = &setting.path;
         let name = path.rsplit('.').next().unwrap_or_default();

@@ -36,7 +36,8 @@ impl ConfigError {
         Problem::all().map(Problem::message)
     }
 
-    /// Returns the first error, with the remaining errors in its field `others`.
+    /// Combines errors into one: the first error, with the remaining errors in its field `others`.
+    /// Returns `None` for an empty list.
     pub(super) fn join(errors: Vec<ConfigError>) -> Option<Self> {
         let mut errors = errors.into_iter();
         let first = errors.next()?;
@@ -101,7 +102,8 @@ impl Rejection {
         }
     }
 
-    /// Returns the first rejection, with the remaining rejections in its field `others`.
+    /// Combines rejections into one: the first rejection, with the remaining rejections in its
+    /// field `others`. Returns `None` for an empty list.
     pub(super) fn join(rejections: Vec<Rejection>) -> Option<Self> {
         let mut rejections = rejections.into_iter();
         let first = rejections.next()?;
@@ -109,7 +111,7 @@ impl Rejection {
         Some(Rejection { others, ..first })
     }
 
-    /// Undoes `join`.
+    /// Returns this rejection and its `others` as a flat list, which undoes `join`.
     pub(super) fn all(&self) -> Vec<Rejection> {
         let first = Rejection {
             others: Vec::new(),
@@ -118,6 +120,7 @@ impl Rejection {
         [vec![first], self.others.clone()].concat()
     }
 
+    /// Sets the key or section to correct, from which the line in corosync.conf is found later.
     pub(super) fn at(mut self, key: impl Into<String>) -> Self {
         self.key = key.into();
         self

@@ -244,7 +244,8 @@ problems! {
 }
 
 impl Problem {
-    /// Returns whether `corosync -t` accepts a file with this error.
+    /// Returns whether `corosync -t` accepts a file with this error, although the daemon refuses to
+    /// start with it.
     pub(super) fn passes_test(self) -> bool {
         matches!(self, Priority | Provider | Quorum(_) | Window)
     }

@@ -60,7 +60,8 @@ impl ClusterConfig {
         matches!(self.keys.str("totem.link_mode"), None | Some("passive"))
     }
 
-    /// Both intervals follow from `quorum.device.timeout`.
+    /// Returns how often corosync-qdevice contacts its server and polls the local corosync. Both
+    /// intervals follow from `quorum.device.timeout`.
     #[must_use]
     pub fn heartbeat(&self) -> Heartbeat {
         let timeout = self.keys.u32("quorum.device.timeout").unwrap_or(10_000);

@@ -53,7 +53,7 @@ const SECTIONS: [(&str, Section); 16] = [
 
 impl Section {
     /// Returns the kind of a subsection of `self`, given its full name `path`, such as
-    /// `totem.interface`.
+    /// `totem.interface`. An unknown subsection inherits the kind `self`.
     pub(super) fn enter(self, path: &str) -> Self {
         let found = SECTIONS.iter().find(|(other, _)| *other == path);
         found.map_or(self, |(_, section)| *section)

@@ -79,6 +79,7 @@ const READ_ONLY: [&str; 24] = [
     "quorum.auto_tie_breaker_node",
 ];
 
+/// Returns whether a key is read-only for clients, so that only corosync itself may change it.
 #[must_use]
 pub fn is_read_only(key: &str) -> bool {
     READ_ONLY.contains(&key)
@@ -188,6 +189,7 @@ impl fmt::Display for Value {
     }
 }
 
+/// The contents of cmap: typed values by names such as `totem.token`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Keys(BTreeMap<String, Value>);
 

@@ -1,8 +1,8 @@
 //! Lists the keys of corosync.conf that corosync 3.1.7 and corosync-qdevice 3.0 read, the keys
 //! that administration tools keep there, and the keys that only older versions read.
 
-/// A row has a section, whether the row's keys affect quorum or timing, and the keys' names
-/// separated by spaces.
+/// The keys that corosync, corosync-qdevice or an administration tool reads. A row has a section,
+/// whether the row's keys affect quorum or timing, and the keys' names separated by spaces.
 const KNOWN: [(&str, bool, &str); 19] = [
     (
         "totem",
@@ -84,7 +84,8 @@ pub(super) fn all() -> impl Iterator<Item = String> {
     })
 }
 
-/// Returns `None` if no program reads the key.
+/// Returns whether the key with this path affects quorum or timing, or `None` if no program reads
+/// the key.
 pub(super) fn affects_quorum_or_timing(path: &str) -> Option<bool> {
     let (section, name) = path.rsplit_once('.')?;
     // Some sections have keys with free names, or share the keys of another section.

@@ -185,6 +185,8 @@ impl ClusterConfig {
         }
     }
 
+    /// Validates the keys of a new file as corosync does at a reload, and returns the new
+    /// configuration.
     fn check_reload(&self, keys: &mut Keys) -> Result<Self, Rejection> {
         // The daemons keep the old values of keys that require a restart, so check those values.
         let mut checked = self.keys.reloaded(keys).0;
@@ -206,6 +208,7 @@ impl ClusterConfig {
         })
     }
 
+    /// Validates the keys of a file as corosync does when it starts, and returns the configuration.
     fn check_startup(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         let mut rejections = logging::check(keys, machine);
         rejections.extend(daemon_checks::check_state_dir(keys, machine).err());
@@ -232,7 +235,8 @@ impl ClusterConfig {
         })
     }
 
-    /// Fails if the node list is empty or has duplicate ids.
+    /// Assembles a configuration from validated keys and their `totem`. Fails if the node list is
+    /// empty or has duplicate ids.
     fn with_totem(keys: Keys, totem: Totem) -> Result<Self, Rejection> {
         let nodes = nodelist::nodes(&keys, &totem)?;
         Ok(ClusterConfig {
@@ -388,8 +392,8 @@ impl ClusterConfig {
         })
     }
 
-    /// `origin` is inserted into the sentence to say where the base timeout `totem.token` comes
-    /// from, for example "the default of token".
+    /// Like `explain_token`, but inserts `origin` into the sentence to say where the base timeout
+    /// `totem.token` comes from, for example "the default of token".
     pub(crate) fn explain_token_from(&self, origin: &str) -> String {
         self.totem.parameters.explain_token(&self.keys, origin)
     }

@@ -25,6 +25,7 @@ const SWITCH: &[&str] = &["yes", "on", "no", "off"];
 
 /// The values that a key of the section `logging` accepts.
 enum Expected {
+    /// One of the listed words. Any other value is rejected with the given `Problem`.
     Words(&'static [&'static str], Problem),
     /// A syslog priority, in upper or lower case.
     Priority(Problem),
@@ -97,6 +98,8 @@ pub(super) fn check(keys: &Keys, machine: &Machine) -> Vec<Rejection> {
     rejections
 }
 
+/// Checks the [`SUBSYSTEM_KEYS`] of one section, such as `logging` or
+/// `logging.logger_subsys.QUORUM`.
 fn check_section(keys: &Keys, machine: &Machine, section: &str, rejections: &mut Vec<Rejection>) {
     for (name, check) in SUBSYSTEM_KEYS {
         let key = format!("{section}.{name}");

@@ -47,13 +47,15 @@ impl IpVersion {
     }
 }
 
-/// The environment in which a corosync.conf is validated. The default is the local machine.
+/// The environment in which a corosync.conf is validated: how host names resolve, and which files
+/// and accounts exist. The default is the local machine.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Machine {
     /// Addresses and host names that the user has supplied. They take precedence over the system's
     /// resolver.
     hosts: Vec<(IpAddr, String)>,
-    /// Whether the configuration is meant for other machines.
+    /// Whether the configuration is meant for other machines, whose host names and files can't be
+    /// checked here.
     other: bool,
     remembers_lookups: bool,
 }

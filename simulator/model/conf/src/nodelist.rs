@@ -11,6 +11,7 @@ use crate::error_messages::Problem;
 use crate::keys::{Keys, Value, node_key};
 use crate::totem::Totem;
 
+/// One node of the section `nodelist`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct NodeConfig {
     /// The node's index in the node list, counted from 0: the `N` of the cmap keys

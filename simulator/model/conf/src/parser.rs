@@ -47,7 +47,7 @@ const KEY_BUFFER: usize = 255;
 /// The part of a line of corosync.conf at which an error points.
 #[derive(Clone, Debug, Default)]
 struct Place {
-    /// Counted from 0.
+    /// The line's index in the file, counted from 0.
     line_index: usize,
     /// The offsets of the marked bytes in the line.
     range: Range<usize>,
@@ -68,6 +68,7 @@ pub(super) struct Parsed {
     pub(super) settings: Vec<Setting>,
 }
 
+/// One `name: value` line of corosync.conf.
 #[derive(Clone, Debug)]
 pub(super) struct Setting {
     /// The names of the enclosing sections and of the key, without the numbers that cmap inserts:
@@ -144,9 +145,10 @@ struct Parser<'a> {
     has_syntax_error: bool,
 }
 
+/// Parses the text of a corosync.conf into cmap keys. Errors refer to the text by the name `file`.
+///
 /// Fails on a syntax error or after too many errors, because later checks would miss the keys of
-/// the unread lines. Errors in single values are returned in [`Parsed::errors`] instead. Errors
-/// refer to the text by the name `file`.
+/// the unread lines. Errors in single values are returned in [`Parsed::errors`] instead.
 pub(super) fn parse(machine: &Machine, file: &str, text: &[u8]) -> Result<Parsed, ConfigError> {
     let mut parser = Parser {
         machine,
@@ -165,6 +167,7 @@ pub(super) fn parse(machine: &Machine, file: &str, text: &[u8]) -> Result<Parsed
             failed_lines += 1;
         }
         if failed_lines == crate::MAX_ERRORS {
+            // Give up. Later checks must not run, because the keys of the unread lines are missing.
             return parser.parsed.require_no_errors();
         }
     }
@@ -294,7 +297,8 @@ impl Parser<'_> {
         })
     }
 
-    /// Fails if the key's name is invalid.
+    /// Stores a cmap key, and its `place` so that later errors can point at that line. Fails if the
+    /// key's name is invalid.
     fn set(&mut self, key: &str, value: Value, place: Option<&Place>) -> Result<(), Rejection> {
         let result = self.parsed.keys.set(key, value);
         result.map_err(|_| Rejection::new(Problem::KeyName, [key.to_owned()]))?;
@@ -304,8 +308,8 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// An invalid value is an error, but is still stored, as text, so that later checks do not also
-    /// report the key as missing.
+    /// Converts `text` to `key_type`, and stores it as `key`. An invalid value is an error, but is
+    /// still stored, as text, so that later checks do not also report the key as missing.
     fn set_typed(
         &mut self,
         key: &str,
@@ -453,6 +457,7 @@ impl Parser<'_> {
         self.set(&key, Value::U8(1), Some(place))
     }
 
+    /// Handles a `}`: closes the innermost section, and stores the keys that were held back for it.
     fn close_section(&mut self) -> Result<(), Rejection> {
         let Some(open) = self.open.pop() else {
             return Err(Rejection::new(Problem::UnexpectedClosing, []));

@@ -7,12 +7,14 @@
 
 use crate::error::ConfigError;
 
-/// The end of the error message for a tool's output.
+/// The end of the error message for a user who has supplied a tool's output in place of a
+/// corosync.conf.
 const NEEDED: &str =
     "expected the file /etc/corosync/corosync.conf, on Proxmox /etc/pve/corosync.conf";
 
-/// A row has a heading and the tool that prints it. The earliest heading in the text decides,
-/// because pvecm prints corosync-quorumtool's output below its own.
+/// The headings by which a tool's output is recognized, each with the tool that prints it. The
+/// earliest heading in the text decides, because pvecm prints corosync-quorumtool's output below
+/// its own.
 const HEADINGS: [(&str, &str); 7] = [
     ("Cluster information", "pvecm status"),
     ("Quorum information", "corosync-quorumtool or pvecm status"),
@@ -29,7 +31,8 @@ const HEADINGS: [(&str, &str); 7] = [
     ("Qdevice information", "corosync-qdevice-tool"),
 ];
 
-/// Rewords the errors to name the mistake. For a tool's output, only the first error is kept.
+/// Rewords the errors to say that the text contains a tool's output, a shell prompt, markup or a
+/// trailing comment. For a tool's output, only the first error is kept.
 pub(super) fn explain(mut error: ConfigError, text: &[u8]) -> ConfigError {
     let text = String::from_utf8_lossy(text);
     let lines = Vec::from_iter(text.lines().map(str::trim));

@@ -22,8 +22,8 @@ use crate::quorum_config::quorum_config;
 pub struct Device {
     /// The node that also runs the server, or `None` if the server is outside the cluster.
     pub server: Option<NodeId>,
-    /// The N of the server node's `ringN_addr` that equals the server's address, or `None` if no
-    /// node has the address.
+    /// The link over which a server on a cluster node is reached: the N of that node's `ringN_addr`
+    /// that equals the server's address. It is `None` if no node has the address.
     pub server_link: Option<u8>,
     /// Whether heuristics are active: commands that each node runs, and whose results influence the
     /// server's decision.
@@ -112,6 +112,7 @@ impl ClusterConfig {
                 change,
             ));
         }
+        // Each algorithm has its own requirements. The default is ffsplit.
         match self.text(ALGORITHM).as_deref() {
             None | Some("ffsplit") => {
                 if device.votes != Some(1) {
@@ -197,6 +198,7 @@ impl ClusterConfig {
         (forced == other).then(|| Advice::removal(key, reason, "remove it"))
     }
 
+    /// Returns where the quorum device's server runs, and whether the device has heuristics.
     /// Returns `None` if no device is configured, or if the device does not start or can't reach
     /// its server.
     #[must_use]
@@ -293,6 +295,8 @@ impl ClusterConfig {
         Some(Advice::removal(key, reason, "correct or remove it"))
     }
 
+    /// Warns if the algorithm does not suit the number of nodes or the device's votes, or is not
+    /// meant for production.
     fn advise_on_algorithm(&self, device: &DeviceConfig) -> Option<Advice> {
         let nodes = self.nodes.len();
         match self.text(ALGORITHM).as_deref() {
@@ -315,6 +319,7 @@ impl ClusterConfig {
         }
     }
 
+    /// Warns if the heuristics have commands but no mode, or are on with no commands or too many.
     fn advise_on_heuristics(&self) -> Option<Advice> {
         match (self.keys.get(MODE), self.command_count()) {
             (None, 1..) => {
@@ -331,9 +336,9 @@ impl ClusterConfig {
         }
     }
 
-    /// While the server is down, a cluster of more than two nodes with the algorithm lms loses
-    /// quorum when any node fails. This is only a note and not a warning, because the administrator
-    /// may accept that.
+    /// Returns a note if a cluster of more than two nodes uses the algorithm lms. While the server
+    /// is down, such a cluster loses quorum when any node fails. This is only a note and not a
+    /// warning, because the administrator may accept that.
     pub(super) fn note_on_lms(&self) -> Option<Advice> {
         let (nodes, votes) = (self.nodes.len(), self.device_config()?.votes);
         let is_lms = self.text(ALGORITHM).as_deref() == Some("lms") && self.has_single_votes();

@@ -4,7 +4,8 @@ use quorate_engine::{DeviceConfig, NodeId, NodelistEntry, QuorumConfig};
 
 use crate::keys::Keys;
 
-/// A key of the wrong type counts as unset.
+/// Reads votequorum's configuration from the cmap keys below `quorum` and `nodelist`. A key of the
+/// wrong type counts as unset.
 pub fn quorum_config(keys: &Keys) -> QuorumConfig {
     let on = |name: &str| keys.u8(&format!("quorum.{name}")).map(|value| value != 0);
     let number = |name: &str| keys.u32(&format!("quorum.{name}"));

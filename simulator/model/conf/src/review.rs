@@ -33,7 +33,8 @@ pub struct Review {
 }
 
 impl Review {
-    /// Errors refer to the text by the name `file`.
+    /// Reviews the text of a corosync.conf for `machine`. Errors refer to the text by the name
+    /// `file`.
     #[must_use]
     pub fn of(machine: &Machine, file: &str, text: &[u8]) -> Self {
         let (config, mut errors) = match ClusterConfig::parse_on(machine, file, text) {
@@ -65,7 +66,8 @@ impl Review {
         review
     }
 
-    /// Unused keys and comments after a value are reported even if the file is invalid.
+    /// Fills `advice` and `notes` with the dangerous, deprecated and unused settings. Unused keys
+    /// and comments after a value are reported even if the file is invalid.
     fn collect_advice(&mut self) {
         for unused in unused_keys::find(&self.parsed) {
             if unused.is_serious {

@@ -76,6 +76,7 @@ impl SourceSpan {
     pub fn render(&self, message: &dyn fmt::Display) -> String {
         let number = self.line.to_string();
         let gutter = " ".repeat(number.len());
+        // Show only the part of a long line that surrounds the marked column.
         let skipped = (self.column - 1).saturating_sub(MAX_CONTEXT);
         let text: String = self
             .text

@@ -27,9 +27,11 @@ pub(super) const MIN_HOLD: u32 = 14;
 enum Fallback {
     Fixed(u32),
     ZeroAllowed(u32),
+    /// The default of `token_retransmit`: `token / (token_retransmits_before_loss_const + 0.2)`.
     TokenRetransmit,
-    /// 80 % of `token_retransmit`, minus a clock tick of 10 ms.
+    /// The default of `hold`: 80 % of `token_retransmit`, minus a clock tick of 10 ms.
     Hold,
+    /// The default of `consensus`: 1.2 times the token timeout.
     Consensus,
 }
 
@@ -78,7 +80,8 @@ impl Default for Parameters {
 }
 
 impl Parameters {
-    /// `nodes` is the number of nodes on link 0, with which the token timeout grows.
+    /// Reads totem's parameters from cmap keys. `nodes` is the number of nodes on link 0, with
+    /// which the token timeout grows.
     pub(super) fn read(keys: &Keys, nodes: usize) -> Self {
         let flag = |name: &str, default| {
             let value = match keys.str(&format!("totem.{name}")) {
@@ -105,6 +108,7 @@ impl Parameters {
                 ("knet_compression_model", Value::from(model)),
             ],
         };
+        // Fill in the numbers in the table's order, because a default can depend on earlier ones.
         for (index, (name, default)) in PARAMETERS.into_iter().enumerate() {
             let set = keys.u32(&format!("totem.{name}"));
             let get = |name| f64::from(parameters.get(name));

@@ -13,6 +13,8 @@ use quorate_scenario::{Device, DeviceAction, ExpectedVotes, Operation, Votes};
 
 use super::events::{EventKind, Observation, RecordedEvent};
 
+/// Limits how many guesses a replay makes at why nodes have left the ring.
+///
 /// Lost nodes that later return together form a group, which was either killed or cut off. Each
 /// group doubles the guesses, so groups beyond this number are merged into the last one.
 const MAX_GROUPS: usize = 3;
@@ -21,11 +23,13 @@ const MAX_GROUPS: usize = 3;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct NodeLoss {
     pub(super) killed: Vec<u32>,
-    /// The nodes of each inner list form one partition.
+    /// The nodes that kept running, but were cut off from the recorded node. The nodes of each
+    /// inner list form one partition.
     pub(super) cut: Vec<Vec<u32>>,
 }
 
-/// Returns all guesses at why `nodes` have left the ring. `rest` is the remaining recording.
+/// Returns all guesses at why `nodes` have left the ring. `rest` is the remaining recording, which
+/// shows whether and when they return.
 ///
 /// Nodes that never return were killed. The result contains each combination of killing and cutting
 /// off the groups that do return.

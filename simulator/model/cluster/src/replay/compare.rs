@@ -9,7 +9,8 @@ use super::events::{Observation, RecordedEvent};
 use crate::log_text::{ParsedNotification as Parsed, parse_notification};
 
 /// Returns the deviations from `observation` in the order of the recording's lines. The last
-/// argument describes the simulated node, whose `view` is `None` if it is down.
+/// argument describes the simulated node: the virtual time, its notifications, and its view, which
+/// is `None` if the node is down.
 pub(super) fn deviations(
     event: &RecordedEvent,
     observation: &Observation,
@@ -17,6 +18,8 @@ pub(super) fn deviations(
 ) -> Vec<Deviation> {
     let mut deviations = Vec::new();
     let mut deviates = |line, text| deviations.push(Deviation { line, at, text });
+    // Compare the notifications by position. A notification that only one list has counts as
+    // different.
     let recorded = |n: usize| observation.notifications.get(n);
     let simulated = |n: usize| notifications.get(n);
     let same = |n| match (recorded(n), simulated(n)) {

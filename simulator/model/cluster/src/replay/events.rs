@@ -44,13 +44,16 @@ pub(super) enum EventKind {
     Operation(Operation),
 }
 
+/// One change of the cluster as the recorded node has seen it. A replay looks for operations that
+/// make a simulated node report the same.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Observation {
     /// The texts of votequorum's notifications, each with its line in the recording.
     pub(super) notifications: Vec<(usize, String)>,
     /// The ring's members after the change, from the latest node list or view.
     pub(super) members: Vec<u32>,
-    /// `None` if no new ring has formed, as when only votes have changed.
+    /// The sequence number of the new ring, or `None` if no ring has formed, as when only votes
+    /// have changed.
     pub(super) ring_seq: Option<u64>,
     /// The nodes that have restarted so quickly that they are members both before and after the
     /// change. They are recognized because libquorum lists them as both left and joined.
@@ -100,6 +103,7 @@ pub(super) fn recorded_events(
     Ok(parser.recorded_events)
 }
 
+/// Holds the finished events, and what has been read so far of the current observation.
 #[derive(Debug, Default)]
 struct Parser<'a> {
     file: &'a str,
@@ -116,14 +120,16 @@ struct Parser<'a> {
     is_ring_open: bool,
     /// The sequence number in the last node list, or `None` if there has been no node list since
     /// the recorder last connected.
+    ///
+    /// A view with a higher ring number was queried in the middle of a membership change.
     announced: Option<u64>,
     /// Whether the recorder has just connected, so that the next observation becomes an
     /// `EventKind::Up`.
     new_connection: bool,
     /// The recorded node's cmap keys as of the current line.
     keys: BTreeMap<String, String>,
-    /// During a reload, changes of cmap keys are collected, and become a single operation at its
-    /// end.
+    /// Whether the current line lies within a reload of corosync.conf. Changes of cmap keys are
+    /// then collected, and become a single operation at the reload's end.
     reloading: bool,
 }
 
@@ -231,7 +237,8 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Finishes the current observation, if there is one.
+    /// Finishes the current observation, if there is one, and appends it to the events. `view` is
+    /// the view that ends the observation, with its line.
     fn flush(&mut self, view: Option<(usize, View)>) {
         let Some((line, at)) = self.began.take() else {
             return;
@@ -251,7 +258,8 @@ impl Parser<'_> {
         self.recorded_events.push(RecordedEvent { line, at, event });
     }
 
-    /// Handles a change of a cmap key. `value` is `None` if the key was removed.
+    /// Handles a change of a cmap key, which normally becomes a `SetKey`. `value` is `None` if the
+    /// key was removed. The changes during a reload become one operation at the reload's end.
     fn key(
         &mut self,
         line: usize,
@@ -295,6 +303,8 @@ fn left_and_joined(notification: &str) -> Option<Vec<u32>> {
     both.map(|node| node.parse().ok()).collect()
 }
 
+/// Builds a configuration from recorded cmap keys. `file` and `line` only name the place in the
+/// recording for an error.
 pub(super) fn parse_config(
     file: &str,
     line: usize,

@@ -65,7 +65,8 @@ impl RunningConfig {
         }
     }
 
-    /// `keys` are the node's cmap keys after the reload.
+    /// Adopts `file` as corosync does at a reload. `keys` are the node's cmap keys after the
+    /// reload.
     pub(super) fn reload(&mut self, file: &ConfigFile, keys: Keys) {
         let (before, known) = (Arc::clone(&self.config), Arc::clone(&self.known));
         self.read(file);
@@ -100,6 +101,7 @@ impl RunningConfig {
         self.own.links().fold(0, |bits, (link, _)| bits | 1 << link)
     }
 
+    /// Returns the part of the configuration that the node's votequorum reads.
     pub(super) fn quorum(&self) -> QuorumConfig {
         let mut config = quorum_config(&self.keys);
         let mut positions = self.config.nodes().iter().map(|entry| entry.position);

@@ -30,8 +30,8 @@ pub(crate) enum TotemMessage {
     Barrier,
     /// `corosync-cfgtool -R`: every node of the ring reloads corosync.conf, or refuses it.
     Reload {
-        /// `OutputKind::Reloaded` repeats this number, so that the requesting client can get its
-        /// reply.
+        /// The id of this request. `OutputKind::Reloaded` repeats it, so that the requesting client
+        /// can get its reply.
         number: u64,
         refusal: Option<Refusal>,
     },

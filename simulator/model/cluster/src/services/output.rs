@@ -17,6 +17,8 @@ pub struct Output {
     pub kind: OutputKind,
 }
 
+/// What a node reports in an [`Output`].
+///
 /// `Reply`, `Notify` and `Event` are addressed to one client. The other variants describe the node
 /// itself. Only a [subscribed](crate::Cluster::subscribe) node reports those variants and `Event`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -63,7 +65,7 @@ pub enum OutputKind {
     /// or removed.
     Key {
         key: String,
-        /// `None` if the key was removed.
+        /// The key's new value, or `None` if the key was removed.
         value: Option<Value>,
     },
     /// The node has handled a request to reload its configuration.

@@ -8,7 +8,8 @@ use quorate_engine::{ClientId, Engine, Input, Timer};
 use super::cpg::CpgService;
 use super::output::OutputKind;
 
-/// A node that is down has the default value.
+/// The services, clients and timers of one corosync process. A node that is down has the default
+/// value.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CorosyncProcess {
     pub(super) engine: Option<Engine>,
@@ -39,12 +40,13 @@ pub(super) struct CorosyncProcess {
     pub(super) timers: [Option<u64>; 2],
     /// The numbers of the running timers of services other than votequorum.
     pub(super) service_timers: BTreeSet<u64>,
-    /// `Some` while the process is paused (SIGSTOP).
+    /// What accumulates while the process is paused (SIGSTOP), or `None` if it is not paused.
     pub(super) paused: Option<Deferred>,
     /// The end time and the length of each pause of this process that exceeded 80% of the token
     /// timeout. corosync reports these pauses as `stats.schedmiss`.
     pub(super) scheduling_misses: Vec<(Duration, Duration)>,
-    /// During a clean stop, the number of the `Event::Stop` at which this corosync will exit.
+    /// During a clean stop, the number of the `Event::Stop` at which this corosync will exit. An
+    /// event with another number was meant for an earlier process on this node.
     pub(super) stopping: Option<u64>,
 }
 

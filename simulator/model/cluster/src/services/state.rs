@@ -41,6 +41,8 @@ pub(crate) struct Services {
 pub(super) struct NodeServices {
     pub(super) config: RunningConfig,
     pub(super) process: CorosyncProcess,
+    /// Whether `Cluster::subscribe` has been called for the node, so that its new rings, quorum
+    /// changes and similar events appear in `Cluster::take_outputs`.
     pub(super) is_subscribed: bool,
     /// The lower limit for expected votes that `expected_votes_tracking` has stored on the node's
     /// disk. votequorum calls this limit the barrier.
@@ -129,7 +131,8 @@ impl Services {
         }
     }
 
-    /// Adds a node whose corosync is down. The node is subscribed if the cluster's first node is.
+    /// Adds a node whose corosync is down. The node is subscribed (`Cluster::subscribe`) if the
+    /// cluster's first node is.
     pub(crate) fn add(&mut self, id: NodeId) {
         let state = NodeServices {
             config: RunningConfig::new(id, &self.file),
@@ -195,11 +198,13 @@ impl Services {
         self.nodes[node].progress
     }
 
-    /// Returns `None` if the connection is closed.
+    /// Returns the node that a client is connected to, or `None` if the connection is closed.
     pub(crate) fn node_of(&self, client: ClientId) -> Option<Node> {
         self.clients.get(&client).copied()
     }
 
+    /// Returns whether a timeout is going to change some node without further input. A
+    /// `last_man_standing_window` does not count.
     pub(crate) fn awaits_timeout(&self) -> bool {
         self.nodes
             .values()

@@ -74,6 +74,8 @@ struct Member {
     address: IpAddr,
 }
 
+/// The transport, links and timeouts of a cluster, as corosync derives them from the sections
+/// `totem` and `nodelist`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Totem {
     pub(super) transport: Transport,
@@ -96,11 +98,13 @@ pub(super) struct Totem {
     /// The addresses that were invented for host names that only the cluster's machines can
     /// resolve.
     pub(super) made_up: Vec<IpAddr>,
-    /// A check that can continue after an error adds the error here, and does not return it.
+    /// The errors found so far. A check that can continue after an error adds the error here, and
+    /// does not return it.
     rejections: Vec<Rejection>,
 }
 
-/// A step may add the cmap keys that corosync generates.
+/// One step of reading or validating the configuration. It may add the cmap keys that corosync
+/// generates.
 type Step = fn(&mut Totem, &mut Keys, &Machine) -> Result<(), Rejection>;
 
 const STARTUP_STEPS: [Step; 16] = [
@@ -174,11 +178,13 @@ impl Totem {
         Self::run_steps(&RELOAD_STEPS, keys, machine)
     }
 
+    /// Reads the configuration of a live corosync. Most validation is skipped, because that
+    /// corosync has already accepted the keys.
     pub(super) fn running(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         Self::run_steps(&RUNNING_STEPS, keys, machine)
     }
 
-    /// Fails with the errors of the first step that finds any.
+    /// Runs `steps` in order, and fails with the errors of the first step that finds any.
     fn run_steps(steps: &[Step], keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         let mut totem = Totem::default();
         for step in steps {
@@ -236,6 +242,7 @@ impl Totem {
         (0..MAX_LINKS).filter(|link| !self.links[*link].members.is_empty())
     }
 
+    /// Returns a link's port and its `knet_transport`, or `None` if there is no such link.
     pub(super) fn socket(&self, link: usize) -> Option<(u16, &str)> {
         let link = self.links.get(link)?;
         link.configured.then_some((link.port, &link.transport))
@@ -270,8 +277,9 @@ impl Totem {
         None
     }
 
-    /// Returns false if an earlier error has left an address or a node id unknown. Checks that
-    /// compare the links' members would then report errors that the file does not have.
+    /// Returns whether the links' lists of members are complete. They may not be if an earlier
+    /// error has left an address or a node id unknown, and checks that compare the lists would then
+    /// report errors that the file does not have.
     fn has_all_members(&self) -> bool {
         let mut rejections = self.rejections.iter();
         !rejections.any(|rejection| rejection.problem.loses_member())

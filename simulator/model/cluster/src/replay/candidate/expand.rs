@@ -1,7 +1,7 @@
 //! Expands a candidate into its successors: one for each combination of operations that could have
 //! caused the next recorded observation.
 //!
-//! `rest` is always the remaining recording, which shows whether lost nodes return.
+//! In all functions, `rest` is the remaining recording, which shows whether lost nodes return.
 //!
 //! For example, node 1 observes that its ring {1, 2, 3} has become {1, 2}, and node 3 returns
 //! later. One successor kills node 3, and another partitions it off. Both are simulated, and the
@@ -46,7 +46,8 @@ impl Candidate {
         candidates
     }
 
-    /// Starts the nodes `all`, and then kills or cuts off some as `loss` describes. Returns one
+    /// Sets up the cluster for one guess at why nodes are missing from the first observation:
+    /// starts the nodes `all`, and then kills or cuts off some as `loss` describes. Returns one
     /// candidate for each way to reach the observed votes.
     ///
     /// With `early`, the nodes' votes are set before that loss, so that the missing nodes can have
@@ -104,7 +105,7 @@ impl Candidate {
     }
 
     /// Applies `operations`, and after each runs the cluster until it is quiescent. Also appends
-    /// them to the scenario's setup.
+    /// them to the scenario's setup, which produces the state in which the recording begins.
     fn prepare(&mut self, operations: &[Operation]) {
         for operation in operations {
             // An error needs no report here, because a node that does not start causes a deviation.
@@ -192,6 +193,7 @@ impl Candidate {
                 rings.push(vec![Operation::SetKey(gather)]);
             }
             let votes = causes::votes(self.node, &view, observation);
+            // Combine one cause of the ring with each guess at the votes, and add `devices`.
             let with_votes = |ring: &Vec<Operation>| {
                 Vec::from_iter(
                     votes

@@ -72,8 +72,8 @@ impl Corosync<'_> {
         let Some(engine) = &mut process.engine else {
             return;
         };
-        // While the polling client is connected, the device's timer is expected to be restarted,
-        // and does not keep the cluster from being idle.
+        // Remember who polls as the quorum device. While that client is connected, the device's
+        // timer is expected to be restarted, and does not keep the cluster from being idle.
         if let Input::Request {
             client,
             request: Request::QdevicePoll { .. },
@@ -129,6 +129,8 @@ impl Corosync<'_> {
                 quorate,
             } => {
                 self.record_quorum(members.len(), quorate);
+                // Make the cluster check its invariants, such as that only one partition is
+                // quorate.
                 self.outbox.has_quorum_changed = true;
                 self.publish(OutputKind::Quorum {
                     ring,
@@ -136,6 +138,7 @@ impl Corosync<'_> {
                     quorate,
                 });
             }
+            // Tell the ring that this node has sent all of votequorum's state.
             Effect::SyncDone => {
                 self.state.process.owes_barrier = false;
                 self.multicast(TotemMessage::Barrier);
@@ -165,6 +168,8 @@ impl Corosync<'_> {
         }
     }
 
+    /// Sends an output to one client of votequorum: the simulated quorum device, or a program whose
+    /// connection is still open.
     fn send_to(&mut self, client: ClientId, kind: OutputKind) {
         if self.state.process.device_client == Some(client) {
             self.outbox.to_devices.push((self.node, kind));
@@ -173,13 +178,15 @@ impl Corosync<'_> {
         }
     }
 
-    /// Queues an output if the node is subscribed.
+    /// Queues a change of this node's state for `Cluster::take_outputs`, if `Cluster::subscribe`
+    /// has been called for the node.
     pub(super) fn publish(&mut self, kind: OutputKind) {
         if self.state.is_subscribed {
             self.output(kind);
         }
     }
 
+    /// Publishes that a cmap key has been set, or removed if `value` is `None`.
     pub(super) fn publish_key(&mut self, key: String, value: Option<Value>) {
         self.publish(OutputKind::Key { key, value });
     }

@@ -79,6 +79,8 @@ impl Corosync<'_> {
         }
     }
 
+    /// Publishes in cmap the `totem.config_version` that the member `from` has multicast, and
+    /// remembers the highest version for `compare_config_versions`.
     pub(super) fn on_config_version(&mut self, from: Node, version: u64) {
         let highest = &mut self.state.process.highest_config_version;
         *highest = version.max(*highest);

@@ -50,6 +50,7 @@ pub(crate) struct Corosync<'a> {
 }
 
 impl Services {
+    /// Returns the simulated corosync of `node`, through which its votequorum and cpg are called.
     pub(crate) fn on<'a>(&'a mut self, node: Node, events: &'a mut EventQueue) -> Corosync<'a> {
         Corosync {
             node,
@@ -108,6 +109,8 @@ impl Corosync<'_> {
         self.state.process.stopping == Some(number)
     }
 
+    /// Ends the corosync process: closes its connections, and discards all state that is not on the
+    /// node's disk.
     pub(crate) fn exit(&mut self, exit: Exit) {
         self.record(match exit {
             Exit::Killed => LogEvent::Killed,
@@ -135,6 +138,8 @@ impl Corosync<'_> {
         self.state.process.paused.is_some()
     }
 
+    /// Continues a paused corosync, which first handles the inputs and timers that have
+    /// accumulated.
     pub(crate) fn resume(&mut self) {
         self.record(LogEvent::Resumed);
         self.publish(OutputKind::Paused(false));
@@ -162,13 +167,14 @@ impl Corosync<'_> {
         number
     }
 
-    /// Returns whether the timer was running.
+    /// Cancels a timer that [`Self::start_timer`] has started. Returns whether the timer was
+    /// running.
     pub(crate) fn cancel_timer(&mut self, number: u64) -> bool {
         self.state.process.service_timers.remove(&number)
     }
 
-    /// Reports the expiry of a timer of `start_timer`, unless the timer has been cancelled. A
-    /// paused node reports the expiry when it is resumed.
+    /// Reports the expiry of a timer that `start_timer` has started, unless the timer has been
+    /// cancelled. A paused node reports the expiry when it is resumed.
     pub(crate) fn service_timer_expired(&mut self, number: u64) {
         if self.cancel_timer(number) {
             match &mut self.state.process.paused {
@@ -178,9 +184,9 @@ impl Corosync<'_> {
         }
     }
 
-    /// `number` comes from the [`Event::Timer`] that is due. If votequorum has cancelled or
-    /// restarted the timer since that event was scheduled, the number is outdated and nothing
-    /// happens.
+    /// Tells votequorum that one of its timers has expired. `number` comes from the
+    /// [`Event::Timer`] that is due. If votequorum has cancelled or restarted the timer since that
+    /// event was scheduled, the number is outdated and nothing happens.
     pub(crate) fn timer_expired(&mut self, timer: Timer, number: u64) {
         let armed = &mut self.state.process.timers[timer_slot(timer)];
         if armed.take_if(|armed| *armed == number).is_some() {

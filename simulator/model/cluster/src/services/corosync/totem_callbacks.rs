@@ -24,6 +24,7 @@ impl Corosync<'_> {
         self.outbox.to_totem.push((self.node, message));
     }
 
+    /// Tells the services that the node has entered a new ring, and begins the synchronization.
     /// `stayed` lists the members that come from the same ring as this node.
     pub(crate) fn sync_init(&mut self, ring: RingId, members: &[NodeId], stayed: Vec<u32>) {
         self.publish(OutputKind::RingInstalled {
@@ -69,6 +70,8 @@ impl Corosync<'_> {
         self.multicast(TotemMessage::Barrier);
     }
 
+    /// Completes one `phase`: the service applies the members' state, and cpg and votequorum notify
+    /// their clients.
     pub(crate) fn sync_activate(&mut self, phase: Phase) {
         self.state.progress.sync_phases += 1;
         match phase {
@@ -142,8 +145,9 @@ impl Corosync<'_> {
         }
     }
 
-    /// Reports a ring or a message to the `Checker`. The closure gets this node's id. The first
-    /// violation turns the checker off, because all further violations would be its consequences.
+    /// Reports a ring or a message to the `Checker` of virtual synchrony. The closure makes the
+    /// report, and gets this node's id. The first violation turns the checker off, because all
+    /// further violations would be its consequences.
     fn check(&mut self, check: impl FnOnce(&mut Checker, u32) -> Result<(), synchrony::Error>) {
         let node = self.node.id().0;
         if let Some(Err(error)) = self.checker.as_mut().map(|checker| check(checker, node)) {
@@ -152,11 +156,14 @@ impl Corosync<'_> {
         }
     }
 
-    /// Reloads corosync.conf, as the node `from` has requested. `refusal` is given if the file is
-    /// invalid. A node also refuses a file in which the address of a node has changed.
+    /// Reloads corosync.conf, as the node `from` has requested. `number` identifies that request in
+    /// the output `Reloaded`, and `refusal` is given if the file is invalid. A node also refuses a
+    /// file in which the address of a node has changed.
     fn reload(&mut self, from: Node, number: u64, refusal: Option<&Refusal>) {
         let text = format!("Config reload requested by node {}", from.id());
         self.log("notice", text);
+        // Refuse the file if it changes a node's address. A refusal in the request takes
+        // precedence.
         let (running, file) = (&self.state.config.config, &self.file.config);
         let has_moved = |node: &NodeId| running.moved_links(file, *node) != 0;
         let moved_node = self.file.ids.iter().copied().find(has_moved);
@@ -174,6 +181,7 @@ impl Corosync<'_> {
                 None => is_readable = false,
             }
         } else {
+            // Adopt the file. Keys that can't change at runtime keep their values, and are logged.
             self.record(LogEvent::Reload);
             let (keys, refused) = self.state.config.keys.reloaded(&self.file.keys);
             for key in refused {

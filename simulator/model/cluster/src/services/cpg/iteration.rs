@@ -8,6 +8,7 @@ use quorate_proto::cpg::iter_kind;
 
 use super::service::{GroupMember, GroupName};
 
+/// The most iterators that one connection may have open.
 pub(crate) const ITERATORS_MAX: usize = 16;
 
 /// One result of an iteration: a group's name, and the node id and process id of a member. Both ids
@@ -22,7 +23,8 @@ pub(super) struct Iterators {
 }
 
 impl Iterators {
-    /// Returns the handle of a new iterator, or `None` if the connection has too many.
+    /// Opens an iterator over a snapshot of `members`, and returns its handle. Returns `None` if
+    /// the connection has too many iterators.
     pub(super) fn open(&mut self, members: &[GroupMember], kind: u32, group: &[u8]) -> Option<u64> {
         if self.by_handle.len() >= ITERATORS_MAX {
             return None;
@@ -42,14 +44,14 @@ impl Iterators {
         Ok(entry)
     }
 
-    /// Returns false if the handle is unknown.
+    /// Closes an iterator. Returns false if the handle is unknown.
     pub(super) fn remove(&mut self, handle: u64) -> bool {
         self.by_handle.remove(&handle).is_some()
     }
 }
 
-/// Returns the entries in corosync's order. `kind` selects the names of all groups, the members of
-/// `group`, or all members.
+/// Returns the groups and members that `cpg_iteration_next` will list, in corosync's order. `kind`
+/// selects the names of all groups, the members of `group`, or all members.
 ///
 /// The groups come in descending order of their lowest member. Within a group the lowest member
 /// comes first, and then the other members in descending order.

@@ -16,6 +16,8 @@ use super::{Content, CpgMessage, CpgOutbox, reason};
 type Changes = BTreeMap<GroupName, Vec<Address>>;
 
 impl CpgService {
+    /// Handles a delivered join: adds the process to `group`, and notifies the group's local
+    /// clients. Does nothing if the process is a member already.
     pub(super) fn on_join(&mut self, node: u32, pid: u32, group: &[u8], outbox: &mut CpgOutbox) {
         if self.add(node, pid, group) {
             let joined = [Address::new(node, pid, reason::JOIN)];
@@ -23,7 +25,8 @@ impl CpgService {
         }
     }
 
-    /// As in corosync, the group's clients are notified even if the process was not a member.
+    /// Handles a delivered leave: removes the process from `group`, and notifies the group's local
+    /// clients. As in corosync, they are notified even if the process was not a member.
     pub(super) fn on_leave(
         &mut self,
         node: u32,
@@ -138,7 +141,8 @@ impl CpgService {
         true
     }
 
-    /// To save memory, the members of a group share one copy of its name.
+    /// Returns the name of `group` for a new member. To save memory, the members of a group share
+    /// one copy of its name.
     fn shared_name(&self, group: &[u8]) -> GroupName {
         let known = self.processes.iter().find(|known| *known.group == *group);
         known.map_or_else(|| group.into(), |known| GroupName::clone(&known.group))
@@ -212,7 +216,8 @@ impl CpgService {
         }
     }
 
-    /// Tells all local clients of a new ring, the newest connection first.
+    /// Tells all local clients of a new ring, for their `cpg_totem_confchg_fn` callback. The newest
+    /// connection is told first.
     fn send_rings(&self, outbox: &mut CpgOutbox) {
         let clients = self.clients.iter().rev();
         let open = clients.filter(|(_, client)| !client.finalized);

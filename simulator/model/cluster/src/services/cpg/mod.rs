@@ -41,7 +41,7 @@ pub use requests::CpgReply;
 pub(crate) use service::CpgService;
 use service::GroupName;
 
-/// The values of `cpg_reason_t`.
+/// The reasons for which a process joins or leaves a group: the values of `cpg_reason_t`.
 mod reason {
     pub(super) const JOIN: u32 = 1;
     pub(super) const LEAVE: u32 = 2;
@@ -107,6 +107,7 @@ impl CpgMessage {
     }
 }
 
+/// Collects the results of one call into cpg: messages to multicast, and events for local clients.
 #[derive(Debug, Default)]
 pub(crate) struct CpgOutbox {
     pub(crate) messages: Vec<CpgMessage>,
@@ -116,7 +117,8 @@ pub(crate) struct CpgOutbox {
     pub(crate) delivers: Option<(u32, u64)>,
     /// The groups that have grown beyond [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX) members.
     pub(crate) oversized_groups: Vec<Vec<u8>>,
-    /// The groups in which an ended process of this node will stay as a dead member, for the log.
+    /// The groups in which an ended process of this node will stay as a dead member, each with how
+    /// long it stays. They are only logged.
     pub(crate) dead_members: Vec<(GroupName, KeptUntil)>,
 }
 

@@ -13,6 +13,7 @@ use super::{Content, CpgOutbox, PROCESSES_MAX, reason};
 /// ring once.
 const DELIVER_INITIAL_TOTEM_CONF: u32 = 1;
 
+/// The answer of a node's cpg service to one request of a client.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CpgReply {
     pub error: CsError,
@@ -28,7 +29,7 @@ impl CpgReply {
         matches!(self.error, CS_ERR_TRY_AGAIN | CS_ERR_BUSY)
     }
 
-    /// `reply` is the reply's id in cpg's protocol.
+    /// Builds a reply that contains only a result. `reply` is the reply's id in cpg's protocol.
     fn status(reply: i32, error: CsError) -> Self {
         Self::with(error, status(reply, error))
     }
@@ -42,7 +43,8 @@ impl CpgReply {
 }
 
 impl CpgService {
-    /// Returns `None` if cpg does not know the client.
+    /// Handles a request of a client, and returns the reply. Returns `None` if cpg does not know
+    /// the client.
     pub(crate) fn handle_request(
         &mut self,
         client: ClientId,
@@ -115,7 +117,8 @@ impl CpgService {
         })
     }
 
-    /// The client becomes a member only when its join message is delivered.
+    /// Handles `cpg_join`: checks the request, and multicasts the join. The client becomes a member
+    /// only when that message is delivered.
     fn join(
         &mut self,
         client: ClientId,
@@ -160,8 +163,8 @@ impl CpgService {
 }
 
 impl CpgClient {
-    /// As in corosync, the leave is for the group that the request names, even if the client has
-    /// joined another group.
+    /// Handles `cpg_leave`. As in corosync, the leave is for the group that the request names, even
+    /// if the client has joined another group.
     fn leave(&mut self, group: &[u8], pid: u32, outbox: &mut CpgOutbox) -> CsError {
         match self.state {
             JoinState::Unjoined | JoinState::Leaving => return CS_ERR_NOT_EXIST,
@@ -182,8 +185,9 @@ impl CpgClient {
         CS_OK
     }
 
-    /// Returns `CS_ERR_INTERRUPT` if the group's members have changed since the first fragment,
-    /// because a new member would lack the beginning.
+    /// Multicasts one fragment of a large message. Returns `CS_ERR_INTERRUPT` if the group's
+    /// members have changed since the first fragment, because a new member would lack the
+    /// beginning.
     fn multicast_fragment(
         &mut self,
         total: u32,

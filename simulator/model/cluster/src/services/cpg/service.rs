@@ -19,7 +19,8 @@ pub(super) struct GroupMember {
     pub(super) group: GroupName,
 }
 
-/// A connection can join only one group, and only once.
+/// How far a connection to cpg has got in joining and leaving its group. A connection can join only
+/// one group, and only once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) enum JoinState {
     #[default]
@@ -40,6 +41,7 @@ pub(super) struct Fragments {
     sent: u32,
 }
 
+/// The state of one connection to a node's cpg service.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CpgClient {
     pub(super) state: JoinState,
@@ -147,8 +149,8 @@ impl CpgService {
         }
     }
 
-    /// `stayed` lists the members that come from the same ring as this node. The groups change only
-    /// when the ring has synchronized.
+    /// Records that the node has entered a new ring. `stayed` lists the members that come from the
+    /// same ring as this node. The groups change only when the ring has synchronized.
     pub(crate) fn ring_changed(&mut self, ring: RingId, members: &[u32], stayed: &[u32]) {
         self.ring = ring;
         self.members = members.to_vec();
@@ -167,6 +169,7 @@ impl CpgService {
         match content {
             Content::Join => self.on_join(from, pid, group, outbox),
             Content::Leave { reason } => self.on_leave(from, pid, group, *reason, outbox),
+            // The listed processes are applied together, once all nodes have sent their lists.
             Content::Process { ring } => {
                 // Ignore a list that is left over from an earlier ring.
                 if *ring == self.ring.seq {
@@ -198,7 +201,8 @@ impl CpgService {
         }
     }
 
-    /// Drops the event if no process of the sending node `from` is a member of the group.
+    /// Delivers a program's multicast to the local clients in `group`. Drops it if no process of
+    /// the sending node `from` is a member of that group.
     fn deliver_to_group(&self, from: u32, group: &[u8], event: &Event<'_>, outbox: &mut CpgOutbox) {
         if self.has_member(from, group) {
             outbox.notify(&self.receivers(group), event);
@@ -210,7 +214,8 @@ impl CpgService {
         processes.any(|process| process.node == node && *process.group == *group)
     }
 
-    /// As in corosync, the newest connection comes first.
+    /// Returns the local clients that receive a group's events. As in corosync, the newest
+    /// connection comes first.
     pub(super) fn receivers(&self, group: &[u8]) -> Vec<ClientId> {
         let clients = self.clients.iter().rev();
         let receivers = clients.filter(|(_, client)| client.receives(group));
