@@ -32,7 +32,8 @@ use crate::wire::{Message, StateRequest};
 /// group may be full of dead processes.
 const OBSERVERS: &[u8] = b"quorate.observers";
 
-/// Further observers wait outside [`OBSERVERS`], so that this group does not overflow either.
+/// The maximum number of observers at a time. Further observers wait outside [`OBSERVERS`], so that
+/// this group does not overflow either.
 const MAX_OBSERVERS: usize = 32;
 
 /// An observer joins the SDK's group only while the group has fewer processes than this. The last
@@ -68,6 +69,7 @@ pub enum Observation {
     Table(Table),
 }
 
+/// A copy of the group's state at one moment: its locks and its members.
 #[derive(Debug)]
 pub struct Table {
     pub epoch: u32,
@@ -102,6 +104,7 @@ pub fn observe(options: &Options) -> Result<Observation, Error> {
         }
         match attempt(options, end, &mut answer_by) {
             Ok(Some(state)) => return Ok(Observation::Table(table(state))),
+            // The attempt has failed for a reason that may pass, so pause and try again.
             Ok(None)
             | Err(
                 Error::Ipc(IpcError::FlowControl | IpcError::TimedOut)
@@ -121,8 +124,9 @@ fn processes_without_observers(options: &Options) -> Result<Vec<Address>, Error>
     Ok(processes)
 }
 
-/// Returns `None` if the group is full or no process has answered. The first attempt that gets into
-/// the group sets `answer_by`.
+/// Tries once to fetch the state: joins `OBSERVERS` and then the SDK's group, asks the members, and
+/// leaves. Returns `None` if a group is full or no process has answered. The first attempt that
+/// gets into the SDK's group sets `answer_by`.
 fn attempt(
     options: &Options,
     end: Instant,
@@ -157,6 +161,7 @@ fn table(state: State) -> Table {
     });
     Table {
         epoch: state.epoch,
+        // The mask has at most one bit set.
         master: nodes_of(state.master).next(),
         locks: locks.collect(),
         members: state.members,
@@ -174,6 +179,7 @@ struct Visit {
     newcomers: BTreeSet<Address>,
     /// The answers that have partly arrived, by their sender and the serial number of the request.
     answers: BTreeMap<(Address, u32), Assembly>,
+    /// The group's state, once an answer is complete.
     state: Option<State>,
     /// Whether a new ring has formed, according to corosync or to another process's message.
     has_met_new_ring: bool,

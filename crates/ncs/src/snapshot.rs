@@ -10,8 +10,9 @@ structs! {
     LockRequest { owner, request }
 }
 
-/// Omits the trailing [`CompatState`] unless `receiver` is marked, because an old library may
-/// reject the extra bytes.
+/// Serializes the state for the joining process `receiver`. Omits the trailing [`CompatState`]
+/// unless `receiver` is marked (see `v0_1_0.rs`), because an old library may reject the extra
+/// bytes.
 pub(crate) fn encode(state: &State, receiver: Address) -> Vec<u8> {
     let mut out = Vec::new();
     (state.incarnation, state.branch).write(&mut out);
@@ -59,6 +60,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<State, WireError> {
         from.get()?
     };
     from.finish()?;
+    // There is at most one master, and it is one of the cluster's nodes.
     let is_valid = state.master.count_ones() <= 1 && state.master & !state.nodes == 0;
     is_valid.then_some(state).ok_or(WireError::Invalid)
 }
@@ -81,8 +83,9 @@ pub(crate) struct Assembly {
 }
 
 impl Assembly {
-    /// Returns the whole snapshot after the last fragment. A fragment out of sequence is ignored: a
-    /// sender's fragments arrive in order, so it belongs to a reply that cannot be completed.
+    /// Appends a fragment. Returns the whole snapshot after the last fragment, and `None` before. A
+    /// fragment out of sequence is ignored: a sender's fragments arrive in order, so it belongs to
+    /// a reply that cannot be completed.
     pub(crate) fn add(&mut self, fragment: &Fragment) -> Option<Vec<u8>> {
         if fragment.index != self.next {
             return None;

@@ -61,6 +61,8 @@ pub(crate) fn first_epoch(ring: u64) -> u32 {
 }
 
 impl State {
+    /// Returns the state of a new group.
+    ///
     /// The first view depends on the ring alone, and not on the node where a program starts.
     pub(crate) fn bootstrap(bootstrap: Bootstrap, nodes: u32) -> Self {
         let Bootstrap {

@@ -115,7 +115,8 @@ pub(crate) struct Key {
 }
 
 impl Key {
-    /// Returns `None` if `name` is empty or longer than [`MAX_KEY`].
+    /// Copies a lock's name into a key. Returns `None` if `name` is empty or longer than
+    /// [`MAX_KEY`].
     pub(crate) fn new(name: &[u8]) -> Option<Self> {
         let len = u8::try_from(name.len()).ok()?;
         let mut bytes = [0; MAX_KEY];

@@ -14,8 +14,9 @@ use std::ops::Range;
 use crate::types::{Address, nodes_of};
 use crate::wire::structs;
 
-/// A process number in this range tells other processes that the library is newer than 0.1.0. That
-/// version reports its process id, which is below 2^22, or a substitute from 2^30 on.
+/// The range from which this library takes its *process number*, which it gives CPG in place of its
+/// process id. A number in this range tells other processes that the library is newer than 0.1.0.
+/// That version reports its process id, which is below 2^22, or a substitute from 2^30 on.
 const PROCESS_NUMBERS: Range<u32> = 1_000_000_000..1 << 30;
 
 /// \[OURS\] Returns the number that the process `pid` gives CPG in place of its process id. The
@@ -47,7 +48,7 @@ pub(crate) struct Branch {
     pub(crate) head: Address,
 }
 
-/// The upper 32 bits of a marked instance number.
+/// The mark: the upper 32 bits of a marked process's instance number, which is otherwise random.
 const MARK: u64 = u32::from_be_bytes(*b"NCS2") as u64;
 
 /// \[OURS\] Builds a marked [`Config::instance`](crate::Config::instance). The mark promises that

@@ -7,8 +7,10 @@ use quorate_ipc::header::ResponseHeader;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 // A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
-// };`. See `wire.rs`.
+// };`. It defines a constant in `request_id`, the struct that a client sends, and a variant of
+// `Request`. See `wire.rs`.
 requests! {
+    /// A request to the cfg service, as a daemon decodes it.
     pub enum Request<'a> {
         /// Asks for the name and the status text of each link of the local node.
         RING_STATUS_GET = 0: RingStatusGet[16];
@@ -17,7 +19,7 @@ requests! {
         /// Kills corosync on another node.
         KILL_NODE = 2: KillNode[288] {
             nodeid: u32 as Word,
-            /// A text of at most 255 bytes.
+            /// Why the node is killed, as a text of at most 255 bytes.
             reason: &'a [u8] as Reason,
         };
         /// Asks corosync on the local node to shut down.
@@ -31,8 +33,9 @@ requests! {
             /// 1 agrees to the shutdown, and 0 vetoes it.
             response: u32 as Word,
         };
-        /// Node id 0 means the local node.
+        /// Asks for the IP addresses of a node. Node id 0 means the local node.
         GET_NODE_ADDRS = 5: GetNodeAddrs[24] { nodeid: u32 as Word };
+        /// Asks for the id of the local node.
         LOCAL_GET = 6: LocalGet[16];
         /// Makes corosync on all nodes read corosync.conf again.
         RELOAD_CONFIG = 7: ReloadConfig[16];
@@ -52,7 +55,8 @@ requests! {
     }
 }
 
-/// `length` counts the text's terminating NUL.
+/// The layout of the explanatory text in a [`KillNode`] request. `length` counts the text's
+/// terminating NUL.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(C)]
 struct Reason {
@@ -116,8 +120,8 @@ pub struct LinkStatus<'a> {
     pub status: &'a [u8],
 }
 
-/// The reply to [`RingStatusGet`] contains the number of links, an array of their names, and an
-/// array of their status texts. Both arrays have a fixed size.
+/// Encodes and decodes the reply to [`RingStatusGet`]. The reply contains the number of links, an
+/// array of their names, and an array of their status texts. Both arrays have a fixed size.
 #[derive(Clone, Copy, Debug)]
 pub struct RingStatusReply;
 
@@ -130,7 +134,8 @@ impl RingStatusReply {
     /// The reply always has this length, even if it reports an error.
     pub const LEN: usize = Self::STATUSES_AT + INTERFACES_MAX * Self::STATUS_LEN;
 
-    /// Links after the first [`INTERFACES_MAX`] are left out; corosync itself has at most eight.
+    /// Encodes a successful reply. Links after the first [`INTERFACES_MAX`] are left out; corosync
+    /// itself has at most eight.
     pub fn message(links: &[LinkStatus<'_>]) -> Vec<u8> {
         let links = &links[..links.len().min(INTERFACES_MAX)];
         let mut reply = Encoder::reply(reply_id::RING_STATUS_GET, CsError::CS_OK)
@@ -150,7 +155,7 @@ impl RingStatusReply {
         reply.pad_to(Self::LEN).finish()
     }
 
-    /// Returns the part of `links` that was filled.
+    /// Decodes a reply into the array `links`, and returns the part of the array that was filled.
     pub fn decode<'a, 'b>(
         bytes: &'b [u8],
         links: &'a mut [LinkStatus<'b>; INTERFACES_MAX],
@@ -168,15 +173,17 @@ impl RingStatusReply {
     }
 }
 
-/// An IPv6 address fills the array, and an IPv4 address occupies the first four bytes.
+/// An IP address in binary form. An IPv6 address fills the array, and an IPv4 address occupies the
+/// first four bytes.
 pub type Address = [u8; 16];
 
-/// The reply to [`GetNodeAddrs`] contains the address family (`AF_INET` or `AF_INET6`), the number
-/// of addresses, and the node's addresses.
+/// Encodes and decodes the reply to [`GetNodeAddrs`]. The reply contains the address family
+/// (`AF_INET` or `AF_INET6`), the number of addresses, and the node's addresses.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeAddrsReply;
 
 impl NodeAddrsReply {
+    /// Encodes a reply from an address family and a node's addresses, or from an error code.
     pub fn message(addresses: Result<(u32, &[Address]), CsError>) -> Vec<u8> {
         let error = addresses.err().unwrap_or(CsError::CS_OK);
         let (family, list) = addresses.unwrap_or_default();
@@ -187,6 +194,7 @@ impl NodeAddrsReply {
             .finish()
     }
 
+    /// Decodes a reply into the address family and the node's addresses.
     pub fn decode(bytes: &[u8]) -> Result<(u32, &[Address]), ReplyError> {
         // The header, the family and the count take 32 bytes.
         let mut reply = Decoder::reply(bytes, reply_id::GET_NODE_ADDRS, 32)?;
@@ -240,7 +248,8 @@ impl Link {
     }
 }
 
-/// The layout is that of `struct corosync_cfg_node_status_v1` in C.
+/// Whether the local node can reach another node, and by which links. The layout is that of
+/// `struct corosync_cfg_node_status_v1` in C.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct NodeStatus {
@@ -262,7 +271,7 @@ pub struct NodeStatus {
     /// The version of knet's packet format that the node uses.
     pub onwire_version: u8,
     pad: [u8; 2],
-    /// A link that is not configured is all zeros.
+    /// The state of each possible link to the node. A link that is not configured is all zeros.
     pub links: [Link; LINKS_MAX],
 }
 
@@ -299,6 +308,7 @@ impl NodeStatusReply {
 
 const _: () = assert!(size_of::<Link>() == 520 && size_of::<NodeStatusReply>() == 4200);
 
+/// The value of `header.id` that identifies an [`Event`].
 const TEST_SHUTDOWN: i32 = 10;
 
 /// The only event of the cfg service. It announces a shutdown of the local corosync, and asks the
@@ -317,8 +327,9 @@ impl Event {
         event.field::<Word>(self.flags).finish()
     }
 
-    /// Returns `None` for an unknown event, which a newer daemon may send.
+    /// Decodes an event. Returns `None` for an unknown event, which a newer daemon may send.
     pub fn decode(bytes: &[u8]) -> Result<Option<Self>, ReplyError> {
+        // `TEST_SHUTDOWN` is a constant, so the pattern matches only an event with that id.
         let (TEST_SHUTDOWN, mut event) = Decoder::event(bytes)? else {
             return Ok(None);
         };

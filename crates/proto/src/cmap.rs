@@ -52,19 +52,20 @@ pub const GET_MAX: u64 = (1 << 20) - GET_REPLY_LEN as u64;
 pub const EVENT_MAX: usize = 336 + 2 * STORED_MAX;
 
 // A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
-// };`. See `wire.rs`.
+// };`. It defines a constant in `request_id`, the struct that a client sends, and a variant of
+// `Request`. `Data64` is the length of data that follows the struct. See `wire.rs`.
 requests! {
-    /// Decoding does not check that key names and value types are valid: the daemon's map does
-    /// that.
+    /// A request to the cmap service, as a daemon decodes it. Decoding does not check that key
+    /// names and value types are valid: the daemon's map does that.
     pub enum Request<'a> {
-        /// Creates the key if it does not exist.
+        /// Stores a value under a key, and creates the key if it does not exist.
         SET = 0: Set[296] {
             name: &'a [u8] as KeyName,
             value: &'a [u8] as Data64,
             value_type: u8 as Octet,
         };
         DELETE = 1: Delete[280] { name: &'a [u8] as KeyName };
-        /// The value in the reply is padded to `room` bytes.
+        /// Asks for the value of a key. The value in the reply is padded to `room` bytes.
         GET = 2: Get[288] {
             name: &'a [u8] as KeyName,
             /// The size of the client's buffer for the value, at most [`GET_MAX`]. With 0, the
@@ -98,6 +99,7 @@ requests! {
 }
 
 impl Set {
+    /// Encodes the complete request, including the value that follows the struct.
     pub fn message(name: &[u8], value_type: u8, value: &[u8]) -> Vec<u8> {
         wire::with_data(Self::new(name, value, value_type), value)
     }
@@ -123,8 +125,8 @@ impl Set {
     }
 }
 
-/// The daemon reads a key's name up to its terminating NUL, and uses `length` only to tell whether
-/// an optional name is absent.
+/// The layout of a key's name in a message. The daemon reads the name up to its terminating NUL,
+/// and uses `length` only to tell whether an optional name is absent.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct KeyName {
@@ -225,7 +227,7 @@ pub struct GetReply<'a> {
     pub value_type: u8,
     /// The length of the stored value, even if the request has stated a buffer size of 0.
     pub value_len: u64,
-    /// This is empty if the request has stated a buffer size of 0.
+    /// The value's bytes, which are empty if the request has stated a buffer size of 0.
     pub value: &'a [u8],
 }
 
@@ -251,7 +253,7 @@ impl<'a> GetReply<'a> {
         reply.pad_to(Self::FIXED_LEN).finish()
     }
 
-    /// `room` is the buffer size that the [`Get`] request has stated.
+    /// Decodes the reply. `room` is the buffer size that the [`Get`] request has stated.
     pub fn decode(bytes: &'a [u8], room: u64) -> Result<Self, ReplyError> {
         let mut reply = Decoder::reply(bytes, reply_id::GET, Self::FIXED_LEN)?;
         let value_len = reply.field::<u64>()?;
@@ -263,10 +265,11 @@ impl<'a> GetReply<'a> {
     }
 }
 
+/// The reply to [`IterNext`], which describes the next key of an iteration.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct NextReply {
-    /// After the last key, the error code is `CS_ERR_NO_SECTIONS`.
+    /// The reply's header. After the last key, its error code is `CS_ERR_NO_SECTIONS`.
     pub header: ResponseHeader,
     pub name: KeyName,
     pub value_len: u64,
@@ -296,6 +299,7 @@ impl NextReply {
 
 const _: () = assert!(size_of::<NextReply>() == 304);
 
+/// The value of `header.id` that identifies an [`Event`].
 const CHANGE: i32 = 9;
 
 /// The old or new value of a key in an [`Event`]. If the key did not exist before the change, or
@@ -303,7 +307,7 @@ const CHANGE: i32 = 9;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Value<'a> {
     pub value_type: u8,
-    /// A string includes its terminating NUL.
+    /// The value as corosync stores it. A string includes its terminating NUL.
     pub bytes: &'a [u8],
 }
 
@@ -335,8 +339,9 @@ impl<'a> Event<'a> {
             .finish()
     }
 
-    /// Returns `None` for an unknown event, which a newer daemon may send.
+    /// Decodes an event. Returns `None` for an unknown event, which a newer daemon may send.
     pub fn decode(bytes: &'a [u8]) -> Result<Option<Self>, ReplyError> {
+        // `CHANGE` is a constant, so the pattern matches only an event with that id.
         let (CHANGE, mut event) = Decoder::event(bytes)? else {
             return Ok(None);
         };

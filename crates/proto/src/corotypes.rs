@@ -99,7 +99,7 @@ macro_rules! names {
     };
 }
 
-/// `text` must end with its only NUL.
+/// Converts a text that ends with its only NUL to a C string.
 const fn c_string(text: &str) -> &CStr {
     match CStr::from_bytes_with_nul(text.as_bytes()) {
         Ok(string) => string,

@@ -12,7 +12,8 @@ use crate::{CsError, ReplyError};
 use quorate_ipc::header::ResponseHeader;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// A group's name may contain any bytes, and has no terminating NUL.
+/// The maximum length of a group's name in bytes. A name may contain any bytes, and has no
+/// terminating NUL.
 pub const GROUP_NAME_MAX: usize = 128;
 
 /// The most members that a group can safely have. Corosync admits more, but overflows its heap when
@@ -29,14 +30,18 @@ pub mod iter_kind {
 }
 
 // A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
-// };`. See `wire.rs`.
+// };`. It defines a constant in `request_id`, the struct that a client sends, and a variant of
+// `Request`. `Data` is the length of data that follows the struct. The two lines after the table
+// name the ids whose fields are not decoded, and the request that gets no reply. See `wire.rs`.
 requests! {
-    /// A field `pid` is the process id that the client states for itself.
+    /// A request to the cpg service, as a daemon decodes it. A field `pid` is the process id that
+    /// the client states for itself.
     pub enum Request<'a> {
         JOIN = 0: Join[168] {
             group: &'a [u8] as GroupName,
             pid: u32 as Word,
-            /// With 1, the daemon also sends an [`Event::TotemConfchg`] for the current ring.
+            /// The options of the join. With 1, the daemon also sends an [`Event::TotemConfchg`]
+            /// for the current ring.
             flags: u32 as Word,
         };
         LEAVE = 1: Leave[160] { group: &'a [u8] as GroupName, pid: u32 as Word };
@@ -61,7 +66,8 @@ requests! {
         ITER_FINALIZE = 7: IterFinalize[24] { handle: u64 as u64 };
         /// Tells the daemon that the client is about to disconnect.
         FINALIZE = 8: Finalize[16];
-        /// Sends one fragment. Like an [`Mcast`], this request begins with the header of a reply.
+        /// Sends one fragment of a long message. Like an [`Mcast`], this request begins with the
+        /// header of a reply.
         PARTIAL_MCAST = 12: PartialMcast[56] {
             guarantee: u32 as Guarantee,
             /// The length of the whole message, over all its fragments.
@@ -93,6 +99,7 @@ impl Mcast {
         header
     }
 
+    /// Encodes the complete request, including the payload that follows the struct.
     pub fn message(guarantee: u32, data: &[u8]) -> Vec<u8> {
         wire::with_data(Self::new(guarantee, data), data)
     }
@@ -103,7 +110,8 @@ impl PartialMcast {
     pub const FIXED_LEN: usize = size_of::<Self>();
 
     /// Turns a buffer that contains a fragment into a request, by filling in its first
-    /// [`Self::FIXED_LEN`] bytes. The rest of `request` must be the fragment's data.
+    /// [`Self::FIXED_LEN`] bytes. The rest of `request` must be the fragment's data. `total` is the
+    /// length of the whole message.
     pub fn complete(request: &mut [u8], guarantee: u32, total: u32, kind: u32) {
         let fixed = Self::new(guarantee, total, &request[Self::FIXED_LEN..], kind);
         wire::write_fixed(request, 0, fixed);
@@ -129,8 +137,8 @@ pub struct GroupName {
 }
 
 impl GroupName {
-    /// A name of more than [`GROUP_NAME_MAX`] bytes panics in a debug build, and is truncated
-    /// otherwise.
+    /// Copies a name into the layout. A name of more than [`GROUP_NAME_MAX`] bytes panics in a
+    /// debug build, and is truncated otherwise.
     pub fn new(name: &[u8]) -> Self {
         debug_assert!(name.len() <= GROUP_NAME_MAX);
         let name = &name[..name.len().min(GROUP_NAME_MAX)];
@@ -142,7 +150,7 @@ impl GroupName {
         }
     }
 
-    /// Returns `None` if the stated length exceeds [`GROUP_NAME_MAX`].
+    /// Returns the name, or `None` if the stated length exceeds [`GROUP_NAME_MAX`].
     pub fn get(&self) -> Option<&[u8]> {
         self.value.get(..self.length.get() as usize)
     }
@@ -152,6 +160,7 @@ impl Field for GroupName {
     type Value<'a> = &'a [u8];
 
     fn new(name: &[u8]) -> Self {
+        // This calls the inherent `GroupName::new` above.
         Self::new(name)
     }
 
@@ -164,8 +173,9 @@ impl Field for GroupName {
     }
 }
 
-/// The group's name in an [`IterInit`] request is valid only if `kind` is [`iter_kind::ONE_GROUP`].
-/// Otherwise corosync's C library leaves it uninitialized, so decoding checks `kind` first.
+/// The layout of the group's name in an [`IterInit`] request. The name is valid only if the next
+/// field, `kind`, is [`iter_kind::ONE_GROUP`]. Otherwise corosync's C library leaves it
+/// uninitialized, so decoding checks `kind` first.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(transparent)]
 struct IterGroup(GroupName);
@@ -186,8 +196,9 @@ impl Field for IterGroup {
     }
 }
 
-/// The unused error code is there because a multicast begins with the header of a reply, which is a
-/// request's header plus that code.
+/// The layout of the requested delivery order in a multicast request, with an unused error code
+/// before it. The error code is there because a multicast begins with the header of a reply, which
+/// is a request's header plus that code.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
 struct Guarantee {
@@ -244,21 +255,21 @@ pub mod reply_id {
     /// The id of a [`super::NextReply`].
     pub const ITER_NEXT: i32 = 10;
     pub const ITER_FINALIZE: i32 = 11;
-    /// The client disconnects after this reply.
+    /// The id of the reply to [`super::Finalize`], after which the client disconnects.
     pub const FINALIZE: i32 = 12;
     pub const ZERO_COPY: i32 = 14;
     pub const PARTIAL_MCAST: i32 = 18;
 }
 
-/// The reply to [`Membership`] always has room for 384 members. The members' `reason` has no
-/// meaning here.
+/// Encodes and decodes the reply to [`Membership`], which lists a group's members. The members'
+/// `reason` has no meaning here. The reply always has room for 384 members.
 #[derive(Clone, Copy, Debug)]
 pub struct MembershipReply;
 
 impl MembershipReply {
     pub const LEN: usize = 32 + NODES_MAX * size_of::<Address>();
 
-    /// Members after the first 384 are left out.
+    /// Encodes a successful reply. Members after the first 384 are left out.
     pub fn message(members: &[Address]) -> Vec<u8> {
         let members = &members[..members.len().min(NODES_MAX)];
         Encoder::reply(reply_id::MEMBERSHIP, CsError::CS_OK)
@@ -268,7 +279,7 @@ impl MembershipReply {
             .finish()
     }
 
-    /// `bytes` must be aligned to four bytes.
+    /// Returns the members that a reply lists. `bytes` must be aligned to four bytes.
     pub fn decode(bytes: &[u8]) -> Result<&[Address], ReplyError> {
         let mut reply = Decoder::reply(bytes, reply_id::MEMBERSHIP, Self::LEN)?;
         let count = reply.field::<Word>()?;
@@ -276,19 +287,22 @@ impl MembershipReply {
     }
 }
 
+/// The reply to [`IterNext`], which names the next group or group member of an iteration.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct NextReply {
-    /// After the last entry, the error code is `CS_ERR_NO_SECTIONS`.
+    /// The reply's header. After the last entry, its error code is `CS_ERR_NO_SECTIONS`.
     pub header: ResponseHeader,
     pub group: GroupName,
-    /// This and `pid` are 0 if the iteration lists only the names of groups.
+    /// The member's node. This field and `pid` are 0 if the iteration lists only the names of
+    /// groups.
     pub nodeid: u32,
     pub pid: u32,
 }
 
 impl NextReply {
-    /// `entry` has the group's name, the node id and the process id.
+    /// Builds the reply from an iteration's next group name, node id and process id, or from an
+    /// error such as the end of the iteration.
     pub fn new(entry: Result<(&[u8], u32, u32), CsError>) -> Self {
         let error = entry.err().unwrap_or(CsError::CS_OK);
         let (group, nodeid, pid) = entry.unwrap_or_default();
@@ -424,8 +438,8 @@ impl<'a> Event<'a> {
         .finish()
     }
 
-    /// `bytes` must be aligned to four bytes. Returns `None` for an unknown event, which a newer
-    /// daemon may send.
+    /// Decodes an event. `bytes` must be aligned to four bytes. Returns `None` for an unknown
+    /// event, which a newer daemon may send.
     pub fn decode(bytes: &'a [u8]) -> Result<Option<Self>, ReplyError> {
         let (id, mut event) = Decoder::event(bytes)?;
         Ok(Some(match id {

@@ -61,8 +61,9 @@ pub const ERRORS: [&str; 10] = [
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
     pub node: u32,
-    /// This id and `thread` are those of the program's own PID namespace.
+    /// The program's process id, in the program's own PID namespace.
     pub process: u32,
+    /// The id of the reporting thread, in the program's own PID namespace.
     pub thread: u32,
     pub kind: ReportKind,
 }
@@ -74,7 +75,7 @@ pub enum ReportKind {
         /// The lock's key, escaped to printable ASCII. It is empty if the call concerns no lock.
         key: String,
     },
-    /// The name of the result, such as `NCS_SUCCESS`.
+    /// The thread returns from a call. The string is the name of the result, such as `NCS_SUCCESS`.
     Return(String),
     /// The thread runs an epoch callback. The numbers are the callback's arguments `GroupEpoch`,
     /// `Members`, `FailedMask` and `MasterMask`.

@@ -12,8 +12,10 @@ use crate::votequorum::WireRingId;
 use crate::wire::{Word, requests};
 
 // A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
-// };`. See `wire.rs`.
+// };`. It defines a constant in `request_id`, the struct that a client sends, and a variant of
+// `Request`. See `wire.rs`.
 requests! {
+    /// A request to the quorum service, as a daemon decodes it.
     pub enum Request {
         GET_QUORATE = 0: GetQuorate[16];
         TRACK_START = 1: TrackStart[24] {
@@ -61,7 +63,8 @@ pub enum Event<'a> {
         /// Whether the local node's partition is quorate.
         quorate: bool,
         ring_seq: u64,
-        /// The list is mutable, because the C callback takes a pointer that is not `const`.
+        /// The ids of the member nodes. The list is mutable, because the C callback takes a pointer
+        /// that is not `const`.
         members: &'a mut [u32],
     },
     /// Tells a client of model 1 that quorum or the membership has changed.
@@ -82,6 +85,8 @@ pub enum Event<'a> {
 }
 
 impl<'a> Event<'a> {
+    /// Encodes the event as the daemon sends it.
+    ///
     /// An event's fixed part ends with the length of a list of nodes. Corosync counts eight bytes
     /// for that field, but starts the node ids after four of them. So that length is unpadded here,
     /// and every event ends with four unused bytes.
@@ -124,8 +129,8 @@ impl<'a> Event<'a> {
         .finish()
     }
 
-    /// `bytes` must be aligned to four bytes. Returns `None` for an unknown event, which a newer
-    /// daemon may send.
+    /// Decodes an event. `bytes` must be aligned to four bytes. Returns `None` for an unknown
+    /// event, which a newer daemon may send.
     pub fn decode(bytes: &'a mut [u8]) -> Result<Option<Self>, ReplyError> {
         let (id, mut event) = Decoder::event(bytes)?;
         if id == event_id::NOTIFICATION {

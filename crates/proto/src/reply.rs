@@ -97,7 +97,8 @@ impl Encoder {
         Self(status(id, error).to_vec())
     }
 
-    /// For example, `field::<Word>(7)` appends a 32-bit 7 and four bytes of padding.
+    /// Appends a value to the message in the layout `F`. For example, `field::<Word>(7)` appends a
+    /// 32-bit 7 and four bytes of padding.
     pub(crate) fn field<F: Field>(self, value: F::Value<'_>) -> Self {
         self.bytes(F::new(value).as_bytes())
     }
@@ -147,7 +148,8 @@ impl<'a> Decoder<'a> {
         Ok(Self { message, at })
     }
 
-    /// For example, `field::<Word>()` returns a `u32` and skips its padding.
+    /// Reads the message's next field, which has the layout `F`. For example, `field::<Word>()`
+    /// returns a `u32` and skips its padding.
     pub(crate) fn field<F: Field>(&mut self) -> Result<F::Value<'a>, ReplyError> {
         let value = F::read(self.message, self.at).map_err(|_| MALFORMED)?;
         self.at += size_of::<F>();
@@ -192,7 +194,8 @@ impl<'a> Decoder<'a> {
     }
 }
 
-/// [`Decoder::list_position`] supplies `count` and the byte offset `at`.
+/// Mutably borrows a list of `count` elements at byte offset `at` of a message.
+/// [`Decoder::list_position`] supplies the two numbers.
 pub(crate) fn list_mut<T: FromBytes + IntoBytes + Immutable + KnownLayout>(
     bytes: &mut [u8],
     (count, at): (usize, usize),

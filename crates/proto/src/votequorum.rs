@@ -29,16 +29,18 @@ pub const NODES_MAX: usize = 384;
 pub const EVENT_MAX: usize = 48 + EXTRA_INFO_MAX;
 
 // A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
-// };`. See `wire.rs`.
+// };`. It defines a constant in `request_id`, the struct that a client sends, and a variant of
+// `Request`. `Word` is padded to eight bytes, and a plain `u32` is not. See `wire.rs`.
 requests! {
-    /// A field `name` is the quorum device's name, which has at most 254 bytes.
+    /// A request to the votequorum service, as a daemon decodes it. A field `name` is the quorum
+    /// device's name, which has at most 254 bytes.
     pub enum Request<'a> {
-        /// Node id 0 means the local node.
+        /// Asks for a node's votes and the state of quorum. Node id 0 means the local node.
         GET_INFO = 0: GetInfo[24] { nodeid: u32 as Word };
         /// Changes the cluster's expected votes, from which the votes required for quorum are
         /// calculated.
         SET_EXPECTED = 1: SetExpected[24] { expected_votes: u32 as Word };
-        /// Node id 0 means the quorum device.
+        /// Changes the number of votes that a node has. Node id 0 means the quorum device.
         SET_VOTES = 2: SetVotes[24] { votes: u32 as u32, nodeid: u32 as u32 };
         TRACK_START = 3: TrackStart[32] {
             /// A number of the client's choice, which the daemon repeats in every event.
@@ -84,7 +86,8 @@ requests! {
 impl SetExtraInfo {
     pub const MAX_LEN: usize = size_of::<Self>() + EXTRA_INFO_MAX;
 
-    /// Returns the used part of `buffer`, or `None` if `info` is longer than [`EXTRA_INFO_MAX`].
+    /// Encodes the request into `buffer`. Returns the used part of the buffer, or `None` if `info`
+    /// is longer than [`EXTRA_INFO_MAX`].
     pub fn encode<'a>(info: &[u8], buffer: &'a mut [u8; Self::MAX_LEN]) -> Option<&'a [u8]> {
         let message = buffer.get_mut(..size_of::<Self>() + info.len())?;
         wire::write_fixed(message, 0, Self::new(info));
@@ -196,7 +199,8 @@ pub mod reply_id {
     pub const GET_EXTRA_INFO: i32 = 6;
 }
 
-/// The C API returns these fields as `struct votequorum_info`.
+/// The reply to [`GetInfo`], with a node's votes and the state of quorum. The C API returns these
+/// fields as `struct votequorum_info`.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct InfoReply {
@@ -218,20 +222,20 @@ pub struct InfoReply {
     /// A combination of the `VOTEQUORUM_INFO_*` flags, such as [`VOTEQUORUM_INFO_QUORATE`].
     pub flags: u32,
     pub qdevice_votes: u32,
-    /// The name is terminated by a NUL.
+    /// The name of the quorum device, terminated by a NUL.
     pub qdevice_name: [u8; NAME_LEN],
     pad: [u8; 5],
 }
 
 impl InfoReply {
-    /// All fields after the header are zero.
+    /// Builds a reply with this error code, in which all fields after the header are zero.
     pub fn new(error: CsError) -> Self {
         let mut reply = Self::new_zeroed();
         reply.header = ResponseHeader::new(reply_id::GET_INFO, size_of::<Self>(), error as i32);
         reply
     }
 
-    /// `name` must have at most 254 bytes.
+    /// Stores the name of the quorum device, which must have at most 254 bytes.
     pub fn set_qdevice_name(&mut self, name: &[u8]) {
         self.qdevice_name = wire::c_field(name);
     }
@@ -239,7 +243,8 @@ impl InfoReply {
 
 const _: () = assert!(size_of::<InfoReply>() == 320);
 
-/// This struct has room for the longest reply, and serves as a receive buffer.
+/// The reply to [`GetExtraInfo`]. This struct has room for the longest reply, and serves as a
+/// receive buffer.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct ExtraInfoReply {
@@ -266,8 +271,8 @@ impl ExtraInfoReply {
         reply.pad_to(Self::EMPTY_LEN).finish()
     }
 
-    /// `len` is the number of bytes of this reply that were received. Returns `None` if the reply's
-    /// length field claims more data than that.
+    /// Returns the extra information. `len` is the number of bytes of this reply that were
+    /// received. Returns `None` if the reply's length field claims more data than that.
     pub fn info(&self, len: usize) -> Option<&[u8]> {
         let start = std::mem::offset_of!(Self, data);
         let end = start.checked_add(self.len as usize)?;
@@ -282,18 +287,20 @@ mod event_id {
     pub(super) const EXTRA_INFO: i32 = 7;
 }
 
+/// An element of the node list in an [`Event::Quorum`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct Node {
-    /// The id 0 stands for the local quorum device.
+    /// The node's id. The id 0 stands for the local quorum device.
     pub nodeid: u32,
     /// The node's [state](crate::NodeState) as a number: 1 member, 2 dead or 3 leaving. The quorum
     /// device has state 0.
     pub state: u32,
 }
 
-/// `context` is the number that the client has passed in its [`TrackStart`] request. The lists
-/// borrow the received message mutably, because the C callbacks take pointers that are not `const`.
+/// An event of the votequorum service. `context` is the number that the client has passed in its
+/// [`TrackStart`] request. The lists borrow the received message mutably, because the C callbacks
+/// take pointers that are not `const`.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Event<'a> {
     /// The local partition has gained or lost quorum, or its quorum was confirmed after a
@@ -319,7 +326,7 @@ pub enum Event<'a> {
     ExtraInfo {
         context: u64,
         nodeid: u32,
-        /// This is empty if the information was cleared.
+        /// The published bytes, which are empty if the information was cleared.
         info: &'a mut [u8],
     },
 }
@@ -364,8 +371,8 @@ impl<'a> Event<'a> {
         .finish()
     }
 
-    /// `bytes` must be aligned to eight bytes. Returns `None` for an unknown event, which a newer
-    /// daemon may send.
+    /// Decodes an event. `bytes` must be aligned to eight bytes. Returns `None` for an unknown
+    /// event, which a newer daemon may send.
     pub fn decode(bytes: &'a mut [u8]) -> Result<Option<Self>, ReplyError> {
         // The decoder reads the fields in the order in which they are written below, which is their
         // order in the message. A list comes last. The decoder only locates it, so that it can then

@@ -53,6 +53,7 @@ macro_rules! integers {
             }
 
             fn read(message: &[u8], at: usize) -> Result<Self, Fault> {
+                // This calls the module's function `read`.
                 read(message, at)
             }
         }
@@ -96,6 +97,7 @@ macro_rules! slots {
             type Value<'a> = $value;
 
             fn new(value: $value) -> Self {
+                // This calls the inherent `new` above.
                 Self::new(value)
             }
 
@@ -143,7 +145,9 @@ macro_rules! data {
 }
 
 data! {
+    /// The 32-bit length of a tail, such as a multicast's payload.
     Data(Word);
+    /// The 64-bit length of a tail, such as a cmap key's value.
     Data64(u64);
 }
 
@@ -168,6 +172,7 @@ pub enum Fault {
     Value(&'static str),
 }
 
+/// The error of decoding a malformed request. [`Self::reply`] returns the daemon's answer to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{fault}")]
 pub struct BadRequest {
@@ -262,6 +267,7 @@ macro_rules! requests {
             pub fn decode(bytes: &$($lt)? [u8]) -> Result<Self, $crate::BadRequest> {
                 Self::parse(bytes).map_err(|fault| $crate::BadRequest {
                     fault,
+                    // With `without reply`, compare the id at offset 0 with that request's id.
                     silent: false $(|| $crate::wire::read(bytes, 0) == Ok(request_id::$SILENT))?,
                 })
             }
@@ -271,7 +277,8 @@ macro_rules! requests {
                 Ok(match $crate::wire::request_id(bytes)? {
                     $(request_id::$ID => {
                         // Check the total length first, because the tail is located from the end of
-                        // the message. The array's leading 0 serves a request without fields.
+                        // the message. The array has the length of the tail that each field states.
+                        // Its leading 0 serves a request without fields.
                         let tail = [0 $($(, <$layout>::tail(bytes, std::mem::offset_of!($Name, $field)))*)?];
                         check_length(bytes, $size, tail.iter().sum())?;
                         Self::$Name $({

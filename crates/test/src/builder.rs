@@ -73,7 +73,7 @@ impl Builder {
         self
     }
 
-    /// Starts the cluster in a new thread.
+    /// Starts the described cluster in a new thread, and records its events in `timeline`.
     pub(crate) fn serve(&self, timeline: Timeline) -> Result<TestCluster> {
         static NUMBER: AtomicU32 = AtomicU32::new(0);
         let mut scenario = self.to_scenario()?;
@@ -104,6 +104,7 @@ impl Builder {
         Ok(server)
     }
 
+    /// Loads the scenario file, or generates a scenario for a number of nodes or a corosync.conf.
     fn to_scenario(&self) -> Result<Scenario> {
         let parse = |text: &str, read: &dyn Fn(&str) -> Result<Vec<u8>, String>| {
             let allow = Allowed::served_without_scenario();

@@ -12,6 +12,8 @@ use quorate_control::{Client, Reply, Request, Status, TestCluster};
 use crate::error::{Error, Result};
 use crate::spawned::Spawned;
 
+/// A test's access to its running cluster. It owns the cluster's thread, a client of the control
+/// socket, and the list of the programs that the test has started.
 #[derive(Debug)]
 pub(crate) struct Connection {
     client: Mutex<Client>,
@@ -41,15 +43,16 @@ impl Connection {
         Ok(lock(&self.client).ask(request)?)
     }
 
-    /// Returns whether a request that advances virtual time has reached its goal. For `Step`, true
-    /// means that there was a scheduled event to run. For `AdvanceUntil`, it means that the awaited
-    /// process has exited.
+    /// Sends a request that advances virtual time, and returns whether the request has reached its
+    /// goal. For `Step`, true means that there was a scheduled event to run. For `AdvanceUntil`, it
+    /// means that the awaited process has exited.
     pub(crate) fn ask_happened(&self, request: &Request) -> Result<bool> {
         let reply = self.ask(request)?;
         Ok(matches!(reply, Reply::Done { happened: true, .. }))
     }
 
-    /// Returns true if the process `exit` has exited, which ends the advance early.
+    /// Advances virtual time by `time`. If `exit` is the id of a program's process, stops as soon
+    /// as that process exits, and then returns true.
     pub(crate) fn advance(&self, time: Duration, exit: Option<u32>) -> Result<bool> {
         let us = time.as_micros().try_into().unwrap_or(u64::MAX);
         self.ask_happened(&Request::AdvanceUntil { us, exit })
@@ -59,11 +62,14 @@ impl Connection {
         Ok(lock(&self.client).status(0)?)
     }
 
+    /// Returns the directory with a node's sockets. Fails if the cluster has no such node.
     pub(crate) fn run_dir(&self, node: u32) -> Result<PathBuf> {
         let run_dir = lock(&self.client).run_dir(node);
         run_dir.ok_or(Error::UnknownNode(node))
     }
 
+    /// Locks the list of the programs that the test has started, and whose exit status it has not
+    /// yet collected.
     pub(crate) fn spawned(&self) -> MutexGuard<'_, Vec<Spawned>> {
         lock(&self.spawned)
     }

@@ -281,8 +281,8 @@ impl Cluster {
         self.apply(Operation::Qdevice(Device { node, action }))
     }
 
-    /// Operations with a file, such as a reload, need another request that carries the file's
-    /// content.
+    /// Sends an operation to the cluster, and waits until the cluster has run it. Operations with a
+    /// file, such as a reload, need another request that carries the file's content.
     fn apply(&self, operation: Operation) -> Result {
         self.connection.ask(&(&operation).into()).map(drop)
     }

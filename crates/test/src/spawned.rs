@@ -16,8 +16,8 @@ pub(crate) struct Spawned {
 }
 
 impl Spawned {
-    /// The signal cannot reach another process, because the kernel does not reuse the id until the
-    /// child's exit status is collected.
+    /// Sends a signal to the child process. The signal cannot reach another process, because the
+    /// kernel does not reuse the id until the child's exit status is collected.
     pub(crate) fn signal(&self, signal: quorate_scenario::Signal) -> io::Result<()> {
         let signal = match signal {
             quorate_scenario::Signal::Kill => Signal::KILL,

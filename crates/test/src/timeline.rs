@@ -9,8 +9,8 @@ use quorate_timeline::terminal::{Style, draw};
 
 use crate::connection::lock;
 
-/// The cluster's thread adds the events, and the test's thread draws them. If they exceed a size
-/// limit, only an error is kept.
+/// Collects the events of a test's cluster until the test ends. The cluster's thread adds the
+/// events, and the test's thread draws them. If they exceed a size limit, only an error is kept.
 #[derive(Clone, Debug)]
 pub(crate) struct Timeline(Arc<Mutex<Result<Builder, quorate_timeline::TooLarge>>>);
 
@@ -20,6 +20,8 @@ impl Timeline {
         Self(Arc::new(Mutex::new(Ok(builder))))
     }
 
+    /// Adds an event. If that makes the timeline too large, discards the timeline and keeps the
+    /// error instead.
     pub(crate) fn add(&self, record: &Record) {
         let mut builder = lock(&self.0);
         if let Ok(Err(limit)) = builder.as_mut().map(|builder| builder.add(record)) {

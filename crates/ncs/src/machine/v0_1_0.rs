@@ -98,6 +98,7 @@ impl Machine {
         Some(Message::MemberState { ring, epoch, head })
     }
 
+    /// Applies a ring that [`Self::compat_readiness`] has admitted, and calls the program back.
     pub(super) fn apply_compat_ring(&mut self, ring: u64, nodes: &[u32], out: &mut Vec<Effect>) {
         let Phase::Synced(synced) = &mut self.phase else {
             return;
@@ -123,8 +124,8 @@ impl Machine {
     }
 }
 
-/// Returns the new view if a node joined or left, or may have done so meanwhile. `arrived` are the
-/// nodes that come from other rings, if corosync has named them.
+/// Applies a new ring. Returns the new view if a node joined or left, or may have done so
+/// meanwhile. `arrived` are the nodes that come from other rings, if corosync has named them.
 fn enter_ring(state: &mut State, ring: u64, nodes: u32, arrived: Option<u32>) -> Option<View> {
     if ring.saturating_sub(state.ring) < 2 * RING_STEP {
         return state.enter_ring(ring, nodes, 0);

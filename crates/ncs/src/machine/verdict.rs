@@ -124,6 +124,7 @@ impl Machine {
         self.decide(Decision::Verdict(from, verdict));
     }
 
+    /// Sends a claim, sends a verdict or leaves the group, if any of these actions is due.
     pub(super) fn arbitrate(&mut self, out: &mut Vec<Effect>) {
         match self.next_action() {
             None => {}

@@ -11,6 +11,7 @@ use crate::types::{Address, node_bit};
 use crate::v0_1_0::{Branch, is_marked, runs_v0_1_0};
 use crate::wire::{Incarnation, JoinAnnounce};
 
+/// What a process says of itself after a view change: that it is joining, or that it is a member.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Announcement {
     Joining(JoinAnnounce),
@@ -86,7 +87,8 @@ impl ViewChange {
         self.announced.remove(&from);
     }
 
-    /// Returns the outcome once every process has announced itself in the ring `ring`.
+    /// Records an announcement in the ring `ring`. Returns the outcome once every process has
+    /// announced itself.
     pub(crate) fn announced(
         &mut self,
         from: Address,

@@ -81,6 +81,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         dispatch: Dispatch,
     ) -> Result<Step<Callback<C>, Wait>, Code> {
         let mut core = self.lock_core();
+        // The program may ask only for the callbacks that it dispatches. The callback thread is
+        // told to exit once no handle is left; a deregistration may be waiting for that.
         if dispatch == Dispatch::Program {
             let is_dispatched = match handle {
                 0 => core.ready_fd.is_some(),
@@ -108,7 +110,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             return Ok(Step::Wait(wait(&self.changed)));
         };
         core.update_ready_fd();
-        // A deregistration must wait for the running callback.
+        // Record the running callback, for which a deregistration must wait.
         if dispatch == Dispatch::Library {
             core.running = Some((process::this_thread(), next.handle));
             core.reporter.send(|| ReportKind::Busy);
@@ -149,6 +151,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
+    /// Records that a callback has returned to the callback thread, and wakes the calls, such as
+    /// `NCS_Deregister`, that wait for this.
     pub fn callback_ended(&self) {
         let mut core = self.lock_core();
         core.running = None;

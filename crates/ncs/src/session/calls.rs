@@ -4,8 +4,9 @@
 //! one order, so each process's machine decides alike who holds a lock. A request for a held lock
 //! is *queued* behind the holder.
 //!
-//! An abandoned call must be *withdrawn*, or the handle would get a lock that the program does not
-//! know of and never releases.
+//! A thread may abandon its call, for example because it is cancelled. The call must then be
+//! *withdrawn*, or the handle would get a lock that the program does not know of and never
+//! releases.
 
 use super::core::{Call, CallingThread, Core};
 use super::threads::{self, WAIT_FOR_THREADS};
@@ -32,6 +33,7 @@ pub enum Deregistration {
     AwaitsThreads(Option<Instant>),
 }
 
+/// Why a lock or unlock call failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Refused {
     pub code: Code,
@@ -61,8 +63,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         progress: &mut Deregistration,
     ) -> Result<Step<(), Wait>, Code> {
         let mut core = self.lock_core();
-        // The counter `deregistrations` makes the library's threads stay joinable when they exit,
-        // instead of detaching themselves.
+        // Only the first step removes the handle. The counter `deregistrations` makes the library's
+        // threads stay joinable when they exit, instead of detaching themselves.
         if *progress == Deregistration::New {
             core.registered(handle)?;
             // A simulated cluster may inject an error, which leaves the handle registered.
@@ -106,7 +108,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             self.feed(core, Input::Deregister { handle });
         }
         if let Some(membership) = &core.membership {
-            // The reader leaves the group if this was the last handle.
+            // Wake the reader, which leaves the group if this was the last handle.
             membership.connections.wakeup.wake();
         }
         self.changed.notify();
@@ -230,8 +232,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         name: &[u8],
         limit: Option<Duration>,
     ) -> Result<u64, Refused> {
-        // A scenario may make the call fail. An injected `NCS_TRYLOCK_HELD` must name a holder, as
-        // a real one does.
+        // Report the call to a simulated cluster, whose scenario may make it fail. An injected
+        // `NCS_TRYLOCK_HELD` must name a holder, as a real one does.
         let function = match call {
             LockCall::Lock if limit.is_some() => "ncs_timed_lock",
             LockCall::Lock => "NCS_Lock",
@@ -338,6 +340,7 @@ fn holder_for_fault<C>(core: &Core<C>, handle: u32) -> Result<u32, Code> {
     let own = node_bit(membership.node);
     Ok(match membership.machine.view(handle)?.members & !own {
         0 => own,
+        // Keep only the lowest bit that is set.
         others => 1 << others.trailing_zeros(),
     })
 }

@@ -34,6 +34,7 @@ pub(super) struct Connections {
     pub(super) cmap: Cmap,
     /// Other threads wake the reader with this eventfd when they have work for it.
     pub(super) wakeup: Wakeup,
+    /// Where the connections lead: to the host's corosync, or to a simulated node.
     pub(super) endpoint: Endpoint,
     /// How long to wait for a reply of corosync, or for the delivery of a lock request. `None`
     /// means for ever.
@@ -43,8 +44,9 @@ pub(super) struct Connections {
 /// What this process has read from corosync while connecting. This is the machine's first input.
 pub(super) struct Start {
     pub(super) config: Config,
-    /// The sequence number of the ring at that time, which was quorate.
+    /// The sequence number of the ring in which this process has connected. That ring was quorate.
     pub(super) ring: u64,
+    /// The nodes of that ring.
     pub(super) nodes: Vec<u32>,
     pub(super) votes: Votes,
 }
@@ -74,8 +76,8 @@ impl Connections {
         // Learn which nodes are shutting down cleanly, so that they are not reported as failed.
         let votes = connect_with_retry(options, VoteQuorum::connect).map_err(refused)?;
         votes.track(TrackFlags::CHANGES).map_err(refused)?;
-        // A random number tells this membership from earlier ones with the same address. The mark
-        // requires a corosync (3.1 or later) that lists the nodes that join and leave; see
+        // A random number tells this membership from earlier ones with the same address. It is
+        // marked only if corosync (3.1 or later) lists the nodes that join and leave; see
         // `v0_1_0.rs`.
         let instance = match quorum.has_node_lists().map_err(refused)? {
             true => marked_instance(u32::from_ne_bytes(process::random())),
@@ -109,6 +111,8 @@ impl Connections {
         Ok((connections, start))
     }
 
+    /// Blocks until corosync has sent an event, another thread has signalled `wakeup`, or `limit`
+    /// has passed. `None` means no limit.
     pub(super) fn wait(&self, limit: Option<Duration>) -> Result<(), Error> {
         // Each connection has one descriptor for events, and one for the daemon's exit.
         let ([a, b], [c, d], [e, f]) = (
@@ -143,8 +147,8 @@ impl Connections {
     }
 }
 
-/// Models 0 and 1 of the quorum service report quorum by different events, which give the same
-/// input.
+/// Converts an event of the quorum service to an input for the machine. Models 0 and 1 of the
+/// service report quorum by different events, which give the same input.
 pub(super) fn quorum_input(event: QuorumEvent<'_>) -> Input<'_> {
     match event {
         QuorumEvent::Notification {

@@ -23,14 +23,14 @@ pub(super) struct Core<C> {
     /// `None` while the process is outside the group.
     pub(super) membership: Option<Membership>,
     pub(super) threads: Threads,
-    /// This includes the handles that `NCS_Register` has not yet returned.
+    /// All registrations by handle, including those for which `NCS_Register` has not yet returned.
     pub(super) handles: BTreeMap<u32, Handle<C>>,
     last_handle: Option<u32>,
     last_membership: u64,
-    /// The calls by their request numbers.
+    /// The calls that have not yet returned to the program, by request number.
     pub(super) calls: BTreeMap<u64, Call>,
     last_request: u64,
-    /// The oldest callback is first.
+    /// The callbacks that no thread has taken yet, oldest first.
     pub(super) due: VecDeque<DueCallback>,
     /// While the callback thread runs a callback: the thread's `pthread_t`, and the callback's
     /// handle.
@@ -54,7 +54,8 @@ pub(super) struct Membership {
     pub(super) node: u32,
     pub(super) machine: Machine,
     pub(super) connections: Arc<Connections>,
-    /// The messages that are still to be sent, oldest first.
+    /// The messages that are still to be sent, oldest first. They stay here while corosync has no
+    /// room for them.
     pub(super) outbox: VecDeque<Vec<u8>>,
     /// Whether corosync's flow control has refused a message of `outbox`. Only the reader then
     /// tries to send again. Other threads just append their messages.
@@ -64,6 +65,7 @@ pub(super) struct Membership {
     pub(super) is_closing: bool,
 }
 
+/// One registration that the program has made with `NCS_Register`.
 pub(super) struct Handle<C> {
     /// The `id` of the handle's membership, or `None` while the registration waits for one.
     pub(super) membership: Option<u64>,
@@ -80,6 +82,7 @@ pub(super) struct Handle<C> {
     pub(super) caller: CallingThread,
 }
 
+/// How far a call of `NCS_Register` has got.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Registration {
     /// The group has yet to admit this process.
@@ -89,6 +92,7 @@ pub(super) enum Registration {
     /// The registration has succeeded, but `NCS_Register` has not yet given the handle to the
     /// program. No callback of the handle may run before that.
     Accepted,
+    /// The program has received the handle, and may use it.
     Registered,
 }
 
@@ -100,7 +104,8 @@ pub(super) struct CallingThread {
     /// ever.
     pub(super) deadline: Option<Instant>,
     /// The number of the reader's checks that have found the result uncollected. Above
-    /// `MAX_CHECKS`, the call counts as abandoned.
+    /// `MAX_CHECKS`, the call counts as abandoned, and the reader releases the handle or lock that
+    /// it has won.
     pub(super) missed_checks: u32,
 }
 
@@ -113,6 +118,7 @@ pub(super) struct DueCallback {
 pub(super) struct Call {
     pub(super) handle: u32,
     pub(super) key: Key,
+    /// True for a call that takes the lock, false for one that releases it.
     pub(super) acquires: bool,
     /// Once the call has completed: its result code, and with `NCS_TRYLOCK_HELD` the bit of the
     /// node that holds the lock.
@@ -178,7 +184,8 @@ impl<C> Core<C> {
             .ok_or(Code::BadHandle)
     }
 
-    /// Fails with [`Code::NotMember`] if the handle's membership has ended.
+    /// Returns the membership to which `handle` belongs. Fails with [`Code::NotMember`] if that
+    /// membership has ended, even if the process has joined again.
     pub(super) fn membership_of(&self, handle: u32) -> Result<&Membership, Code> {
         let id = self.registered(handle)?.membership;
         self.membership
@@ -195,6 +202,7 @@ impl<C> Core<C> {
         }
     }
 
+    /// Makes `ready_fd` readable if `ncs_dispatch` has a callback to run, and clears it otherwise.
     /// Call this after every change to the due callbacks or their handles.
     pub(super) fn update_ready_fd(&mut self) {
         let Some(fd) = &self.ready_fd else { return };

@@ -1,5 +1,9 @@
 //! Passes inputs to the machine and applies its effects.
 //!
+//! An *input* is an event of corosync or a call of the program. The machine does no I/O, and
+//! answers with *effects*: orders to multicast a message, queue a callback, complete a waiting
+//! call, or end the membership.
+//!
 //! Both the program's threads and the reader feed the machine. They hold the library's mutex
 //! meanwhile, so nothing here may block or run the program's code. Messages therefore go through a
 //! queue, the *outbox*, which keeps their order while corosync has no room for them.
@@ -70,7 +74,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// A result for a handle or call that no longer exists is dropped.
+    /// Carries out one effect, and wakes the threads that wait for it. A result for a handle or
+    /// call that no longer exists is dropped.
     fn apply_effect(&self, core: &mut Core<C>, effect: Effect) {
         let Some(membership) = &mut core.membership else {
             return;
@@ -172,8 +177,8 @@ impl Membership {
         self.is_backlogged = false;
     }
 
-    /// This must not block on a stopped daemon's full socket, because the caller holds the
-    /// library's mutex.
+    /// Multicasts a message. This must not block on a stopped daemon's full socket, because the
+    /// caller holds the library's mutex.
     fn send(&self, message: &[u8]) -> Result<(), Error> {
         // If `poll` fails, the socket most likely has room.
         if !self.connections.cpg.has_room().unwrap_or(true) {

@@ -4,7 +4,7 @@
 //!
 //! * A *handle* stands for one registration by `NCS_Register`, and owns the locks taken with it.
 //! * An *epoch callback* is a call of the function that the program has passed to `NCS_Register`.
-//!   It reports a view.
+//!   It reports a *view*: the cluster's nodes, the master and the epoch.
 //! * The *group* is the CPG group of all processes that use the SDK.
 //! * A *membership* is one stay of this process in the group, with its own connections and machine.
 //!
@@ -116,7 +116,8 @@ impl<C> Default for Sdk<C> {
     }
 }
 
-/// Returns `None` if there is no limit or the clock would overflow.
+/// Returns the deadline that is `limit` from now, or `None` if there is no limit or the clock would
+/// overflow.
 fn after(limit: Option<Duration>) -> Option<Instant> {
     limit.and_then(|limit| Instant::now().checked_add(limit))
 }

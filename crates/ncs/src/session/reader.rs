@@ -4,6 +4,7 @@
 //! has queued, and tells it when one of its waits has lasted too long.
 //!
 //! In a new ring, the machine may wait to hear from its *peers*, the processes of the other sides.
+//! It may also ask for a survey of the ring's votes and join counts (see `survey.rs`).
 
 use super::Sdk;
 use super::connections::{Connections, Start, leaving_nodes, quorum_input};
@@ -30,8 +31,9 @@ const WAIT_FOR_PEERS: Duration = Duration::from_secs(1);
 /// Interval for repeating messages and surveys that corosync has refused for the moment.
 const RESEND_AFTER: Duration = Duration::from_millis(5);
 
-/// An uncollected lock or handle is released after `MAX_CHECKS` checks at this interval. The limit
-/// is generous, because on a busy host a thread that still waits may need seconds to be scheduled.
+/// A thread that abandons its call never collects the lock or handle that it has asked for. Such a
+/// result is released after `MAX_CHECKS` checks at this interval. The limit is generous, because on
+/// a busy host a thread that still waits may need seconds to be scheduled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_CHECKS: u32 = 100;
 
@@ -82,7 +84,7 @@ struct Reader<C: 'static> {
 }
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// Runs one membership after the other, as long as registrations wait.
+    /// The reader's main loop: runs one membership after the other, as long as registrations wait.
     pub(super) fn run_reader(&'static self, mut options: Options) {
         quorate_client::raw::mark_thread_as_ncssdk();
         loop {
@@ -94,6 +96,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             core.reporter.send(|| ReportKind::Idle);
             options = core.next_options.take().unwrap_or(options);
             let mut handles = core.handles.values();
+            // The thread ends unless a registration waits for a new membership.
             if !handles.any(|handle| handle.registration == Registration::Requested) {
                 let reader = core.threads.reader.take();
                 core.retire(reader);
@@ -143,6 +146,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         id
     }
 
+    /// Passes an input from corosync to the machine, unless the membership is over.
     fn receive(&self, input: Input<'_>) {
         let mut core = self.lock_core();
         if core.membership.as_ref().is_some_and(|it| !it.is_closing) {
@@ -240,6 +244,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
         Ok(())
     }
 
+    /// Passes the machine all events that have arrived.
     fn read(&mut self) -> Result<(), Error> {
         // `|` reads one event of each service in turn, until none has any.
         while self.read_quorum()? | self.read_votes()? | self.read_cpg()? {}
@@ -318,6 +323,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
         let Some(pending) = self.flush_or_close(&mut core) else {
             return ControlFlow::Break(());
         };
+        // Restart or stop the timer when the machine's wait for its peers changes.
         if self.peer_wait.map(|(ring, _)| ring) != pending.peers {
             self.peer_wait = pending.peers.map(|ring| (ring, Instant::now()));
         }
@@ -326,7 +332,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
         let must_resend = pending.has_output || pending.survey.is_some();
         self.report_busy(&mut core, must_resend || pending.peers.is_some());
         let until_retry = RETRY_TRANSFER_AFTER.saturating_sub(self.progressed.elapsed());
-        // If no timeout applies, the reader sleeps until the next event.
+        // Sleep for the shortest timeout that applies, or until the next event if none does.
         let timeouts = [
             must_resend.then_some(RESEND_AFTER),
             (has_results || pending.peers.is_some()).then_some(CHECK_INTERVAL),

@@ -102,7 +102,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Creates the handle of a new registration, which shares the present membership if possible.
+    /// Starts a registration, and returns its new handle. The registration shares the present
+    /// membership if possible. Otherwise the reader joins the group for it.
     fn request(&'static self, core: &mut Core<C>, callback: C) -> Result<u32, Code> {
         let options = Options::from_environment().map_err(|_: OptionsError| Code::BadParameter)?;
         // A thread waits in one call at a time, so it has abandoned any earlier registration that
@@ -144,8 +145,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             },
         );
         // Without a membership to share, the reader takes on the handle when it next joins the
-        // group. It starts with all signals blocked, so that the program's handlers never run in
-        // it.
+        // group. Start the reader if necessary, with all signals blocked, so that the program's
+        // handlers never run in it.
         if shares_membership {
             self.request_membership(core, handle);
         } else if core.threads.reader.is_some() {

@@ -1,8 +1,10 @@
 //! Tells a simulated cluster about the program's calls and callbacks, and asks it for faults. On a
 //! real corosync, nothing here has an effect.
 //!
-//! [`quorate_proto::ncs_report`] explains why these reports are needed, and has the formats of the
-//! FIFO and the sockets.
+//! A *report* is a line about a call or callback, written to a FIFO beside the simulated node's run
+//! directory. A *fault* is an error that the scenario wants a function to return; the library asks
+//! for it on a socket in the run directory that has the function's name.
+//! [`quorate_proto::ncs_report`] explains why reports are needed, and has the formats.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
@@ -16,7 +18,8 @@ use quorate_proto::ncs_report::{FIFO, Report, ReportKind};
 
 use crate::Code;
 
-/// The run directory of the simulated node, or `None` on a real corosync.
+/// The channel to the simulator. It holds the run directory of the simulated node, or `None` on a
+/// real corosync.
 pub(super) struct Reporter(Option<PathBuf>);
 
 impl Reporter {
@@ -59,11 +62,13 @@ impl Reporter {
         injected.map_or(Ok(()), |(code, _)| Err(*code))
     }
 
+    /// Reports that this thread's current call returns `code`. `called` has reported the start of
+    /// that call.
     pub(super) fn returned(&self, code: Code) {
         self.send(|| ReportKind::Return(name_in_c(code).to_owned()));
     }
 
-    /// `kind` builds the report, and is not called on a real corosync.
+    /// Writes a report to the simulator. `kind` builds it, and is not called on a real corosync.
     pub(super) fn send(&self, kind: impl FnOnce() -> ReportKind) {
         if let Some(run_dir) = &self.0 {
             // Ignore errors: the program must keep working if the simulator has ended or is an
@@ -73,8 +78,8 @@ impl Reporter {
     }
 }
 
-/// Returns `None` on failure. If the FIFO is full, the report is lost, so that the program never
-/// blocks.
+/// Writes one report to the FIFO, and returns `None` if that fails. If the FIFO is full, the report
+/// is lost, so that the program never blocks.
 fn write(run_dir: &Path, kind: ReportKind) -> Option<()> {
     // Extracts the node id from `…/nodeN`, and the thread id from `PID/task/TID`.
     let number_in = |path: &Path| {
@@ -105,8 +110,9 @@ fn write(run_dir: &Path, kind: ReportKind) -> Option<()> {
     fifo.write_all(format!("{report}\n").as_bytes()).ok()
 }
 
-/// Returns the name of the error to inject, or an empty string if the call may proceed. Fails if
-/// the function has no socket, which means that the scenario does not intercept it.
+/// Asks the simulator for a fault. Returns the name of the error to inject, or an empty string if
+/// the call may proceed. Fails if the function has no socket, which means that the scenario does
+/// not intercept it.
 fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
     let path = run_dir.join(function);
     // Usually there is no socket, so fail before trying two ways to connect.
@@ -124,7 +130,7 @@ fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
     Ok(answer)
 }
 
-/// Reports and scenarios refer to the codes by these names.
+/// Each result code with its name in the C header, by which reports and scenarios refer to it.
 const NAMES_IN_C: [(Code, &str); 11] = [
     (Code::Success, "NCS_SUCCESS"),
     (Code::Failure, "NCS_FAILURE"),

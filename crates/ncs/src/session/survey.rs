@@ -23,6 +23,9 @@ const MEMBER_KEYS: [&str; 2] = ["runtime.members.", "runtime.totem.pg.mrp.srp.me
 /// The node id with which votequorum is asked about the local node.
 pub(super) const LOCAL_NODE: u32 = 0;
 
+/// Asks corosync for each node's votes and join count, and whether half of the votes are enough for
+/// quorum.
+///
 /// `ring` only labels the result. corosync answers with its latest values, so the caller must check
 /// that no newer ring has formed meanwhile.
 pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<Survey, Error> {
@@ -59,7 +62,8 @@ pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<
     })
 }
 
-/// The counts begin with the start of the local corosync. Nodes that have never joined are absent.
+/// Reads how often each node has joined since the local corosync started. Nodes that have never
+/// joined are absent.
 fn join_counts(cmap: &Cmap) -> Result<JoinCounts, Error> {
     let mut joins = JoinCounts::new();
     for prefix in MEMBER_KEYS {

@@ -19,13 +19,16 @@ pub(super) const WAIT_FOR_THREADS: Duration = Duration::from_millis(500);
 
 /// The threads that libncssdk has started, and has neither joined nor detached.
 pub(super) struct Threads {
-    /// There is at most one reader. Before it exits, it connects again for any `NCS_Register` call
-    /// that still waits.
+    /// The reader, if it is running. There is at most one. Before it exits, it connects again for
+    /// any `NCS_Register` call that still waits.
     pub(super) reader: Option<Thread>,
+    /// The callback thread, if it is running.
     pub(super) callbacks: Option<Thread>,
-    /// The number of `NCS_Deregister` calls that are in progress.
+    /// The number of `NCS_Deregister` calls that are in progress. While there is one, an exiting
+    /// thread is kept for `pthread_join` instead of being detached.
     pub(super) deregistrations: u32,
-    /// `NCS_Deregister` or a failing `NCS_Register` will join these threads.
+    /// The threads that have finished their work. `NCS_Deregister` or a failing `NCS_Register` will
+    /// join them.
     retired: Vec<Thread>,
 }
 

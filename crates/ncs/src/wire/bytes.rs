@@ -46,13 +46,14 @@ impl<'a> Reader<'a> {
         self.0.is_empty()
     }
 
+    /// Checks that decoding has consumed the whole input. Fails if any bytes are left over.
     pub(crate) fn finish(self) -> Result<(), WireError> {
         self.is_empty().then_some(()).ok_or(WireError::Invalid)
     }
 }
 
-/// A list's length always fits into 32 bits, because the lock table, the group and a message are
-/// limited in size.
+/// Writes the length of a list. The length always fits into 32 bits, because the lock table, the
+/// group and a message are limited in size.
 fn write_len(len: usize, out: &mut Vec<u8>) {
     u32::try_from(len).unwrap_or(u32::MAX).write(out);
 }

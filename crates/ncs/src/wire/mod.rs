@@ -33,7 +33,7 @@ const VERSION: u16 = 1;
 /// so that other messages are sent in between.
 pub(crate) const MAX_FRAGMENT_LEN: usize = 64 * 1024;
 
-/// Even a snapshot with a full lock table needs fewer fragments than this.
+/// The maximum number of fragments of a snapshot. Even a full lock table needs fewer.
 pub(crate) const MAX_FRAGMENTS: u32 = 256;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -52,8 +52,8 @@ pub(crate) enum WireError {
 pub(crate) struct Incarnation {
     pub(crate) ring: u64,
     pub(crate) initiator: Address,
-    /// The initiator's instance, which keeps two groups apart if that process bootstraps both in
-    /// one ring.
+    /// The initiator's random instance number, which keeps two groups apart if that process
+    /// bootstraps both in one ring.
     pub(crate) instance: u64,
 }
 
@@ -126,7 +126,8 @@ pub(crate) enum Message {
 }
 
 /// Says which side continues after one or several new rings. It also lists these rings, so that all
-/// remaining members apply them alike.
+/// remaining members apply them alike. Members stop applying deliveries at a new ring until the
+/// verdict arrives.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Verdict {
     /// The ring in which the sender has decided. If another ring forms before the verdict is
@@ -169,6 +170,7 @@ pub(crate) struct Fragment {
     pub(crate) bytes: Vec<u8>,
 }
 
+// Each line lists a struct's fields in the order in which they are encoded: see `bytes.rs`.
 structs! {
     Incarnation { ring, initiator, instance }
     JoinAnnounce { instance, ring, addresses }
@@ -247,6 +249,7 @@ impl Message {
         }
         let message = Self::read_fields(kind, &mut from)?;
         from.finish()?;
+        // Reject values that are well encoded, but exceed the limits on nodes or fragments.
         let is_valid = match &message {
             Self::JoinAnnounce(announce) => announce.addresses.len() <= MAX_NODES as usize,
             Self::Votes(votes) => votes.nodes.len() <= MAX_NODES as usize,

@@ -22,8 +22,8 @@ impl Cluster {
         }
     }
 
-    /// Returns votequorum's answer if the operation is a request to votequorum, and otherwise
-    /// `CS_OK`.
+    /// Runs an operation. Returns votequorum's answer if the operation is a request to votequorum,
+    /// and otherwise `CS_OK`.
     ///
     /// # Errors
     ///
@@ -60,6 +60,7 @@ impl Cluster {
             Operation::Heal => self.heal(),
             Operation::LinkDown(link) => self.change_link(*link, false)?,
             Operation::LinkUp(link) => self.change_link(*link, true)?,
+            // These two are requests to votequorum, so they return its answer.
             Operation::SetVotes(set) => return self.set_votes(set.sender(), set.node, set.votes),
             Operation::SetExpected(set) => return self.set_expected(set.node, set.votes),
             Operation::Qdevice(device) => self.device(device.node, device.action)?,

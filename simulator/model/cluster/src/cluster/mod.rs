@@ -44,15 +44,16 @@ use crate::services::{ConfigFile, Corosync, Exit, Services};
 use clients::Pending;
 use invariants::Invariants;
 
-/// See the [crate's documentation](crate) for an example.
+/// A simulated corosync cluster in virtual time. The caller applies operations such as `kill` or
+/// `partition`, and then advances time. See the [crate's documentation](crate) for an example.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     seed: u64,
     events: EventQueue,
     network: Network,
     membership: Membership,
-    /// The rings of a real cluster that remain to be replayed. Once this is `Some`, the simulation
-    /// forms no rings of its own accord.
+    /// The rings of a real cluster that remain to be replayed, after a call of `replay_rings`. Once
+    /// this is `Some`, the simulation forms no rings of its own accord.
     recording: Option<Recording>,
     delivery: Delivery,
     services: Services,
@@ -67,7 +68,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// All nodes are down at first; see [`start_all`](Self::start_all).
+    /// Creates a cluster. All nodes are down; see [`start_all`](Self::start_all).
     #[must_use]
     pub fn new(config: ClusterConfig, compat: Compat, seed: u64) -> Self {
         let file = ConfigFile::new(config);
@@ -196,7 +197,7 @@ impl Cluster {
         self.services.engine(self.network.node(node)?)
     }
 
-    /// Returns `None` if the node is unknown.
+    /// Returns the state of a node's corosync, or `None` if the node is unknown.
     #[must_use]
     pub fn daemon_state(&self, node: NodeId) -> Option<DaemonState> {
         Some(self.network.state(self.network.node(node)?))
@@ -328,8 +329,9 @@ impl Cluster {
         self.pending.wakeups == 0 && self.is_delivered() && self.has_formed()
     }
 
-    /// Unlike [`is_idle`](Self::is_idle), this permits messages in flight, and requests that faults
-    /// delay.
+    /// Returns whether all rings have formed and synchronized, and no timeout is about to change a
+    /// node. Unlike [`is_idle`](Self::is_idle), this permits messages in flight, and requests that
+    /// faults delay.
     #[must_use]
     pub fn is_stable(&self) -> bool {
         self.has_formed() && !self.services.awaits_last_man_standing()
@@ -394,12 +396,14 @@ impl Cluster {
     ) -> R {
         let (services, events) = (&mut self.services, &mut self.events);
         let result = call(&mut self.devices, &mut DeviceContext { services, events });
+        // The empty call only passes on what the services have sent.
         self.with_delivery(|_, _| ());
         result
     }
 
-    /// Calls `call`, and then forwards all output of the nodes' services: votequorum's answers go
-    /// to the quorum devices, and multicasts go into the nodes' send queues.
+    /// Calls `call` with `Delivery`, and then forwards all output of the nodes' services:
+    /// votequorum's answers go to the quorum devices, and multicasts go into the nodes' send
+    /// queues.
     fn with_delivery(&mut self, call: impl FnOnce(&mut Delivery, &mut DeliveryContext<'_>)) {
         let mut cx = DeliveryContext {
             network: &self.network,
@@ -490,6 +494,7 @@ impl Cluster {
         self.network_changed();
     }
 
+    /// Works out again which nodes reach each other, and which rings break or form as a result.
     /// Call this after a change of partitions, links, node lists or a node's state.
     fn network_changed(&mut self) {
         self.regroup();
