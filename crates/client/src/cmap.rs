@@ -218,6 +218,8 @@ impl Cmap {
     }
 }
 
+// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
+// The aliases name the C functions that these methods replace.
 event_methods! {
     Cmap, Event,
     #[doc(alias = "cmap_dispatch")]
@@ -228,6 +230,8 @@ event_methods! {
     close,
 }
 
+// Defines `CmapBuffer`, a buffer of `EVENT_MAX` bytes, and the methods that wait for an event and
+// decode it there, such as `wait` and `next_event`: see `session.rs`.
 linked_session!(Cmap, Service::Cmap, RawEvent, CmapBuffer[EVENT_MAX]);
 
 impl<L: Link> Cmap<L> {
@@ -246,6 +250,7 @@ impl<L: Link> Cmap<L> {
             return Ok(());
         }
         self.session.require(Feature::MapsAndLogFiles)?;
+        // Any other value records that the connection may no longer use the default map.
         selected.store(!NEVER_SELECTED, Ordering::Relaxed);
         let request = SetCurrentMap::new(map.0);
         self.session
@@ -280,9 +285,9 @@ impl<L: Link> Cmap<L> {
         }
     }
 
-    /// Passes the daemon's reply for a key to `read` without copying it. `room` is the length in
-    /// bytes of the longest value that the caller accepts. With 0, `read` gets only the value's
-    /// type and length.
+    /// Asks the daemon for the value of a key, and passes the reply to `read` without copying it.
+    /// `room` is the length in bytes of the longest value that the caller accepts. With 0, `read`
+    /// gets only the value's type and length.
     ///
     /// # Errors
     ///
@@ -296,6 +301,8 @@ impl<L: Link> Cmap<L> {
         read: impl FnOnce(&GetReply<'_>) -> T,
     ) -> Result<T, Error> {
         let key = validate_key(key.as_ref())?;
+        // Corosync writes a statistic whole, so offer at least `STATISTIC_MAX` bytes for one. The
+        // caller's own limit is applied to the reply below.
         let is_statistic = key.starts_with(b"stats.");
         let least = if is_statistic { STATISTIC_MAX } else { 0 };
         let offered = room.clamp(least, STORED_MAX) as u64;
@@ -430,6 +437,7 @@ impl<L: Link> Cmap<L> {
                     let name = entry.name.get().unwrap_or_default();
                     keys.push(text(name));
                 }
+                // This is how corosync reports the end of the list.
                 Err(Error::Reply(ReplyError::Rejected(CS_ERR_NO_SECTIONS))) => break Ok(keys),
                 Err(error) => break Err(error),
             }

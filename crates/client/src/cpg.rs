@@ -4,6 +4,10 @@
 //! messages and changes of members as events. A message of more than `CPG_ATOMIC_MAX` bytes travels
 //! in *fragments*, which the receiving session reassembles.
 
+// The methods of `Cpg` are divided by task: `join` joins and leaves, `multicast` sends, `query`
+// lists groups and members, `receive` takes events, and `finalize` ends the session. `event`
+// defines the events, `buffer` holds one of them, `fragments` reassembles long messages, and
+// `state` is what a session remembers between calls.
 mod buffer;
 mod event;
 mod finalize;
@@ -137,7 +141,8 @@ fn validate_group(group: &[u8]) -> Result<&[u8], Error> {
     Ok(group)
 }
 
-/// Reports a failure that the client has detected itself as a rejection by the daemon.
+/// Builds the `Error` that a request returns when the daemon rejects it with this code, for
+/// failures that the client detects itself.
 fn rejected(error: CsError) -> Error {
     ReplyError::Rejected(error).into()
 }

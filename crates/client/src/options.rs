@@ -14,14 +14,15 @@ const TIMEOUT: &str = "QUORATE_TIMEOUT_MS";
 
 const BUSY_POLL: &str = "QUORATE_BUSY_POLL";
 
-/// The size in bytes of the largest message that a client requests for cmap and cpg, as corosync's
-/// libraries do. Corosync allocates three ring buffers of this size. Smaller ones would delay
-/// bursts of events, because an idle corosync retries a full ring only every 50 ms.
+/// The limit on a message's size, in bytes, that a client requests when it connects to cmap or cpg,
+/// as corosync's libraries do. Corosync allocates three ring buffers of this size. Smaller ones
+/// would delay bursts of events, because an idle corosync retries a full ring only every 50 ms.
 pub(crate) const MAX_MSG_SIZE: usize = 1 << 20;
 
-/// The size in bytes of the largest message that a client requests for cfg, quorum and votequorum,
-/// whose events are small and rare. Smaller ring buffers connect faster, because corosync clears
-/// them. A ring of this size holds the events of about 500 membership changes of 32 nodes.
+/// The limit on a message's size, in bytes, that a client requests when it connects to cfg, quorum
+/// or votequorum, whose events are small and rare. The limit sets the size of the ring buffers, and
+/// smaller ones connect faster, because corosync clears them. A ring of this size holds the events
+/// of about 500 membership changes of 32 nodes.
 const SMALL_MSG_SIZE: u32 = 256 << 10;
 
 thread_local! {

@@ -145,6 +145,8 @@ impl Quorum {
     }
 }
 
+// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
+// The aliases name the C functions that these methods replace.
 event_methods! {
     Quorum, Event,
     #[doc(alias = "quorum_dispatch")]
@@ -155,12 +157,14 @@ event_methods! {
     close,
 }
 
+// Defines `QuorumBuffer`, a buffer of `EVENT_LEN` bytes, and the methods that wait for an event and
+// decode it there, such as `wait` and `next_event`: see `session.rs`.
 linked_session!(Quorum, Service::Quorum, RawEvent, QuorumBuffer[EVENT_LEN]);
 
 impl<L: Link> Quorum<L> {
-    /// Selects the model of the events: 0 or 1. This must be the first request after
-    /// [`Self::start`]. Returns whether a quorum provider, such as votequorum, is configured;
-    /// without one, every partition is quorate.
+    /// Selects the model, which is the version of the events that the daemon sends: 0 or 1. This
+    /// must be the first request after [`Self::start`]. Returns whether a quorum provider, such as
+    /// votequorum, is configured; without one, every partition is quorate.
     ///
     /// # Errors
     ///

@@ -263,7 +263,8 @@ pub(crate) fn nodes(ids: &[u32]) -> Vec<quorate_proto::NodeId> {
     ids.iter().copied().map(Into::into).collect()
 }
 
-/// Replaces bytes that are not UTF-8, which corosync.conf may contain.
+/// Converts a text from the daemon. Bytes that are not UTF-8, which corosync.conf may contain, are
+/// replaced.
 pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
@@ -304,8 +305,9 @@ impl<E> Taken<E> {
 }
 
 impl Taken<()> {
-    /// Adds the event to a result of [`Session::take_known`]. If `decode` returns `None`, the event
-    /// counts as skipped.
+    /// Turns a result of [`Session::take_known`], which says only whether an event was received,
+    /// into a result that contains the event. If `decode` returns `None`, the event counts as
+    /// skipped.
     pub(crate) fn decode<E>(
         self,
         decode: impl FnOnce() -> Result<Option<E>, Error>,
@@ -379,6 +381,7 @@ impl Link for Connection {
     }
 
     fn call_patiently(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
+        // This calls the connection's inherent method of the same name.
         Connection::call_patiently(self, request, reply)
     }
 
@@ -433,7 +436,8 @@ pub struct Resumable<'a> {
 }
 
 impl<'a> Resumable<'a> {
-    /// `call` stores the request's progress, and must be the same for all attempts.
+    /// Creates the link for one attempt at a request. `call` stores the request's progress, and
+    /// must be the same for all attempts.
     #[inline(always)]
     pub fn new(connection: &'a Connection, call: &'a Call) -> Self {
         Self { connection, call }
@@ -475,8 +479,9 @@ impl Link for Resumable<'_> {
 #[derive(Debug)]
 pub(crate) struct Session<L = Connection> {
     pub(crate) link: L,
-    /// `None` if the session wraps an existing connection. Such a session sends every request
-    /// unchecked, as corosync's C libraries do.
+    /// A cache of which newer requests the daemon supports. It is `None` if the session wraps an
+    /// existing connection. Such a session sends every request unchecked, as corosync's C libraries
+    /// do.
     features: Option<Box<Features>>,
 }
 
@@ -620,7 +625,8 @@ impl<L: Link> Session<L> {
         self.call::<ResponseHeader>(request, id).map(drop)
     }
 
-    /// Sends a request like [`Self::status`], but by [`Link::call_patiently`].
+    /// Sends a request like [`Self::status`], but waits beyond the timeout: see
+    /// [`Link::call_patiently`].
     pub(crate) fn status_patiently(&self, request: &[u8], id: i32) -> Result<(), Error> {
         let mut reply = [0; size_of::<ResponseHeader>()];
         let room = &mut RecvBuf::from(&mut reply[..]);

@@ -198,6 +198,8 @@ impl VoteQuorum {
     }
 }
 
+// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
+// The aliases name the C functions that these methods replace.
 event_methods! {
     VoteQuorum, Event,
     #[doc(alias = "votequorum_dispatch")]
@@ -208,6 +210,8 @@ event_methods! {
     close,
 }
 
+// Defines `EventBuffer`, a buffer of `EVENT_MAX` bytes, and the methods that wait for an event and
+// decode it there, such as `wait` and `next_event`: see `session.rs`.
 linked_session!(
     VoteQuorum,
     Service::VoteQuorum,
@@ -391,8 +395,8 @@ impl<L: Link> VoteQuorum<L> {
         self.try_qdevice_master_wins(name.as_ref(), allow.into())
     }
 
-    /// Sets the mode like [`Self::qdevice_master_wins`], but sends a C program's integer `allow`
-    /// unchanged.
+    /// Sets `master_wins` like [`Self::qdevice_master_wins`], but sends a C program's integer
+    /// `allow` unchanged.
     #[doc(hidden)]
     pub fn try_qdevice_master_wins(&self, name: &[u8], allow: u32) -> Result<(), Error> {
         self.status(MasterWins::new(validate_name(name)?, allow).as_bytes())
@@ -428,8 +432,8 @@ impl<L: Link> VoteQuorum<L> {
         self.with_qdevice_extra_info(node.into().0, <[u8]>::to_vec)
     }
 
-    /// Asks for the bytes like [`Self::qdevice_extra_info`], but lends them to `read` instead of
-    /// copying them.
+    /// Asks for a quorum device's extra information like [`Self::qdevice_extra_info`], but lends
+    /// the bytes to `read` instead of copying them.
     #[doc(hidden)]
     pub fn with_qdevice_extra_info<T>(
         &self,

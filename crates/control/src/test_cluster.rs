@@ -94,6 +94,7 @@ impl TestCluster {
             }
         })?;
         let ended = |_| Err(io::Error::other("the thread of the cluster ended").into());
+        // Wait until the thread reports whether the cluster has started.
         result.recv().unwrap_or_else(ended)?;
         Ok(Self {
             name: name.clone(),
@@ -132,8 +133,9 @@ impl TestCluster {
     }
 }
 
-/// Discards all requests to start or signal programs. The test starts its programs itself, and must
-/// also restart them after a node has lost power.
+/// The event loop's `Programs` for a `TestCluster`, which discards all requests to start or signal
+/// programs. The test starts its programs itself, and must also restart them after a node has lost
+/// power.
 struct NoPrograms;
 
 impl Programs for NoPrograms {
@@ -142,6 +144,7 @@ impl Programs for NoPrograms {
     }
 
     fn follow(&mut self, testbed: &mut Testbed<'_>) -> Result<Option<Duration>, DriverError> {
+        // Discard the requests to start or signal programs, and the list of new processes.
         testbed.take_program_actions();
         findings::take_new_processes(testbed);
         findings::take_notices(testbed).into_iter().for_each(print);
@@ -157,7 +160,8 @@ impl Programs for NoPrograms {
     }
 }
 
-/// Prints the cluster's warnings after it has stopped, and returns the messages of its failures.
+/// Runs the cluster's event loop until the cluster is stopped. Prints the cluster's warnings, and
+/// returns the messages of its failures.
 fn serve_until_stopped(mut server: EventLoop<'_>) -> Vec<String> {
     let error = server.run(&mut NoPrograms).err();
     let mut verdict = Verdict::new(server.testbed.state.scenario);
@@ -179,6 +183,8 @@ fn print(message: String) {
     let _ = writeln!(io::stderr(), "quorate: {message}");
 }
 
+/// Starts the simulated nodes of a scenario, and returns the event loop that will serve them and
+/// the control socket.
 fn start_server(
     name: ClusterName,
     scenario: &Scenario,

@@ -26,6 +26,7 @@ const MAX_STREAK: u32 = 4096;
 /// virtual, as in a simulation, and the peer answers only when this thread blocks.
 const FROZEN_CLOCK_POLLS: u64 = 32;
 
+/// Decides from the lengths of recent waits whether the next wait spins before it blocks.
 #[derive(Debug)]
 pub(crate) struct BusyPoll {
     streak: u32,
@@ -69,7 +70,7 @@ impl BusyPoll {
     }
 
     /// Repeats `poll` until it returns a value, for at most `limit`, and adjusts the required
-    /// streak.
+    /// streak. Returns `None` if the time runs out.
     pub(crate) fn spin<T, E>(
         &mut self,
         limit: Duration,

@@ -22,13 +22,15 @@
 
 use crate::atomic::{AtomicU64, Ordering};
 
+/// The bit mask of the count of claimed events.
 const CLAIMED: u64 = 0xff;
 const OFFERED_SHIFT: u32 = 8;
+/// The bit mask of the count of offered events.
 const OFFERED: u64 = 0xff << OFFERED_SHIFT;
 const NUMBER_SHIFT: u32 = 16;
 
-/// The number keeps a thread with the copies of an old offer from claiming the events of a newer
-/// offer.
+/// The serial number of an offer. It keeps a thread with the copies of an old offer from claiming
+/// the events of a newer offer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OfferNumber(u64);
 
@@ -49,6 +51,7 @@ pub(crate) fn offer(word: &AtomicU64, count: u8) -> OfferNumber {
 pub(crate) fn claim(word: &AtomicU64, offer: OfferNumber) -> Option<usize> {
     let mut seen = word.load(Ordering::Relaxed);
     while has_unclaimed(seen, offer) {
+        // Adding 1 increments the count of claimed events, which is in the lowest bits.
         match word.compare_exchange(seen, seen + 1, Ordering::Relaxed, Ordering::Relaxed) {
             Ok(_) => return Some((seen & CLAIMED) as usize),
             Err(now) => seen = now,
@@ -73,6 +76,7 @@ pub(crate) fn withdraw(word: &AtomicU64) {
     word.fetch_and(!OFFERED, Ordering::Release);
 }
 
+/// Returns how many events of the current offer were claimed.
 pub(crate) fn claimed(word: &AtomicU64) -> u32 {
     (word.load(Ordering::Relaxed) & CLAIMED) as u32
 }

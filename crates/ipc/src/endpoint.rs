@@ -103,10 +103,10 @@ impl Endpoint {
         matches!(self, Self::Corosync | Self::Filesystem(_))
     }
 
-    /// Classifies a daemon by its address and its user, and rejects a daemon of another user. The
-    /// check is needed because any user can listen on corosync's abstract socket while corosync is
-    /// down. `uid` is `None` if the client could not learn the user, as when a sandbox refuses to
-    /// set `SO_PASSCRED`.
+    /// Classifies a daemon by its user id and by whether it listens at the address of the system's
+    /// corosync (`is_system`), and rejects a daemon of another user. The check is needed because
+    /// any user can listen on corosync's abstract socket while corosync is down. `uid` is `None` if
+    /// the client could not learn the user, as when a sandbox refuses to set `SO_PASSCRED`.
     pub(crate) fn classify(is_system: bool, uid: Option<u32>) -> Result<Daemon, Error> {
         match (is_system, uid) {
             (true, None | Some(0)) => Ok(Daemon::System),

@@ -86,4 +86,5 @@ impl Error {
     }
 }
 
+/// The name under which an [`Error::System`] reports a failed `connect(2)`, in its field `what`.
 pub(crate) const CONNECT: &str = "connect";

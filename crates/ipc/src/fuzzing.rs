@@ -58,6 +58,7 @@ fn in_memory(data: &[u8]) {
     }
 }
 
+/// Creates an unnamed file of `len` bytes in `/dev/shm`.
 fn file(len: usize) -> File {
     let mut options = OpenOptions::new();
     options.read(true).write(true).custom_flags(libc::O_TMPFILE);

@@ -18,7 +18,7 @@ pub struct RequestHeader {
     /// The type of the request, as a number that the service defines.
     pub id: i32,
     pad0: u32,
-    /// The size of the whole message in bytes.
+    /// The size of the whole message in bytes, including this header.
     pub size: i32,
     pad1: u32,
 }
@@ -41,7 +41,7 @@ pub struct ResponseHeader {
     /// The type of the response or event, as a number that the service defines.
     pub id: i32,
     pad0: u32,
-    /// The size of the whole message in bytes.
+    /// The size of the whole message in bytes, including this header.
     pub size: i32,
     pad1: u32,
     /// The result as a `cs_error_t`, in which 1 means success. In the handshake, the field is

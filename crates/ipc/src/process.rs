@@ -27,7 +27,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::SystemTime;
 
-/// The process that has registered the fork handlers has generation 1.
+/// This process's generation. The process that has registered the fork handlers has 1.
 static GENERATION: AtomicU32 = AtomicU32::new(1);
 /// The number of forks by this process and, before it was forked, by its ancestors.
 static FORKS: AtomicU32 = AtomicU32::new(0);
@@ -39,6 +39,8 @@ static ANCESTORS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 /// it. While that thread runs, a child knows without reading `/proc` that this ancestor is alive.
 static FORKING_THREADS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 
+/// Whether `watch_forks` has succeeded in registering the fork handlers. It is unset before the
+/// first call.
 static HAS_HANDLERS: OnceBool = OnceBool::new();
 
 /// Registers the fork handlers, unless an earlier call has done so. Returns false if memory is out.
@@ -126,6 +128,7 @@ impl Forks {
         FORKS.load(Ordering::Relaxed) == self.forks && HAS_HANDLERS.get() == Some(true)
     }
 
+    /// Returns the [`generation`] of the process that has created this value.
     pub(crate) fn generation(&self) -> u32 {
         self.generation
     }
@@ -228,6 +231,7 @@ pub fn start_thread(
     signals: Signals,
     code: impl FnOnce() + Send + 'static,
 ) -> io::Result<()> {
+    // Dropping a `Thread` detaches it.
     Thread::start(name, stack, signals, code).map(drop)
 }
 

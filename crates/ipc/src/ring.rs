@@ -51,16 +51,17 @@ pub(crate) const CHUNK_MARGIN: usize = 12;
 /// offsets too.
 pub(crate) const WRITE_INDEX: usize = 0;
 pub(crate) const READ_INDEX: usize = 4;
-/// The ring's length in words.
+/// The offset of the ring's length in words.
 pub(crate) const WORD_SIZE: usize = 8;
-/// The reference count. The daemon and the client each add 1 while they use the ring.
+/// The offset of the reference count. The daemon and the client each add 1 while they use the ring.
 pub(crate) const REFERENCES: usize = 8204;
-/// glibc's semaphore. The lower half of its first 64-bit word counts the unread chunks, and the
-/// upper half counts the waiters.
+/// The offset of glibc's semaphore. The lower half of the semaphore's first 64-bit word counts the
+/// unread chunks, and the upper half counts the waiters.
 pub(crate) const SEMAPHORE: usize = 8208;
+/// The offset of the semaphore's count of unread chunks.
 pub(crate) const COUNT: usize = SEMAPHORE + if cfg!(target_endian = "big") { 4 } else { 0 };
 pub(crate) const WAITERS: usize = SEMAPHORE + if cfg!(target_endian = "big") { 0 } else { 4 };
-/// The daemon's level of flow control, in the request ring.
+/// The offset of the daemon's level of flow control, in the request ring.
 pub(crate) const FLOW_CONTROL: usize = 8240;
 /// The number of bytes at the start of a ring's header file that contain all fields used here.
 pub(crate) const HEADER_LEN: usize = 8244;
@@ -116,7 +117,9 @@ pub(crate) fn next(at: usize, len: usize, words: usize) -> usize {
     advance(at, chunk_words(len), words)
 }
 
-/// Validates the two words of a chunk's header, and returns the payload's length in bytes.
+/// Validates `len` and `magic`, the two words of a chunk's header, and returns the payload's length
+/// in bytes. The payload may have at most `max` bytes, and the chunk must fit into a ring of
+/// `words` words.
 #[inline(always)]
 pub(crate) fn payload_len(len: u32, magic: u32, max: usize, words: usize) -> Result<usize, Error> {
     if magic != COMMITTED {
@@ -175,6 +178,7 @@ pub(crate) fn fits(
     }
     // The distance from `at` forward to `read`, in words. One word of it stays unused.
     let free = match advance(read, words - at, words) {
+        // The indexes are equal, so the ring is either full or empty.
         0 if pending()? => 0,
         0 => words,
         gap => gap - 1,
@@ -243,6 +247,7 @@ impl<T: Words> SharedRing for T {
         let words = self.words();
         let payload_len = parts_len(payload);
         let [len, magic] = header(words, at);
+        // Mark the chunk as being written, fill it, and only then mark it as complete.
         len.store(0, Ordering::Relaxed);
         magic.store(ALLOCATED, Ordering::Release);
         store_payload(words, at, payload);

@@ -13,7 +13,7 @@ use zerocopy::IntoBytes;
 /// A buffer for one event of a [`Cpg`](super::Cpg) session.
 #[derive(Debug, Default)]
 pub struct CpgBuffer {
-    /// The bytes of the last event. They are stored as `u64` for alignment.
+    /// The bytes of the last event. They are stored as `u64` to align them to eight bytes.
     words: Vec<u64>,
     /// The event's length in bytes.
     len: usize,
@@ -62,6 +62,7 @@ impl CpgBuffer {
             let room = RecvBuf::from(&mut self.words.as_mut_bytes()[..capacity]);
             match take(room.without_truncation()) {
                 Err(IpcError::TooBig { size, .. }) => self.grow(size)?,
+                // Remember the event's length for `parts`.
                 taken => return taken.inspect(|len| self.len = len.unwrap_or(0).min(capacity)),
             }
         }

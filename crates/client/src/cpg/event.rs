@@ -87,7 +87,8 @@ pub enum Event {
 }
 
 impl Event {
-    /// Returns `None` for a fragment of an unfinished message.
+    /// Copies an event out of its receive buffer. Returns `None` for a fragment of an unfinished
+    /// message.
     pub(super) fn new(event: CpgEvent<'_>) -> Option<Self> {
         let reason = |address: &Address| (address.into(), address.reason.get().into());
         Some(match event {

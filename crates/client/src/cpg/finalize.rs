@@ -6,8 +6,8 @@
 //! the child could not join again by another connection.
 //!
 //! After that the connection is *retired*: corosync answers its queries, but sends it no events.
-//! `Connection::shared_word` holds the state: [`NEVER_JOINED`], the id of the process that joined
-//! last, or [`RETIRED`].
+//! `Connection::shared_word`, a word of memory that parent and child share, holds the state:
+//! [`NEVER_JOINED`], the id of the process that joined last, or [`RETIRED`].
 
 use super::Cpg;
 use crate::Error;
@@ -20,9 +20,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use zerocopy::IntoBytes;
 
+/// The initial value of `Connection::shared_word`.
 const NEVER_JOINED: u32 = 0;
-/// This value is neither a process id, nor the negative number that `getpid` returns if a sandbox
-/// refuses the call.
+/// Marks a retired connection. This value is neither a process id, nor the negative number that
+/// `getpid` returns if a sandbox refuses the call.
 const RETIRED: u32 = 1 << 31;
 
 /// The delay before a request is repeated, while the daemon applies flow control or has not
@@ -34,7 +35,8 @@ const RETRY: Duration = Duration::from_millis(10);
 #[derive(Debug, Default)]
 pub struct CpgFinalizing(Cell<Step>);
 
-/// The request that `Cpg::try_finalize` sends next. `Start` leads to one of four sequences:
+/// The request that `Cpg::try_finalize` sends next. The requests depend on which process calls and
+/// which is the group's member, so `Start` leads to one of four sequences:
 ///
 /// ```text
 /// this process may close the connection     AnnounceClose
@@ -52,7 +54,8 @@ enum Step {
     Leave(u32),
     /// Send `Finalize`, although the connection stays open in other processes.
     Retire,
-    /// Send a harmless query, whose reply proves that corosync has read all earlier multicasts. The
+    /// Send a harmless query, whose reply proves that corosync has read all earlier multicasts.
+    /// This forked child must not leave the group, because another process has joined it. But the
     /// connection may close when the child exits, and corosync would then discard the messages that
     /// it has not read.
     Flush,
@@ -92,6 +95,8 @@ impl<L: Link> Cpg<L> {
                 Step::Flush => return self.local_nodeid().map(drop),
                 Step::Done => return Ok(()),
             };
+            // After a success, prepare the link for the next request. Repeat a request for which
+            // the daemon was too busy.
             match next {
                 Ok(next) => {
                     progress.0.set(next);
@@ -115,7 +120,8 @@ impl<L: Link> Cpg<L> {
         connection.shared_word().load(Ordering::Relaxed) == RETIRED
     }
 
-    /// Tells the processes that share the connection which of them must leave the group.
+    /// Stores this process's id after a join, so that the processes that share the connection know
+    /// which of them must leave the group.
     pub(super) fn record_join(&self) {
         let word = self.session.link.connection().shared_word();
         word.store(std::process::id(), Ordering::Relaxed);
@@ -156,6 +162,8 @@ impl<L: Link> Cpg<L> {
     }
 }
 
+/// Returns whether a request should be repeated, because the daemon accepts no requests now, or has
+/// not yet completed this process's join.
 fn is_busy(error: &Error) -> bool {
     match error {
         Error::Reply(_) => matches!(

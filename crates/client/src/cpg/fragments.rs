@@ -87,8 +87,8 @@ impl CpgFragments {
 }
 
 impl Unfinished {
-    /// Allocates at most twice the bytes that have arrived. The caller ensures that the message
-    /// does not grow beyond `total`.
+    /// Appends a fragment, and allocates at most twice the bytes that have arrived. The caller
+    /// ensures that the message does not grow beyond `total`.
     fn append(&mut self, fragment: &[u8]) -> Result<(), IpcError> {
         let len = self.data.len() + fragment.len();
         if len > self.data.capacity() {

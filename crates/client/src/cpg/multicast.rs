@@ -129,6 +129,7 @@ impl<L: Link> Cpg<L> {
         // The link takes only a header and one slice, so several parts must be joined first.
         let mut gathered = Vec::new();
         let all = parts.clone();
+        // Without a second part, there is nothing to join.
         let data = match [parts.next(), parts.next()] {
             [first, None] => first.unwrap_or_default(),
             _ => {
@@ -182,6 +183,7 @@ impl<L: Link> Cpg<L> {
         };
         loop {
             let len = (total - message.sent).min(CPG_ATOMIC_MAX);
+            // Build the fragment's request once, and keep it for repeated attempts.
             if message.request.is_empty() {
                 let kind = match message.sent {
                     0 => fragment_kind::FIRST,
@@ -219,8 +221,8 @@ impl<L: Link> Cpg<L> {
         }
     }
 
-    /// Sends `message.request` and takes the daemon's reply. After `IpcError::Pending`, the next
-    /// call resumes the same request.
+    /// Sends the current fragment, which is encoded in `message.request`, and takes the daemon's
+    /// reply. After `IpcError::Pending`, the next call resumes the same request.
     fn send_fragment(&self, message: &mut CpgOutgoing) -> Result<(), Error> {
         if !message.is_admitted {
             self.session.link.connection().check_flow_control()?;
@@ -234,8 +236,8 @@ impl<L: Link> Cpg<L> {
 }
 
 impl CpgOutgoing {
-    /// A first fragment is not repeated after `CS_ERR_TRY_AGAIN`, because the program loses nothing
-    /// by starting again.
+    /// Returns whether the current fragment should be sent again after `error`. A first fragment is
+    /// not repeated after `CS_ERR_TRY_AGAIN`, because the program loses nothing by starting again.
     fn may_retry(&self, error: &Error) -> bool {
         let is_stopped = matches!(error, Error::Ipc(IpcError::FlowControl));
         let is_rejected = is_rejection(error, CsError::CS_ERR_TRY_AGAIN);
@@ -261,6 +263,7 @@ fn gather<'p>(
         .map_err(|_| IpcError::NoMemory)?;
     request.resize(fixed, 0);
     for part in parts {
+        // Cut off what lies before the offset, and what exceeds the length.
         let skipped = skip.min(part.len());
         let part = &part[skipped..];
         let part = &part[..part.len().min(len)];

@@ -66,6 +66,7 @@ impl<L: Link> Cpg<L> {
                     let endless = ReplyError::Malformed("a list of groups has no end");
                     return Err(self.session.refused_or_malformed(endless));
                 }
+                // This is how corosync reports the end of the list.
                 Err(error) if error.code() == CsError::CS_ERR_NO_SECTIONS => break Ok(found),
                 Err(error) => break Err(error),
             }
@@ -103,8 +104,8 @@ impl<L: Link> Cpg<L> {
         Ok(reply.handle)
     }
 
-    /// Returns the next group or member of an iteration. After reporting its end, the iteration
-    /// starts again.
+    /// Returns the next group or member of the iteration whose handle `iteration_start` has
+    /// returned. After reporting its end, the iteration starts again.
     ///
     /// # Errors
     ///

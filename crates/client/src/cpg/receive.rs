@@ -13,8 +13,8 @@ use quorate_ipc::client::{RecvArray, RecvBuf};
 use quorate_proto::ReplyError;
 use quorate_proto::cpg::{Event as RawEvent, Message};
 
-/// This many bytes are enough for a message of 8 KiB, or for a membership change of a group with a
-/// hundred members.
+/// The size in bytes of a `CpgSmallBuffer`. That is enough for a message of 8 KiB, or for a
+/// membership change of a group with a hundred members.
 const SMALL: usize = 8 * 1024 + 256;
 
 /// A buffer on the stack for an event of up to about 8 KiB.
@@ -47,9 +47,12 @@ impl Cpg {
         Ok(None)
     }
 
+    // Defines `wait`, `has_event`, `descriptors` and the like: see `session.rs`.
     waiting_methods!();
 }
 
+// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
+// The aliases name the C functions that these methods replace.
 event_methods! {
     Cpg, Event,
     #[doc(alias = "cpg_dispatch")]
@@ -81,7 +84,8 @@ impl<L: Link> Cpg<L> {
         })
     }
 
-    /// `take` fetches one event from the connection.
+    /// Receives the next event of a known type into `buffer`, and decodes it. `take` fetches one
+    /// event from the connection.
     fn next<'a>(
         &self,
         buffer: &'a mut CpgBuffer,
@@ -90,10 +94,12 @@ impl<L: Link> Cpg<L> {
     ) -> Result<Taken<CpgEvent<'a>>, Error> {
         let take = |buffer: &mut CpgBuffer| buffer.receive(&take);
         let session = &self.session;
+        // `parts().0` is the event that `take` has just written.
         let taken = session.take_known(buffer, take, |it| it.parts().0, is_known)?;
         let (event, message) = buffer.parts();
         taken.decode(|| {
             decode(event, fragments, |whole| {
+                // This fragment has completed a message, which the result borrows from `buffer`.
                 *message = whole;
                 Some(message)
             })
@@ -159,9 +165,9 @@ fn is_known(event: &mut [u8]) -> Result<bool, ReplyError> {
     Ok(RawEvent::decode(event)?.is_some())
 }
 
-/// Returns `None` if the event's type is unknown. After a message's last fragment, `keep` gets the
-/// whole message. It must store the message where the result can borrow it, or return `None` if
-/// memory has run out.
+/// Decodes an event, or returns `None` if its type is unknown. Fragments are collected in
+/// `fragments`. After a message's last fragment, `keep` gets the whole message. It must store the
+/// message where the result can borrow it, or return `None` if memory has run out.
 fn decode<'a>(
     event: &'a mut [u8],
     fragments: &mut CpgFragments,

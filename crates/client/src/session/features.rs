@@ -25,6 +25,7 @@ pub(crate) enum Feature {
 }
 
 impl Feature {
+    /// Returns whether the daemon that `cmap` is connected to has the feature, judged by its keys.
     fn is_in(self, cmap: &Cmap) -> Result<bool, Error> {
         // Corosync has a counter `runtime.services.SERVICE.N.tx` for each type of message between
         // nodes, so a counter shows that the daemon knows the type.
@@ -68,7 +69,7 @@ impl Features {
         }
     }
 
-    /// The first call for each feature connects to cmap.
+    /// Returns whether the daemon has a feature. The first call for each feature connects to cmap.
     pub(crate) fn has(&self, feature: Feature) -> Result<bool, Error> {
         let bit = 1 << feature as u8;
         let is_known = |features: &AtomicU8| features.load(Ordering::Relaxed) & bit != 0;

@@ -41,8 +41,8 @@ use std::time::{Duration, Instant};
 /// semaphore.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The limit up to which the interval between checks doubles. Frequent checks by a thousand clients
-/// would starve the daemon.
+/// The limit up to which the interval between checks of the connection doubles during a long wait.
+/// Frequent checks by a thousand clients would starve the daemon.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_millis(160);
 
 /// How long a caller gets to take its reply once that has arrived, before another call moves it to
@@ -66,6 +66,7 @@ pub struct Call {
     deadline: Cell<Option<Instant>>,
     /// How long the call blocks next, before it checks the connection again.
     interval: Cell<Duration>,
+    /// The request's number, or `None` until the request is sent.
     ticket: Cell<Option<u32>>,
     /// Whether the call is registered with the transport as a waiter, so that the daemon's next
     /// reply wakes it.
@@ -99,8 +100,8 @@ impl Call {
         }
     }
 
-    /// Sets the deadline to `timeout` from now. Only the first use has an effect, so every step can
-    /// call this function.
+    /// Starts the timeout: sets the deadline to `timeout` from now. Only the first use has an
+    /// effect, so every step can call this function.
     #[inline(always)]
     pub(super) fn start(&self, timeout: Option<Duration>) {
         if self.is_new.replace(false) {
@@ -183,6 +184,7 @@ pub(super) struct CallStep<'a, T> {
 }
 
 impl<T: Transport> CallStep<'_, T> {
+    /// Sends a request, once the replies to all earlier requests have been taken.
     #[inline(always)]
     pub(super) fn request(&mut self, request: &[u8]) -> Result<(), Error> {
         if self.state.awaits_reply() {
@@ -201,8 +203,9 @@ impl<T: Transport> CallStep<'_, T> {
     }
 
     /// Takes the reply for `ticket`, and returns its length. `announced` is the result of sending
-    /// the request's notification byte, and its error is returned instead. After a timeout, records
-    /// that nobody waits for the reply any more, so that the next call discards it.
+    /// the request's notification byte. If that has failed, its error is returned instead. After a
+    /// timeout, records that nobody waits for the reply any more, so that the next call discards
+    /// it.
     #[inline(always)]
     pub(super) fn reply(
         &mut self,
@@ -218,8 +221,8 @@ impl<T: Transport> CallStep<'_, T> {
         answered
     }
 
-    /// Fails with [`Error::Pending`] if the socket is full, and marks the connection as broken
-    /// after an error that is not temporary.
+    /// Passes a request to the transport. Fails with [`Error::Pending`] if the socket is full, and
+    /// marks the connection as broken after an error that is not temporary.
     #[inline(always)]
     pub(super) fn send(&self, request: Parts<'_>, has_reply: bool) -> Result<(), Error> {
         let setup = self.conn.setup.as_fd();
@@ -228,13 +231,15 @@ impl<T: Transport> CallStep<'_, T> {
             // The datagram exceeds the socket's buffer, and nothing was sent.
             Err(error) if error.errno() == Some(libc::EMSGSIZE) => Err(error),
             Err(error) => Err(self.conn.mark_broken(error)),
+            // `true` means that the request was sent, and `false` that the socket is full.
             Ok(true) => Ok(()),
             Ok(false) => Err(self.conn.pause_for_room(self.transport, self.call)),
         }
     }
 
-    /// Takes the reply from the transport or from the kept replies. Fails with `Error::Pending` if
-    /// it has not arrived yet.
+    /// Takes the reply for `ticket`, and returns its length. The reply comes from the transport, or
+    /// from the kept replies if another call has moved it there. Fails with `Error::Pending` if it
+    /// has not arrived yet.
     #[inline(always)]
     fn receive(&mut self, ticket: u32, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         // If this call's reply is the next to be taken, no other call has moved it.
@@ -283,6 +288,7 @@ impl<T: Transport> CallStep<'_, T> {
     /// its length instead.
     #[inline(never)]
     fn wait_or_receive(&mut self, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
+        // Before the call's first wait, decide whether to spin or to block.
         if T::HAS_RINGS && self.conn.busy_poll && !self.call.waits.get() && !self.call.spins.get() {
             let is_rare = self.record_wait_start();
             let spins = self.state.reply_poll.change(|busy_poll| {
@@ -368,10 +374,12 @@ impl<T: Transport> CallStep<'_, T> {
             if has_reply.map_err(|error| self.conn.mark_broken(error))? {
                 // Replies arrive in order, so this is the ticket of the request that was answered.
                 let ticket = get(&self.state.received).wrapping_add(1);
+                // Move the earlier reply away if its caller has left, or has had time to take it.
                 if is_abandoned || self.call.unread_ticket.get() == Some(ticket) {
                     self.keep_reply(ticket, caller != 0)?;
                     continue;
                 }
+                // Give the earlier caller some time to take its own reply.
                 self.call.unread_ticket.set(Some(ticket));
                 let until = Until::changed(&self.state.received, get(&self.state.received));
                 return Err(self.call.pause(until, REPLY_GRACE));
@@ -396,8 +404,9 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Dequeues the reply to an earlier call. With `for_caller`, moves it to the kept replies, and
-    /// otherwise discards it.
+    /// Dequeues the reply to an earlier call, so that this call can send its request. With
+    /// `for_caller`, moves the reply to the kept replies, because its caller may still come for it.
+    /// Otherwise the reply is discarded.
     fn keep_reply(&mut self, ticket: u32, for_caller: bool) -> Result<(), Error> {
         let (transport, conn) = (self.transport, self.conn);
         let broken = |error| conn.mark_broken(error);
@@ -409,6 +418,7 @@ impl<T: Transport> CallStep<'_, T> {
             let inserted = state.kept.insert(ticket, len, buffer, copy);
             inserted.map_err(broken)?;
         }
+        // Dequeue the reply without copying it again.
         let taken = transport.receive(state, &mut RecvBuf::none());
         if taken.map_err(broken)?.is_some() {
             self.end_turn(false);
@@ -416,7 +426,9 @@ impl<T: Transport> CallStep<'_, T> {
         Ok(())
     }
 
-    /// Fails with [`Error::TimedOut`] if the reply was evicted for lack of space.
+    /// Takes the reply for `ticket` from the kept replies, where another call has put it because
+    /// this call was slow. Fails with [`Error::TimedOut`] if the reply was evicted for lack of
+    /// space.
     #[cold]
     fn take_kept_reply(&mut self, ticket: u32, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         self.call.waits.set(false);

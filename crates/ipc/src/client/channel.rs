@@ -10,7 +10,8 @@ use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::handshake::{ConnectionResponse, TYPE_SHM, TYPE_SOCKET};
 
-/// An enum instead of a trait object lets the compiler inline the transport's methods.
+/// The transport that a connection uses. An enum instead of a trait object lets the compiler inline
+/// the transport's methods.
 #[derive(Debug)]
 pub(super) enum Channel {
     /// Rings in mapped files, which is the usual case.
@@ -23,6 +24,7 @@ pub(super) enum Channel {
 }
 
 impl Channel {
+    /// Opens the files or sockets that the daemon's response to the handshake names.
     pub(super) fn attach(
         response: &ConnectionResponse,
         daemon: Daemon,

@@ -41,12 +41,15 @@ pub struct Connecting {
     /// Whether the endpoint is that of the system's corosync, rather than of a simulated node.
     is_system: bool,
     options: Options,
-    /// Only the deadline of this `Call` is used.
+    /// Tracks the timeout for the daemon's response to the connection request. Only the deadline of
+    /// this `Call` is used.
     call: Call,
-    /// The response's 12 KiB are on the heap, because the thread's stack may be small.
+    /// The daemon's response as far as it has arrived. The 12 KiB are on the heap, because the
+    /// thread's stack may be small.
     response: Box<ConnectionResponse>,
     /// The number of bytes of `response` that have arrived.
     received: usize,
+    /// The user id of the daemon, if known.
     uid: Option<u32>,
     /// Whether a seccomp filter may restrict this thread's system calls.
     is_filtered: bool,
@@ -135,6 +138,7 @@ impl Connecting {
         } else {
             Removal::AtOnce
         };
+        // Map the state that forked children share, and open the rings or datagram sockets.
         Ok(Connection {
             state: ForkShared::new(kept_replies::buffer_len(max_msg_size))?,
             channel: Channel::attach(response, daemon, removal)?,

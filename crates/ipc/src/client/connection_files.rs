@@ -69,8 +69,8 @@ impl Cleanup {
         }
     }
 
-    /// Remembers a result of [`open`] for the later removal. With `Removal::AtOnce`, unlinks the
-    /// file now.
+    /// Remembers one of the connection's files for the later removal. With `Removal::AtOnce`,
+    /// unlinks the file now. `file` and `path` are the results of [`open`].
     pub(super) fn add(&mut self, file: &File, path: PathBuf) -> Result<(), Error> {
         if self.removal == Removal::AtOnce && sys::is_at(file, &path) {
             let _ = fs::remove_file(&path);
@@ -80,7 +80,8 @@ impl Cleanup {
         Ok(())
     }
 
-    /// Uses `unlinkat` as libqb does, because a seccomp filter may allow nothing else.
+    /// Removes those files of a connection's rings that are not unlinked yet, and then their
+    /// directory. Uses `unlinkat` as libqb does, because a seccomp filter may allow nothing else.
     pub(super) fn remove_rings(&self) {
         // A daemon that stops cleanly leaves no files, and a seccomp filter may not expect
         // `unlinkat` in that case.
@@ -96,7 +97,8 @@ impl Cleanup {
         }
     }
 
-    /// Uses `unlink` and `rmdir` as libqb does, because a seccomp filter may allow nothing else.
+    /// Removes the one shared file of a datagram connection, and its directory. Uses `unlink` and
+    /// `rmdir` as libqb does, because a seccomp filter may allow nothing else.
     pub(super) fn remove_control_file(&self) {
         for file in self.named_files() {
             let _ = fs::remove_file(file);

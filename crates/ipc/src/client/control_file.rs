@@ -22,8 +22,8 @@ pub(super) enum Counter {
     Events = 16,
 }
 
-/// Only the file of the system's corosync is mapped, because other daemons might truncate the file.
-/// A simulated node never uses datagrams.
+/// The open control file of a datagram connection. Only the file of the system's corosync is
+/// mapped, because other daemons might truncate the file. A simulated node never uses datagrams.
 #[derive(Debug)]
 pub(super) enum ControlFile {
     Mapped(FixedMapping<LEN>),
@@ -38,7 +38,8 @@ impl ControlFile {
         Ok(())
     }
 
-    /// The file must have passed [`Self::check`].
+    /// Maps the control file, or prepares to access it by system calls. The file must have passed
+    /// [`Self::check`].
     pub(super) fn attach(file: File, daemon: Daemon) -> Result<Self, Error> {
         match daemon {
             Daemon::System => {
@@ -57,7 +58,8 @@ impl ControlFile {
         }
     }
 
-    /// `delta` is 1 after sending a message, and -1 after receiving a message.
+    /// Adds `delta` to a counter of messages in flight: 1 after sending a message, and -1 after
+    /// receiving a message.
     pub(super) fn count(&self, counter: Counter, delta: i8) -> Result<(), Error> {
         match self {
             Self::Mapped(words) => {

@@ -18,6 +18,7 @@ use std::ffi::CStr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
+/// The two datagram sockets of a connection, and the control file that counts their messages.
 #[derive(Debug)]
 pub(super) struct Datagrams {
     /// The socket that sends requests and receives replies.
@@ -103,6 +104,7 @@ impl Transport for Datagrams {
         }
         match sys::send_datagram(self.calls.as_fd(), request)? {
             Transfer::Done(_) => {
+                // Count the request only if it expects a reply.
                 add(&state.sent, has_reply.into());
                 self.control.count(Counter::Requests, 1)?;
                 Ok(true)
@@ -176,7 +178,8 @@ impl Transport for Datagrams {
         self.clean_up();
     }
 
-    /// With datagram sockets, the client removes the control file even if the daemon lives.
+    /// Removes the control file. With datagram sockets, that is the client's job even if the daemon
+    /// lives.
     fn clean_up(&self) {
         self.cleanup.remove_control_file();
     }

@@ -78,6 +78,8 @@ impl Ring for FileRing {
         })
     }
 
+    /// Prepares to wait for the daemon's next message.
+    ///
     /// The client registers as a waiter once, and stays registered until the connection ends. It
     /// waits most of the time, and needless wake-ups by the daemon cost less than registering for
     /// each wait.
@@ -94,16 +96,17 @@ impl Ring for FileRing {
     /// Does nothing, because the client's one registration as a waiter must stay.
     fn forget_waiters(&self) {}
 
-    /// Always fails, because such a ring keeps no record of its posts. The semaphore's value does
-    /// not show a post, because the daemon decrements that value at some later time.
+    /// Always fails, because a ring that is accessed by system calls keeps no record of its posts.
+    /// The semaphore's value does not show a post, because the daemon decrements that value at some
+    /// later time.
     fn is_posted(&self, _: u32) -> Result<bool, Error> {
         Err(Error::Protocol(
             "a process was killed while it sent a request",
         ))
     }
 
-    /// The check and the decrement are two system calls. They cannot race, because only the client
-    /// decrements, one thread at a time.
+    /// Decrements the semaphore if it is positive. The check and the decrement are two system
+    /// calls. They cannot race, because only the client decrements, one thread at a time.
     fn try_wait(&self) -> Result<bool, Error> {
         let has_chunk = self.has_chunk()?;
         if has_chunk {
@@ -141,6 +144,7 @@ impl SharedRing for FileRing {
     /// Does not update the shared write index, because in libqb only the writer reads that.
     fn append(&self, at: usize, payload: Parts<'_>, _: usize) -> Result<(), Error> {
         let mut start = [0; HEAD_LEN];
+        // The chunk's header consists of the payload's length and the magic number.
         start[..4].copy_from_slice(&(parts_len(payload) as u32).to_ne_bytes());
         start[4..CHUNK_HEADER].copy_from_slice(&COMMITTED.to_ne_bytes());
         let mut len = CHUNK_HEADER;
@@ -177,8 +181,8 @@ impl SharedRing for FileRing {
         Ok(Chunk { len, next })
     }
 
-    /// The chunk need not be marked as consumed, because the writer overwrites its header without
-    /// reading it.
+    /// Frees a chunk by only setting the shared read index to `next`. The chunk need not be marked
+    /// as consumed, because the writer overwrites its header without reading it.
     fn release(&self, _: usize, next: usize) -> Result<(), Error> {
         self.header.set(READ_INDEX, next as u32)
     }

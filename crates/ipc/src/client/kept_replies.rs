@@ -27,6 +27,7 @@ pub(super) struct KeptReplies([Slot; CAPACITY]);
 #[repr(C)]
 struct Slot {
     ticket: AtomicU32,
+    /// The byte offset at which the reply starts in the buffer.
     start: AtomicU32,
     /// The reply's length in bytes, or 0 if the slot is free.
     len: AtomicU32,
@@ -66,8 +67,8 @@ impl KeptReplies {
                 set(&slot.len, len as u32);
                 return Ok(());
             }
-            // No slot is free, or no gap is large enough. If no reply is left to evict, the new
-            // reply can never fit.
+            // No slot is free, or no gap is large enough.
+            // Evict the oldest reply and try again. If none is left, the new one can never fit.
             let age = |slot: &&Slot| ticket.wrapping_sub(get(&slot.ticket));
             match self.used().max_by_key(age) {
                 Some(oldest) => set(&oldest.len, 0),

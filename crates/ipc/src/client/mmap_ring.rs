@@ -12,8 +12,8 @@ use crate::sys::{self, FixedMapping, Mapping, Until};
 use std::fs::File;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
-/// A mapping is faster than system calls: a call through [`super::file_ring::FileRing`] takes 1.5
-/// times as long.
+/// A ring that is accessed through mappings of its header file and data file. That is faster than
+/// system calls: a call through [`super::file_ring::FileRing`] takes 1.5 times as long.
 #[derive(Debug)]
 pub(crate) struct MmapRing {
     header: FixedMapping<HEADER_LEN>,
@@ -67,6 +67,7 @@ impl Ring for MmapRing {
 
     fn start_wait(&self) -> Result<Option<Until>, Error> {
         let waits = semaphore::start_wait(self.semaphore());
+        // The wait ends when the count of unread chunks is no longer 0.
         Ok(waits.then(|| Until::changed(self.header.u32_at(COUNT), 0)))
     }
 

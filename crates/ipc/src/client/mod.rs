@@ -92,6 +92,7 @@ pub struct Connection {
     setup: OwnedFd,
     channel: Channel,
     daemon: Daemon,
+    /// The counters and indexes that this process shares with its forked children, and their lock.
     state: ForkShared<SharedState>,
     /// The size in bytes of the largest message, as the daemon has granted it.
     max_msg_size: usize,
@@ -99,7 +100,8 @@ pub struct Connection {
     busy_poll: bool,
     /// When the connection was made. Times in the shared state count from this moment.
     start: Instant,
-    /// The fork counters from when the connection was made.
+    /// The fork counters from when the connection was made. They show later whether other processes
+    /// share the connection.
     forks: Forks,
     /// Whether to tell a simulated node of multicasts that flow control refuses, so that the node
     /// can log them. The multicasts of libncssdk are not reported.
@@ -207,7 +209,8 @@ impl Connection {
         complete(|| self.advance_patiently(&call, request, reply))
     }
 
-    /// Runs one step of [`Self::call_patiently`], like `advance`.
+    /// Runs one step of [`Self::call_patiently`]. Unlike `advance`, it stops timing out once
+    /// disconnecting could no longer cancel the request in corosync.
     pub fn advance_patiently(
         &self,
         call: &Call,
@@ -224,8 +227,8 @@ impl Connection {
         result
     }
 
-    /// Writes the request unless an earlier step has done so, wakes the daemon, and looks for the
-    /// reply. Releases the lock between these three parts.
+    /// Runs one step of a call: writes the request unless an earlier step has done so, wakes the
+    /// daemon, and looks for the reply. Releases the lock between these three parts.
     #[inline(always)]
     fn step(&self, call: &Call, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         with_transport!(&self.channel, transport => {
@@ -282,8 +285,9 @@ impl Connection {
         Err(self.flow_control_error())
     }
 
-    /// Returns `FlowControl`, or `Disconnected` if the daemon has ended. A dead daemon never
-    /// resumes reading requests, so the program must not be told to try again.
+    /// Returns the error for a request that the daemon does not accept now: `FlowControl`, or
+    /// `Disconnected` if the daemon has ended. A dead daemon never resumes reading requests, so the
+    /// program must not be told to try again.
     #[cold]
     fn flow_control_error(&self) -> Error {
         match self.has_daemon_ended() {
@@ -329,6 +333,8 @@ impl Connection {
         sent
     }
 
+    /// Sends a request that has no reply, and wakes the daemon. `call` remembers that the request
+    /// was written, so that a step after `Error::Pending` does not write it twice.
     #[inline]
     fn try_send(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
         check_size(parts_len(request), self.max_msg_size)?;
@@ -475,7 +481,8 @@ impl Connection {
         Ok(Wait::Nothing)
     }
 
-    /// Sends the notification bytes that are due.
+    /// Wakes the daemon: sends a notification byte for each request in the ring that has had none
+    /// yet.
     ///
     /// A process that has not forked does this without the lock. The woken daemon preempts a client
     /// on the same CPU, and other threads would then wait for the lock. Processes that share the
@@ -488,7 +495,8 @@ impl Connection {
         self.notify(transport, call)
     }
 
-    /// If the socket is full, fails with `Error::Pending` or with the error that ends the call.
+    /// Wakes the daemon like `announce`, but leaves the locking to the caller. If the socket is
+    /// full, fails with `Error::Pending` or with the error that ends the call.
     #[inline(always)]
     fn notify<T: Transport>(&self, transport: &T, call: &Call) -> Result<(), Error> {
         match transport.notify(self.state.get(), self.setup.as_fd()) {
@@ -571,9 +579,9 @@ impl Connection {
         }
     }
 
-    /// Returns whether closing the connection now would lose a request without a reply that the
-    /// running daemon has not read yet. It is true only in the process that has sent such a
-    /// request, or in the child that has taken over from it by `daemon(3)`.
+    /// Returns whether closing the connection now would lose a request without a reply, such as a
+    /// multicast, that the running daemon has not read yet. It is true only in the process that has
+    /// sent such a request, or in the child that has taken over from it by `daemon(3)`.
     fn has_unread_messages(&self) -> Result<bool, Error> {
         self.check_usable()?;
         let has_messages = with_transport!(&self.channel, transport => {
@@ -602,8 +610,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Unlike [`Self::check_usable`], this succeeds after the daemon has ended, because queued
-    /// events are still delivered.
+    /// Checks that events may be read. Unlike [`Self::check_usable`], this succeeds after the
+    /// daemon has ended, because queued events are still delivered.
     fn check_readable(&self) -> Result<(), Error> {
         let died = self.daemon_gone.load(Ordering::Acquire);
         match self.check_usable() {
@@ -612,9 +620,10 @@ impl Connection {
         }
     }
 
-    /// Makes later calls fail. If this process owns the connection, also shuts down the socket,
-    /// which wakes the threads that poll it. Returns the error to report: `error`, or
-    /// [`Error::Closed`] if this process has closed the connection.
+    /// Marks the connection as unusable after `error`, so that later calls fail. If this process
+    /// owns the connection, also shuts down the socket, which wakes the threads that poll it.
+    /// Returns the error to report: `error`, or [`Error::Closed`] if this process has closed the
+    /// connection.
     #[cold]
     fn mark_broken(&self, error: Error) -> Error {
         if matches!(error, Error::Closed) || self.closed.load(Ordering::Acquire) {

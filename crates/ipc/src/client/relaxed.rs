@@ -13,7 +13,8 @@ pub(super) fn set(word: &AtomicU32, value: u32) {
     word.store(value, Ordering::Relaxed);
 }
 
-/// The load and the store are separate, so the caller must hold the connection's lock.
+/// Adds `value` to a counter, and wraps around on overflow. The load and the store are separate, so
+/// the caller must hold the connection's lock.
 #[inline(always)]
 pub(super) fn add(word: &AtomicU32, value: u32) {
     set(word, get(word).wrapping_add(value));

@@ -23,7 +23,8 @@ use crate::busy_poll::BusyPoll;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering, compiler_fence};
 use zerocopy::FromZeros;
 
-/// All fields are zero in a new connection.
+/// The indexes and counters of a connection, in memory that is shared with forked children. All
+/// fields are zero in a new connection.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(crate) struct SharedState {
@@ -59,9 +60,10 @@ pub(crate) struct SharedState {
     /// The value of `removed_events` when the last [`super::Offer`] was made. The difference tells
     /// how many of the offer's events have left the ring.
     pub(super) removed_before_offer: AtomicU32,
-    /// The word of [`crate::claims`]. Changed without the lock.
+    /// The word in which threads claim offered events, so that each event is delivered once: see
+    /// [`crate::claims`]. Changed without the lock.
     pub(super) claims: AtomicU64,
-    /// The recorded [`RingOp`].
+    /// The number of the [`RingOp`] that is in progress, or 0 for none.
     operation: AtomicU32,
     /// The value that `write_index`, `reply_index` or `event_index` gets when `operation` is
     /// committed.
@@ -73,7 +75,8 @@ pub(crate) struct SharedState {
     pub(super) reply_poll: SharedBusyPoll,
     /// When a call last had to wait for its reply, in microseconds since the connection was made.
     pub(super) last_wait: AtomicU32,
-    /// See [`super::Connection::shared_word`].
+    /// A word for the code of a service, which this crate only hands out: see
+    /// [`super::Connection::shared_word`].
     pub(super) service_word: AtomicU32,
     pub(super) kept: KeptReplies,
 }
@@ -111,10 +114,12 @@ pub(super) enum RingOp {
 
 impl SharedState {
     /// Records an operation before the caller changes a ring. `next` is the ring's index after the
-    /// operation.
+    /// operation. Call `commit` after the change.
     #[inline(always)]
     pub(super) fn begin(&self, operation: RingOp, next: usize) {
         set(&self.next_index, next as u32);
+        // A request changes `posts` and `sent`, the latter only if it expects a reply. Taking a
+        // message changes one counter, and leaves the second element unused.
         let counters = match operation {
             RingOp::None => [0; 2],
             RingOp::Send | RingOp::Call => [
@@ -210,7 +215,8 @@ impl SharedState {
             .is_ok()
     }
 
-    /// Returns how many events the client may take without looking at the socket again.
+    /// Returns how many events the client may take without looking at the socket again, because it
+    /// has already seen their notification bytes.
     #[inline(always)]
     pub(super) fn announced_events(&self) -> u32 {
         get(&self.peeked_bytes).saturating_sub(get(&self.used_bytes))

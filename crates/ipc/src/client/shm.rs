@@ -104,7 +104,7 @@ pub(crate) trait Ring: SharedRing + Sized {
 
 /// The words in the request ring's header that tell whether the daemon can accept a request.
 pub(crate) struct RingStatus {
-    /// Any value but `CONNECTED` means that the connection has ended.
+    /// The ring's reference count. Any value but `CONNECTED` means that the connection has ended.
     pub(super) references: u32,
     /// The daemon's level of flow control, or 0 if flow control is off.
     pub(super) flow_control: u32,
@@ -112,8 +112,8 @@ pub(crate) struct RingStatus {
     pub(super) backlog: u32,
 }
 
-/// `words` is the size that the ring's header states, in 32-bit words. `data_len` is the size in
-/// bytes that the handshake implies.
+/// Checks that a ring has the size that the handshake implies. `words` is the size that the ring's
+/// header states, in 32-bit words. `data_len` is the expected size in bytes.
 pub(super) fn check_ring_size(words: u32, data_len: usize) -> Result<(), Error> {
     if words as usize == data_len / 4 {
         Ok(())
@@ -122,13 +122,14 @@ pub(super) fn check_ring_size(words: u32, data_len: usize) -> Result<(), Error> 
     }
 }
 
+/// The transport of a shared-memory connection: one ring each for requests, replies and events.
 #[derive(Debug)]
 pub(super) struct Rings<R> {
     request: R,
     pub(super) response: R,
     event: R,
     max_msg_size: usize,
-    /// The fork counters from when the rings were opened.
+    /// The fork counters when the rings were opened, which show whether other processes share them.
     forks: Forks,
     cleanup: Cleanup,
 }
@@ -168,6 +169,7 @@ impl<R: Ring> Rings<R> {
         // Fail before the ring changes, so that an event that is too long stays queued.
         check_size(chunk.len, longest)?;
         state.begin(RingOp::Event, chunk.next);
+        // Despite its name, this never waits: it decrements the count of unread events.
         self.event.try_wait()?;
         self.event.release(at, chunk.next)?;
         state.commit(RingOp::Event);
@@ -303,7 +305,8 @@ fn remove_notifications(state: &SharedState, socket: BorrowedFd<'_>) -> Result<(
     }
 }
 
-/// If the socket is full, enlarges its buffer and tries once more.
+/// Wakes the daemon by `count` notification bytes, one for each new request in the ring. If the
+/// socket is full, enlarges its buffer and tries once more.
 #[inline(always)]
 fn send_notifications(socket: BorrowedFd<'_>, count: usize) -> Result<Transfer, Error> {
     let bytes = &[0; MAX_NOTIFY_BYTES][..count];
@@ -471,8 +474,8 @@ impl<R: Ring> Transport for Rings<R> {
         R::IS_MAPPED && self.event.has_chunk().unwrap_or(true)
     }
 
-    /// Also removes notification bytes that have no event, which would keep the socket readable
-    /// forever.
+    /// Returns whether an event can be taken. Also removes notification bytes that have no event,
+    /// which would keep the socket readable forever.
     fn find_event(
         &self,
         state: &SharedState,

@@ -39,7 +39,9 @@ pub(super) trait Transport {
         has_reply: bool,
     ) -> Result<bool, Error>;
 
-    /// Sends the notification bytes that are due. Returns false if the socket is full.
+    /// Wakes the daemon so that it reads new requests: sends one byte on the stream socket `setup`
+    /// for each request that has had none yet. Datagrams need no such byte. Returns false if the
+    /// socket is full.
     fn notify(&self, state: &SharedState, setup: BorrowedFd<'_>) -> Result<bool, Error>;
 
     /// Returns whether the daemon may be stuck waiting for a notification byte that
@@ -74,6 +76,7 @@ pub(super) trait Transport {
     /// reply has arrived.
     fn start_wait(&self) -> Result<Option<Until>, Error>;
 
+    /// Ends the wait for a reply that [`Self::start_wait`] has prepared.
     fn end_wait(&self) {}
 
     /// Takes the next event if one is queued, and returns the event's length.
