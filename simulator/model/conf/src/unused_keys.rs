@@ -11,8 +11,10 @@ use crate::advice::Advice;
 use crate::known_keys::{self, affects_quorum_or_timing};
 use crate::parser::{Parsed, Setting};
 
+/// The search for unused keys ends after this many, and the rest of the file is not examined.
 const MAX_UNUSED_KEYS: usize = crate::MAX_ERRORS * 10;
 
+/// A line of corosync.conf that has no effect.
 pub(super) struct UnusedKey {
     pub(super) advice: Advice,
     /// Whether the line was meant to change quorum or timing, so that it deserves a warning and not
@@ -58,7 +60,8 @@ fn repeated(first: &Setting, second: &Setting, affects_cluster: bool) -> UnusedK
     unused(lost, advice, affects_cluster && lost.value != kept.value)
 }
 
-/// Reports a known key if corosync ignores it because of its value or of other settings.
+/// Reports a known key if corosync ignores it because of its value or of other settings. An example
+/// is `quorum.votes` in a file with a node list.
 fn ignored(setting: &Setting, parsed: &Parsed) -> Option<UnusedKey> {
     let keys = &parsed.keys;
     let has_last_man_standing = keys.u8("quorum.last_man_standing").unwrap_or(0) != 0;

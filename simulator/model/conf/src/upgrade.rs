@@ -125,8 +125,8 @@ pub(super) fn upgraded(parsed: &Parsed, machine: &Machine) -> String {
     text + "}\n"
 }
 
-/// The dots in a key's name become nested sections, so `device.model` is written inside
-/// `device { … }`.
+/// Appends keys to `text` in the syntax of corosync.conf. The dots in a key's name become nested
+/// sections, so `device.model` is written inside `device { … }`.
 fn write_keys<'a>(text: &mut String, keys: impl Iterator<Item = (&'a str, &'a Value)>) {
     for (name, value) in keys {
         let closing = "}\n".repeat(name.matches('.').count());
@@ -135,6 +135,8 @@ fn write_keys<'a>(text: &mut String, keys: impl Iterator<Item = (&'a str, &'a Va
     }
 }
 
+/// Returns the node list of the translated file.
+///
 /// corosync 2 needs no node list. Without a list, the nodes are the `memberaddr` of the first ring.
 /// Without these either, as many nodes are invented as `quorum.expected_votes` implies.
 fn nodes(parsed: &Parsed, machine: &Machine) -> Vec<NodeKeys> {

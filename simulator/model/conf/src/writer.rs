@@ -10,6 +10,7 @@ use quorate_engine::NodeId;
 use crate::ClusterConfig;
 use crate::keys::node_key;
 
+/// A section of the corosync.conf that is being written, with its keys and subsections.
 #[derive(Default)]
 struct SectionTree {
     values: Vec<(String, String)>,
@@ -19,6 +20,7 @@ struct SectionTree {
 }
 
 impl SectionTree {
+    /// Adds a key, and creates the subsections that the dots in its name imply.
     fn insert(&mut self, key: &str, value: String) {
         let Some((name, rest)) = key.split_once('.') else {
             return self.values.push((key.to_owned(), value));

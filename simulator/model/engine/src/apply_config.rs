@@ -19,7 +19,8 @@ use quorate_proto::CsError;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ConfigSource {
-    /// `restored_barrier` is the tracking barrier that the node's previous run has saved, or 0.
+    /// `restored_barrier` is the highest expected votes that `expected_votes_tracking` has saved in
+    /// the node's previous run, or 0.
     Startup {
         restored_barrier: u32,
     },
@@ -27,6 +28,8 @@ pub(crate) enum ConfigSource {
 }
 
 impl Engine {
+    /// Applies a changed configuration at runtime, and multicasts the resulting votes so that all
+    /// members recalculate quorum.
     pub(crate) fn reload(&mut self, config: QuorumConfig) {
         let old_votes = self.nodes.local.votes;
         let old_expected = self.nodes.local.expected_votes;
@@ -48,8 +51,11 @@ impl Engine {
         }
     }
 
-    /// The configuration is first applied again. corosync does so too, because it resets the key
-    /// `quorum.cancel_wait_for_all` to 0, and a changed key triggers a reload.
+    /// Ends `wait_for_all`'s wait for absent nodes on all members, after an administrator has set
+    /// the cmap key `quorum.cancel_wait_for_all`.
+    ///
+    /// The configuration is first applied again. corosync does so too, because it resets that key
+    /// to 0, and a changed key triggers a reload.
     pub(crate) fn cancel_wait_for_all(&mut self) {
         self.reload(self.config.clone());
         self.reconfigure_or_log(Reconfigure::CancelWaitForAll {
@@ -78,6 +84,7 @@ impl Engine {
             // since.
             self.set_tie_breaker(self.configured_tie_breaker.clone());
         }
+        // `listed` sums up the node list's votes, and is `None` if the list lacks the local node.
         let listed = config.nodelist_votes(self.nodes.local.id, self.compat);
         let device = config.configured_device();
         if let Some(device) = device {
@@ -109,8 +116,9 @@ impl Engine {
         Ok(())
     }
 
-    /// If a device is already registered, `two_node` is disabled. Otherwise a start fails, and a
-    /// reload disables the device.
+    /// Resolves the conflict between `two_node` and a configured quorum device. If a device is
+    /// already registered, `two_node` is disabled. Otherwise a start fails, and a reload disables
+    /// the device.
     fn resolve_two_node_with_device(&mut self, source: ConfigSource) -> Result<(), ConfigError> {
         let error = ConfigError::TwoNodeWithDevice;
         if self.is_qdevice_registered() {
@@ -124,7 +132,8 @@ impl Engine {
         self.disable_device(error, source)
     }
 
-    /// At startup, returns the error. At a reload, logs the error and disables the device.
+    /// Handles an error in the configuration of the quorum device. At startup, returns the error.
+    /// At a reload, logs the error and disables the device.
     fn disable_device(
         &mut self,
         error: ConfigError,
@@ -185,6 +194,9 @@ impl Engine {
 
     /// Turns off `two_node` if it conflicts with the tie breaker, and the tie breaker if it is
     /// unsafe.
+    ///
+    /// The tie breaker is unsafe if the node list's votes (`listed`) have an odd sum and
+    /// `wait_for_all` is off. With `last_man_standing`, that case is an error instead.
     fn check_tie_breaker(&mut self, listed: Option<NodelistVotes>) -> Result<(), ConfigError> {
         if !self.tie_breaker.is_on() {
             return Ok(());
@@ -241,6 +253,9 @@ impl Engine {
         .collect()
     }
 
+    /// Sets the local node's votes, the quorum device's votes and the expected votes from the
+    /// configuration. `listed` sums up the node list, and is `None` if the list lacks the local
+    /// node.
     fn apply_votes(
         &mut self,
         config: &QuorumConfig,
@@ -274,9 +289,11 @@ impl Engine {
         self.set_key("two_node", KeyValue::U8(self.two_node.into()));
     }
 
-    /// The configured expected votes are `quorum.expected_votes` (`explicit`), or else the `sum` of
-    /// the node list's votes. With `expected_votes_tracking`, the tracking barrier is a minimum, as
-    /// votequorum(5) says.
+    /// Returns the node's expected votes, taking `expected_votes_tracking` into account.
+    ///
+    /// The configured value is `quorum.expected_votes` (`explicit`), or else the `sum` of the node
+    /// list's votes. With tracking, the highest value seen so far (the tracking barrier) is a
+    /// minimum, as votequorum(5) says.
     ///
     /// With `Compat::lost_tracking`, as in corosync, the barrier replaces the configured value
     /// instead. It is then 0 after every start, in which case `sum` replaces
@@ -295,7 +312,10 @@ impl Engine {
         }
     }
 
-    /// At startup, the wait begins if `wait_for_all` is on. A reload never begins the wait, but
+    /// Updates whether the node stays inquorate until all nodes are present, after its
+    /// configuration has been applied.
+    ///
+    /// At startup, that wait begins if `wait_for_all` is on. A reload never begins the wait, but
     /// ends it by turning off `two_node`, if only that option had implied `wait_for_all`.
     fn reset_wait_for_all(&mut self, source: ConfigSource) {
         if self.wait_for_all.on {

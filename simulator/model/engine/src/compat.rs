@@ -1,6 +1,7 @@
 //! Switches that reproduce corosync's known bugs and the behaviour of older versions.
 
-/// All switches are off by default.
+/// Switches that make the simulation behave like corosync where corosync is unsafe or its versions
+/// differ. All switches are off by default.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Compat {
     /// Truncates quorum to 8 bits. Three nodes with 200 votes each then have a quorum of 45 instead

@@ -7,7 +7,8 @@ use crate::compat::Compat;
 use crate::effect::LogLevel;
 use crate::ids::NodeId;
 
-/// The fields are named after the keys of the section `quorum`, which votequorum(5) describes.
+/// The part of corosync.conf that votequorum reads. The fields are named after the keys of the
+/// section `quorum`, which votequorum(5) describes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QuorumConfig {
     /// The total of votes in the whole cluster. It overrides the sum of the node list's votes. The
@@ -16,7 +17,7 @@ pub struct QuorumConfig {
     /// The local node's votes, by default 1. The value is used only if the node list lacks the
     /// local node.
     pub votes: Option<u32>,
-    /// The whole list is ignored if it lacks the local node.
+    /// The nodes of the section `nodelist`. The whole list is ignored if it lacks the local node.
     pub nodelist: Vec<NodelistEntry>,
     /// Lowers quorum to 1 in a cluster of two nodes, so that each node is quorate alone.
     pub two_node: bool,
@@ -96,6 +97,7 @@ impl Default for DeviceConfig {
     }
 }
 
+/// A summary of the votes in the node list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct NodelistVotes {
     /// The local node's votes.
@@ -121,7 +123,8 @@ impl QuorumConfig {
         }
     }
 
-    /// Returns `None` if the list lacks the local node, because votequorum then ignores the list.
+    /// Sums up the votes of the node list. Returns `None` if the list lacks the local node, because
+    /// votequorum then ignores the list.
     pub(crate) fn nodelist_votes(
         &self,
         local_node: NodeId,
@@ -299,7 +302,7 @@ pub enum ConfigWarning {
         "quorum.auto_tie_breaker: an odd number of votes requires quorum.wait_for_all; the tie breaker is disabled"
     )]
     TieBreakerOff,
-    /// A member has announced more than one vote.
+    /// `last_man_standing` is disabled, because a member has announced more than one vote.
     #[error("quorum.last_man_standing: requires one vote per node; last_man_standing is disabled")]
     LastManStandingOff,
 }

@@ -12,9 +12,11 @@ use crate::node::NodeFlags;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Downscale {
+    /// Whether `allow_downscale` is on.
     pub(crate) allowed: bool,
-    /// The lower limit for the votes from which quorum is calculated after a node's clean stop. It
-    /// is the expected votes that were last configured, or set by an administrator.
+    /// The lower limit that `allow_downscale` puts on the votes from which quorum is calculated
+    /// after a node's clean stop. It is the expected votes that were last configured, or set by an
+    /// administrator.
     pub(crate) barrier: u32,
     /// Whether `expected_votes_tracking` is on, explicitly or through `allow_downscale`.
     pub(crate) tracking: bool,
@@ -38,6 +40,8 @@ impl Downscale {
 }
 
 impl Engine {
+    /// Records the expected votes that were configured or set by an administrator, as the lower
+    /// limit for `allow_downscale`.
     pub(crate) fn set_barrier(&mut self, expected_votes: u32) {
         self.downscale.barrier = expected_votes;
         self.set_key("ev_barrier", KeyValue::U32(expected_votes));
@@ -50,8 +54,8 @@ impl Engine {
         }
     }
 
-    /// Also asks the caller to save the barrier for the node's next start, except with
-    /// `Compat::lost_tracking`.
+    /// Records `barrier` as the highest expected votes seen, and asks the caller to save it for the
+    /// node's next start. With `Compat::lost_tracking`, it logs that saving has failed instead.
     pub(crate) fn set_tracking_barrier(&mut self, barrier: u32) {
         self.downscale.tracking_barrier = barrier;
         self.set_key("ev_tracking_barrier", KeyValue::U32(barrier));

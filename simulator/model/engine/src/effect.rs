@@ -12,7 +12,7 @@ use quorate_proto::CsError;
 pub enum Effect {
     /// Send this message to all members of the ring, including the local node, in total order.
     Multicast(Message),
-    /// Queue a notification for a tracker.
+    /// Queue a notification for a client that has subscribed with `votequorum_trackstart`.
     Notify {
         client: ClientId,
         /// The value that the client has passed to `votequorum_trackstart`.
@@ -48,8 +48,8 @@ pub enum Effect {
         after_ms: u32,
     },
     CancelTimer(Timer),
-    /// Save this barrier of `expected_votes_tracking` on the node's disk, and pass it to the node's
-    /// next [`start`](crate::Engine::start).
+    /// Save this barrier of `expected_votes_tracking`, the highest expected votes seen so far, on
+    /// the node's disk, and pass it to the node's next [`start`](crate::Engine::start).
     PersistBarrier(u32),
     /// Set the cmap key `runtime.votequorum.NAME`.
     SetRuntimeKey {
@@ -91,15 +91,17 @@ pub enum LogLevel {
     Critical,
 }
 
+/// An event that votequorum reports to the clients that have called `votequorum_trackstart`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Notification {
-    /// At a membership change, this notification is sent while the members exchange their votes,
-    /// before the new quorum is decided.
+    /// Reports the members of the ring. At a membership change, this notification is sent while the
+    /// members exchange their votes, before the new quorum is decided.
     NodeList {
         ring: RingId,
         /// The members of the ring in ascending order.
         members: Vec<NodeId>,
     },
+    /// Reports whether the partition is quorate, and the state of every known node.
     Quorum {
         quorate: bool,
         /// All known nodes. The other nodes come first in ascending order, then the local node, and
@@ -110,7 +112,7 @@ pub enum Notification {
     /// Reports the local node's expected votes, after an administrator has set them or the members'
     /// votes have exceeded them.
     ExpectedVotes { expected_votes: u32 },
-    /// Exists since votequorum 8.1.
+    /// Reports a node's new extra info (since votequorum 8.1).
     ExtraInfo {
         node: NodeId,
         /// The data is empty if the extra info was removed.
@@ -136,16 +138,18 @@ pub enum Reply {
 /// node's partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NodeInfo {
-    /// If the request named node 0, this is the local node's id.
+    /// The id of the requested node. If the request named node 0, this is the local node's id.
     pub node: NodeId,
     pub state: NodeState,
     pub votes: u32,
+    /// The expected votes of the requested node.
     pub expected_votes: u32,
     /// The highest expected votes of all members.
     pub highest_expected: u32,
     /// The sum of the members' votes, plus the quorum device's votes if the device votes for the
     /// requested node.
     pub total_votes: u32,
+    /// The number of votes that the partition needs to be quorate.
     pub quorum: u32,
     /// The bits `VOTEQUORUM_INFO_*`. The bits for the quorum device describe the requested node,
     /// and the other bits describe the local node.

@@ -25,7 +25,7 @@ use crate::sync::{Membership, SyncState};
 use crate::tie_breaker::{NodeIdRange, TieBreaker};
 use crate::wait_for_all::WaitForAll;
 
-/// The state machine of votequorum on one node.
+/// The state machine of votequorum on one node. It turns each [`Input`] into a list of [`Effect`]s.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Engine {
     pub(crate) compat: Compat,
@@ -51,8 +51,10 @@ pub struct Engine {
     pub(crate) qdevice: Qdevice,
     pub(crate) membership: Membership,
     pub(crate) sync: SyncState,
-    /// The newest tracker comes first.
+    /// The clients that have subscribed to notifications, with the newest client first.
     pub(crate) trackers: Vec<Tracker>,
+    /// Whether votequorum's multicasts succeed. `Input::MulticastPossible(false)` clears it to
+    /// simulate a full totem send queue.
     multicast_possible: bool,
     runtime_keys: BTreeMap<&'static str, KeyValue>,
     /// The outputs that the current input has caused so far.
@@ -125,12 +127,15 @@ impl Engine {
             });
         }
         engine.config = config;
+        // Calculate the first quorum from the local node alone, and queue the message with its
+        // votes.
         engine.recalculate(QuorumChange::RaiseOnly);
         engine.multicast_local_info();
         let effects = std::mem::take(&mut engine.effects);
         Ok((engine, effects))
     }
 
+    /// Handles one input, and returns the effects that the caller must apply in order.
     pub fn handle(&mut self, input: Input) -> Vec<Effect> {
         match input {
             Input::SyncInit { ring, members } => self.sync_init(ring, members),
@@ -190,7 +195,8 @@ impl Engine {
         &self.membership.members
     }
 
-    /// A synchronization lasts from [`Input::SyncInit`] to [`Input::SyncActivate`].
+    /// Returns whether a membership change is being synchronized, which lasts from
+    /// [`Input::SyncInit`] to [`Input::SyncActivate`].
     #[must_use]
     pub fn is_syncing(&self) -> bool {
         self.sync.in_progress
@@ -201,7 +207,8 @@ impl Engine {
         &self.nodes.local
     }
 
-    /// Returns the other nodes in the order of their ids, and then the local node.
+    /// Returns the records of all known nodes: first the other nodes in the order of their ids, and
+    /// then the local node.
     pub fn nodes(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter()
     }
@@ -212,7 +219,8 @@ impl Engine {
         &self.runtime_keys
     }
 
-    /// Returns false, and drops the message, while a full send queue is simulated.
+    /// Asks the caller to send a message to all members of the ring. Returns false, and drops the
+    /// message, while `Input::MulticastPossible(false)` simulates a full send queue.
     pub(crate) fn multicast(&mut self, message: Message) -> bool {
         if self.multicast_possible {
             self.effects.push(Effect::Multicast(message));

@@ -28,20 +28,14 @@ pub enum Input {
     SyncAbort,
     /// A multicast message has arrived. All members of a ring must receive its messages in the same
     /// order.
-    Deliver {
-        from: NodeId,
-        message: Message,
-    },
-    /// The engine returns one [`Reply`](crate::Effect::Reply). If the request registers a quorum
-    /// device, the reply can come later, when the registration's message is delivered.
-    Request {
-        client: ClientId,
-        request: Request,
-    },
-    Disconnect {
-        client: ClientId,
-    },
-    /// The input is ignored if the timer is not armed.
+    Deliver { from: NodeId, message: Message },
+    /// A client has made a request. The engine returns one [`Reply`](crate::Effect::Reply). If the
+    /// request registers a quorum device, the reply can come later, when the registration's message
+    /// is delivered.
+    Request { client: ClientId, request: Request },
+    /// A client's connection was closed, which ends the client's notifications.
+    Disconnect { client: ClientId },
+    /// A timer that the engine has set has expired. The input is ignored if the timer is not armed.
     TimerExpired(Timer),
     /// The configuration has changed at runtime, because corosync.conf was reloaded or a cmap key
     /// under `quorum.` or `nodelist.` was set. Only `expected_votes`, `votes`, `nodelist`,
@@ -68,7 +62,8 @@ pub mod track {
     pub const CHANGES_ONLY: u8 = 4;
 }
 
-/// Each variant corresponds to a function of libvotequorum, such as `votequorum_getinfo`.
+/// A request of a client. Each variant corresponds to a function of libvotequorum, such as
+/// `votequorum_getinfo`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Request {
     GetInfo {
@@ -85,6 +80,7 @@ pub enum Request {
         votes: u32,
     },
     TrackStart {
+        /// A value of the client's choice, which every notification passes back to the client.
         context: u64,
         /// The flags from [`track`] that select the notifications.
         flags: u8,
@@ -111,15 +107,17 @@ pub enum Request {
     },
     QdeviceMasterWins {
         name: Vec<u8>,
+        /// Whether the quorum device's vote alone makes a partition quorate.
         allow: bool,
     },
-    /// `votequorum_set_qdevice_extra_info`, which exists since votequorum 8.1.
+    /// Attaches opaque data from the quorum device to the local node, which all nodes can then read
+    /// (`votequorum_set_qdevice_extra_info`, since votequorum 8.1).
     SetExtraInfo {
         /// The data, of at most [`EXTRA_INFO_MAX`](crate::EXTRA_INFO_MAX) bytes. Empty data removes
         /// the node's extra info.
         data: Vec<u8>,
     },
-    /// `votequorum_get_qdevice_extra_info`, which exists since votequorum 8.1.
+    /// Reads a node's extra info (`votequorum_get_qdevice_extra_info`, since votequorum 8.1).
     GetExtraInfo {
         /// Id 0 means the quorum device, which never has extra info.
         node: NodeId,

@@ -26,8 +26,8 @@ pub(crate) struct LastManStanding {
 }
 
 impl Engine {
-    /// Starts or restarts the timer for a new ring of `members` nodes. The lost nodes must already
-    /// be marked as dead.
+    /// Starts or restarts the timer of `last_man_standing_window` for a new ring of `members`
+    /// nodes. The lost nodes must already be marked as dead.
     ///
     /// The timer starts if nodes have left and the rest still reach quorum. It also starts if the
     /// tie breaker may keep the ring quorate.
@@ -55,6 +55,8 @@ impl Engine {
         }
     }
 
+    /// Lowers the expected votes to the number of members, if the partition is still quorate when
+    /// the window ends.
     pub(crate) fn last_man_standing_expired(&mut self) {
         // `take` disarms the timer, even if the partition is no longer quorate.
         if std::mem::take(&mut self.last_man_standing.timer_armed) && self.quorate {

@@ -3,8 +3,8 @@
 use crate::ids::NodeId;
 use crate::node::NodeFlags;
 
-/// All members of the sender's ring receive a message, including the sender, and all receive the
-/// ring's messages in the same order.
+/// A message of votequorum. All members of the sender's ring receive it, including the sender, and
+/// all receive the ring's messages in the same order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Message {
     /// Announces the sender's votes and flags, or the votes of the quorum device. corosync calls
@@ -27,12 +27,13 @@ pub enum Message {
     QdeviceUnregister {
         name: Vec<u8>,
     },
-    /// Only nodes that know the old name apply the change.
+    /// Announces a new name of the quorum device. Only nodes that know the old name apply the
+    /// change.
     QdeviceRename {
         old: Vec<u8>,
         new: Vec<u8>,
     },
-    /// Exists since votequorum 8.1.
+    /// Announces a node's extra info (since votequorum 8.1).
     ExtraInfo {
         node: NodeId,
         /// The data, of at most [`EXTRA_INFO_MAX`](crate::EXTRA_INFO_MAX) bytes. It is empty if the

@@ -45,6 +45,7 @@ impl Engine {
         self.multicast(message);
     }
 
+    /// Handles a message that the node `from` has multicast.
     pub(crate) fn deliver(&mut self, from: NodeId, message: &Message) {
         match *message {
             Message::NodeInfo {
@@ -74,8 +75,9 @@ impl Engine {
         }
     }
 
-    /// An inquorate node adopts the quorum device's votes from a quorate sender. Otherwise the
-    /// higher of the two numbers is kept.
+    /// Updates how many votes the quorum device has, from a message of the node `from`, and
+    /// recalculates quorum if that changes. An inquorate node adopts the number from a quorate
+    /// sender. Otherwise the higher of the two numbers is kept.
     fn on_qdevice_votes(&mut self, from: NodeId, votes: u32) {
         let Some(sender) = self.nodes.get(from) else {
             self.log(
@@ -97,6 +99,8 @@ impl Engine {
         }
     }
 
+    /// Records the votes and flags that a node has announced, and recalculates quorum if they can
+    /// affect it.
     fn on_node_info(&mut self, id: NodeId, votes: u32, expected_votes: u32, flags: NodeFlags) {
         let is_local = id == self.nodes.local.id;
         let is_new = self.nodes.get(id).is_none();
@@ -185,8 +189,9 @@ impl Engine {
         }
     }
 
-    /// The first name that is delivered becomes the device's name. The local node's own
-    /// registration succeeds only with that name, and its client gets the reply here.
+    /// Handles the message by which the node `from` registers a quorum device. The first name that
+    /// is delivered becomes the device's name. The local node's own registration succeeds only with
+    /// that name, and its client gets the reply here.
     fn on_qdevice_register(&mut self, from: NodeId, name: &[u8]) {
         let is_local = from == self.nodes.local.id;
         if !is_local {
@@ -199,6 +204,7 @@ impl Engine {
         if self.is_qdevice_registered() {
             return;
         }
+        // This is the local node's own registration, whose client is waiting for its reply.
         let Some(client) = self.qdevice.registering.take() else {
             self.log(
                 LogLevel::Warning,
@@ -227,6 +233,7 @@ impl Engine {
         });
     }
 
+    /// Forgets the quorum device's name once no member has a registered device.
     fn on_qdevice_unregister(&mut self) {
         let registered = |node: &Node| node.flags.contains(NodeFlags::QDEVICE_REGISTERED);
         if !self.nodes.members().any(registered) {

@@ -5,6 +5,8 @@ use crate::ids::NodeId;
 pub use quorate_proto::NodeState;
 use std::ops::BitOr;
 
+/// What votequorum on one node knows about a node of the cluster.
+///
 /// The record of a dead node is kept, with the node's last votes and flags (observed on corosync
 /// 3.1.7).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -16,6 +18,8 @@ pub struct Node {
     pub expected_votes: u32,
     /// For another node, these are the flags that the node has last announced.
     pub flags: NodeFlags,
+    /// The opaque data that the node's quorum device has set with
+    /// `votequorum_set_qdevice_extra_info`.
     pub extra_info: Vec<u8>,
 }
 
@@ -61,7 +65,8 @@ impl NodeFlags {
     pub const QDEVICE_ALIVE: NodeFlags = NodeFlags(32);
     /// The node's quorum device gives its votes to the node's partition.
     pub const QDEVICE_CAST_VOTE: NodeFlags = NodeFlags(64);
-    /// The node's quorum device has turned on `master_wins`.
+    /// The node's quorum device has turned on `master_wins`, with which the device's vote alone
+    /// makes a partition quorate.
     pub const QDEVICE_MASTER_WINS: NodeFlags = NodeFlags(128);
     /// The node has extra info (since votequorum 8.1).
     pub const QDEVICE_EXTRA_INFO: NodeFlags = NodeFlags(256);

@@ -98,6 +98,7 @@ impl NodeTable {
         }
     }
 
+    /// Applies `change` to a node's record, adjusts the totals, and returns the result of `change`.
     /// Returns `None` if the node is unknown.
     pub(crate) fn update<T>(
         &mut self,
@@ -180,8 +181,8 @@ impl NodeTable {
         self.ids.binary_search(&id)
     }
 
-    /// Keeps the totals and `member_range` up to date. Returns `None` if the node has no record
-    /// yet.
+    /// Applies `change` to the record at `index`, and keeps the totals and `member_range` up to
+    /// date. Returns `None` if the node has no record yet.
     fn update_at<T>(&mut self, index: usize, change: impl FnOnce(&mut Node) -> T) -> Option<T> {
         let node = self.records[index].as_mut()?;
         let before = Contribution::of(node);
@@ -200,6 +201,7 @@ impl NodeTable {
         Some(result)
     }
 
+    /// Computes the totals of all members except the local node from scratch.
     fn compute_totals(&self) -> MemberTotals {
         let members = self
             .records
@@ -213,7 +215,8 @@ impl NodeTable {
     }
 }
 
-/// What one node adds to [`MemberTotals`].
+/// What one node adds to the running totals of a partition, [`MemberTotals`]. Comparing it before
+/// and after a change of the node's record shows how to adjust the totals.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Contribution {
     member: bool,
@@ -254,8 +257,9 @@ impl MemberTotals {
         }
     }
 
-    /// Returns `false` if the caller must recompute the totals from all nodes, because the last
-    /// member with the highest expected votes is gone or has lowered its expected votes.
+    /// Updates the totals for one node that has changed from `before` to `after`. Returns `false`
+    /// if the caller must recompute the totals from all nodes, because the last member with the
+    /// highest expected votes is gone or has lowered its expected votes.
     fn replace(&mut self, before: Contribution, after: Contribution) -> bool {
         if before.member {
             self.members -= 1;

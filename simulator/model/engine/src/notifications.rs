@@ -7,13 +7,17 @@ use crate::input::track;
 use crate::node::{Node, NodeFlags};
 use quorate_proto::CsError;
 
+/// A client that has subscribed to changes with `votequorum_trackstart`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Tracker {
     client: ClientId,
+    /// The client's own value, which every notification passes back to the client.
     context: u64,
 }
 
 impl Engine {
+    /// Implements `votequorum_trackstart`. Depending on `flags`, sends the client the current
+    /// state, subscribes the client to changes, or does both.
     pub(crate) fn track_start(&mut self, client: ClientId, context: u64, flags: u8) -> CsError {
         if flags & (track::CURRENT | track::CHANGES) != 0 {
             self.notify_current_state(client, context);
@@ -38,6 +42,8 @@ impl Engine {
         CsError::CS_OK
     }
 
+    /// Stops sending notifications to a client that has closed its connection or called
+    /// `votequorum_trackstop`.
     pub(crate) fn disconnect(&mut self, client: ClientId) {
         self.trackers.retain(|tracker| tracker.client != client);
     }
@@ -46,7 +52,8 @@ impl Engine {
         self.trackers.iter().any(|tracker| tracker.client == client)
     }
 
-    /// Notifies corosync's quorum service first, and then the trackers.
+    /// Reports whether the partition is quorate, first to corosync's quorum service and then to the
+    /// trackers.
     pub(crate) fn notify_quorum(&mut self) {
         self.effects.push(Effect::QuorumChanged {
             ring: self.membership.ring,

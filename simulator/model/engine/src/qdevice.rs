@@ -26,9 +26,11 @@ pub(crate) struct Qdevice {
     /// The name under which a quorum device first registered on any node. It is empty if this node
     /// knows of no device.
     pub(crate) name: Vec<u8>,
-    /// `quorum.device.timeout`, in milliseconds.
+    /// The milliseconds after the last poll at which the vote is withdrawn
+    /// (`quorum.device.timeout`).
     pub(crate) timeout: u32,
-    /// `quorum.device.sync_timeout`, in milliseconds.
+    /// The milliseconds for which a membership change waits for a poll
+    /// (`quorum.device.sync_timeout`).
     pub(crate) sync_timeout: u32,
     /// Whether the configuration permits a quorum device. A reload with conflicting options clears
     /// this flag, and most requests of the device then fail.
@@ -85,8 +87,9 @@ impl Engine {
         }
     }
 
-    /// Returns `None` if the registration was multicast: the client then gets its reply when that
-    /// message is delivered.
+    /// Begins to register a quorum device, and returns the status for the client. Returns `None` if
+    /// the registration was multicast: the client then gets its reply when that message is
+    /// delivered.
     pub(crate) fn qdevice_register(&mut self, client: ClientId, name: Vec<u8>) -> Option<CsError> {
         if !self.qdevice.enabled {
             self.log(
@@ -151,7 +154,7 @@ impl Engine {
         Ok(())
     }
 
-    /// The name changes only when the message is delivered.
+    /// Multicasts a new name for the quorum device. The name changes when the message is delivered.
     pub(crate) fn qdevice_update(&mut self, old: Vec<u8>, new: Vec<u8>) -> Result<(), CsError> {
         self.check_registered(&old)?;
         if new.len() >= NAME_LEN {
@@ -161,6 +164,9 @@ impl Engine {
         Ok(())
     }
 
+    /// Records that the quorum device is alive and whether it votes, and restarts its timeout. A
+    /// synchronization that waits for this poll then continues. Fails if `ring`, for which the
+    /// device has decided, is not the current ring.
     pub(crate) fn qdevice_poll(
         &mut self,
         name: &[u8],
@@ -207,12 +213,14 @@ impl Engine {
         Ok(())
     }
 
+    /// Replaces the local node's extra info, and multicasts the new data.
     fn store_extra_info(&mut self, data: Vec<u8>) {
         self.assign_local_flags(NodeFlags::QDEVICE_EXTRA_INFO, !data.is_empty());
         self.nodes.local.extra_info = data;
         self.multicast_extra_info();
     }
 
+    /// Answers `votequorum_get_qdevice_extra_info`.
     pub(crate) fn stored_extra_info(&self, node: NodeId) -> Result<Vec<u8>, CsError> {
         if self.compat.no_extra_info {
             return Err(CsError::CS_ERR_INVALID_PARAM);
@@ -259,6 +267,8 @@ impl Engine {
         }
     }
 
+    /// Sets or clears flags of the local node, and multicasts the node's state if a flag has
+    /// changed.
     fn announce_flags(&mut self, flags: &[(NodeFlags, bool)]) {
         let before = self.nodes.local.flags;
         for &(flag, on) in flags {

@@ -50,6 +50,8 @@ impl Compat {
         }
     }
 
+    /// Returns `quorum` unchanged, or only its lowest 8 bits if `uint8_quorum` imitates that bug of
+    /// corosync.
     fn stored_quorum(self, quorum: u32) -> u32 {
         if self.uint8_quorum {
             quorum & 0xff
@@ -59,6 +61,7 @@ impl Compat {
     }
 }
 
+/// The totals of a partition's members from which quorum is calculated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct VoteCount {
     pub(crate) votes: u32,
@@ -90,7 +93,8 @@ impl VoteCount {
     }
 
     /// Counts the most votes that the partition could have: those of its members and of the quorum
-    /// device, even if the device does not cast them.
+    /// device, even if the device does not cast them. The caller raises the expected votes to at
+    /// least this count.
     pub(crate) fn possible(nodes: &NodeTable, compat: Compat) -> Self {
         let has_votes = nodes.qdevice.votes > 0;
         VoteCount::members(nodes, compat).with_qdevice_if(has_votes, nodes, compat)
@@ -104,12 +108,15 @@ impl VoteCount {
     }
 }
 
+/// The settings with which the function `quorum` turns a count of votes into the number of votes
+/// that a partition needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct QuorumRules {
     /// A lower limit for the calculated quorum, which `two_node` overrides. At a membership change
     /// it is the previous quorum, so that losing nodes does not lower quorum.
     pub(crate) minimum: u32,
-    /// If this is `None`, the highest expected votes of any member are used.
+    /// The expected votes of which quorum is a majority. With `None`, the highest expected votes of
+    /// any member are used.
     pub(crate) expected_votes: Option<u32>,
     pub(crate) two_node: bool,
 }
@@ -153,6 +160,8 @@ impl Engine {
         }
         self.raise_tracking_barrier();
 
+        // `members_only` is the new, lower number of expected votes, if absent nodes are no longer
+        // to be expected.
         let lowers_expected = change == QuorumChange::ExpectMembersOnly && possible.voters > 0;
         let members_only = lowers_expected.then_some(possible.voters);
         let cast = VoteCount::cast(&self.nodes, self.compat);
@@ -171,13 +180,15 @@ impl Engine {
         self.update_quorate(cast.votes);
     }
 
-    /// The value 0 is ignored, as in corosync.
+    /// Sets the expected votes of all members. The value 0 is ignored, as in corosync.
     pub(crate) fn set_members_expected_votes(&mut self, expected_votes: u32) {
         if expected_votes > 0 {
             self.nodes.set_members_expected_votes(expected_votes);
         }
     }
 
+    /// Decides whether the partition is quorate with these votes. Notifies the clients of a change,
+    /// unless a synchronization is in progress.
     fn update_quorate(&mut self, votes: u32) {
         if self.wait_for_all.is_waiting() {
             let expected = self.nodes.local.expected_votes;
@@ -207,7 +218,8 @@ impl Engine {
         }
     }
 
-    /// The tie breaker decides a later split by the nodes that are recorded here.
+    /// Remembers the lowest and highest member of a partition that has a majority. The tie breaker
+    /// decides a later split by these nodes.
     fn record_majority(&mut self) {
         let (lowest, highest) = self.nodes.id_range();
         let now = Some(NodeIdRange { lowest, highest });

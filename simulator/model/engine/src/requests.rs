@@ -15,7 +15,8 @@ use quorate_proto::CsError;
 use quorate_proto::votequorum::*;
 
 impl Engine {
-    /// Only the registration of a quorum device can defer its reply.
+    /// Handles a client's request and replies to it. Only the registration of a quorum device can
+    /// defer its reply.
     pub(crate) fn request(&mut self, client: ClientId, request: Request) {
         let status_of = |result: Result<(), CsError>| result.err().unwrap_or(CsError::CS_OK);
         let status = match request {
@@ -28,6 +29,7 @@ impl Engine {
                 return self.reply(client, Reply::ExtraInfo(data));
             }
             Request::QdeviceRegister { name } => {
+                // Without a status, the reply follows when the registration's message is delivered.
                 let Some(status) = self.qdevice_register(client, name) else {
                     return;
                 };
@@ -56,8 +58,8 @@ impl Engine {
         self.effects.push(Effect::Reply { client, reply });
     }
 
-    /// Refuses a value that is below the present votes, or with which a quorate partition would
-    /// lose quorum.
+    /// Implements `votequorum_setexpected`. Refuses a value that is below the present votes, or
+    /// with which a quorate partition would lose quorum.
     fn set_expected(&mut self, expected_votes: u32) -> CsError {
         // Calculate the new quorum without the barrier of allow_downscale, which would hide a loss
         // of quorum.
@@ -75,8 +77,8 @@ impl Engine {
         self.reconfigure(Reconfigure::ExpectedVotes(expected_votes))
     }
 
-    /// Changes the local record of the node, and undoes the change if the resulting quorum is above
-    /// the present votes or below half of them.
+    /// Implements `votequorum_setvotes`. Changes the local record of the node, and undoes the
+    /// change if the resulting quorum is above the present votes or below half of them.
     fn set_votes(&mut self, id: NodeId, votes: u32) -> CsError {
         let replaced = self
             .nodes
@@ -97,6 +99,7 @@ impl Engine {
         self.reconfigure(Reconfigure::NodeVotes { node: id, votes })
     }
 
+    /// Multicasts an administrator's change to all members, and returns the status for the client.
     pub(crate) fn reconfigure(&mut self, change: Reconfigure) -> CsError {
         if self.multicast(Message::Reconfigure(change)) {
             CsError::CS_OK

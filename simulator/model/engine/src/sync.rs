@@ -32,6 +32,7 @@ pub(crate) struct SyncState {
     /// Whether this node has already multicast its state to the new ring. It keeps a repeated
     /// `Input::SyncProcess` from multicasting the state again.
     announced: bool,
+    /// Whether the synchronization is held up until the quorum device polls for the new ring.
     pub(crate) awaits_qdevice: bool,
 }
 
@@ -52,7 +53,8 @@ impl Engine {
         self.await_qdevice();
     }
 
-    /// Returns whether any node has left.
+    /// Makes room for the new ring's `members` in the node table, and marks the nodes that have
+    /// left as dead. Returns whether any node has left.
     fn update_node_table(&mut self, members: &[NodeId]) -> bool {
         let mut present = members.to_vec();
         present.sort_unstable();
@@ -63,6 +65,7 @@ impl Engine {
         let mut present = present.into_iter().peekable();
         let mut nodes_left = false;
         for id in before {
+            // Skip the new members that are lower than `id`.
             while present.next_if(|&other| other < id).is_some() {}
             if present.peek() != Some(&id) {
                 nodes_left = true;
@@ -72,6 +75,8 @@ impl Engine {
         nodes_left
     }
 
+    /// Holds up the synchronization until the quorum device polls for the new ring, or until
+    /// `quorum.device.sync_timeout` expires. Does nothing unless a device is registered and alive.
     fn await_qdevice(&mut self) {
         let polled = NodeFlags::QDEVICE_REGISTERED | NodeFlags::QDEVICE_ALIVE;
         if self.nodes.local.flags.contains(polled) {
@@ -84,6 +89,8 @@ impl Engine {
         }
     }
 
+    /// Multicasts the local node's state on the first call for a ring, and reports whether the
+    /// process phase is done or must wait for the quorum device's poll.
     pub(crate) fn sync_process(&mut self) {
         if !std::mem::replace(&mut self.sync.announced, true) {
             self.announce_local_state();

@@ -16,7 +16,8 @@ use crate::ids::NodeId;
 use crate::node::Node;
 use crate::sync::Membership;
 
-/// The value of `auto_tie_breaker_node`.
+/// The rule that selects the node whose half of an even split stays quorate
+/// (`auto_tie_breaker_node`).
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) enum TieBreaker {
     #[default]
@@ -28,8 +29,9 @@ pub(crate) enum TieBreaker {
 }
 
 impl TieBreaker {
-    /// Returns `None` if the value is invalid. As in corosync, a list of ids ends at a 0 or at the
-    /// first character that is neither a digit nor a blank. So `1,2` is a list of node 1 alone.
+    /// Parses the value of `auto_tie_breaker_node`, and returns `None` if it is invalid. As in
+    /// corosync, a list of ids ends at a 0 or at the first character that is neither a digit nor a
+    /// blank. So `1,2` is a list of node 1 alone.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         match text {
             "lowest" => return Some(TieBreaker::Lowest),
@@ -79,8 +81,9 @@ pub(crate) struct NodeIdRange {
 }
 
 impl Engine {
-    /// The partition must have half of the expected votes, rounded down, and must contain the
-    /// deciding node.
+    /// Returns whether the tie breaker makes the local partition quorate with its `votes`. The
+    /// partition must have half of the expected votes, rounded down, and must contain the deciding
+    /// node.
     pub(crate) fn wins_tie_break(&self, votes: u32) -> bool {
         // `lost` is negative if more nodes have joined than left.
         let count = |nodes: &[_]| i64::try_from(nodes.len()).unwrap_or(i64::MAX);
@@ -102,8 +105,9 @@ impl Engine {
     }
 }
 
-/// The local partition wins if it contains a listed node, and no earlier node of the list was lost
-/// in the latest membership change. Such a lost node may be winning the tie in the other half.
+/// Returns whether the local partition wins an even split under a `list` of preferred nodes. It
+/// wins if it contains a listed node, and no earlier node of the list was lost in the latest
+/// membership change. Such a lost node may be winning the tie in the other half.
 fn list_decides(list: &[NodeId], membership: &Membership) -> bool {
     let first = list.iter().position(|id| membership.members.contains(id));
     first.is_some_and(|first| {

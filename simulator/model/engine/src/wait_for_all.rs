@@ -28,6 +28,7 @@ impl WaitForAll {
 }
 
 impl Engine {
+    /// Begins or ends the wait, and publishes that in the node's flags and in cmap.
     pub(crate) fn set_wait_for_all_status(&mut self, waiting: bool) {
         self.wait_for_all.waiting = waiting;
         self.assign_local_flags(NodeFlags::WFA_STATUS, waiting);

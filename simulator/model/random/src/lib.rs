@@ -11,7 +11,7 @@
 
 use core::time::Duration;
 
-/// The generator is not suitable for cryptography.
+/// A deterministic pseudorandom number generator. It is not suitable for cryptography.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rng(u64);
 
@@ -72,7 +72,7 @@ impl Rng {
         self.below(100_usize) < percent
     }
 
-    /// Panics if the slice is empty.
+    /// Returns a random element of a slice. Panics if the slice is empty.
     pub fn pick<T: Copy>(&mut self, from: &[T]) -> T {
         from[self.below(from.len())]
     }

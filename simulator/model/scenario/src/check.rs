@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{CommandResult, Failure};
 
-/// A check has held, has failed, or was skipped.
+/// The result of examining an expectation, a property or the behaviour of a program. A check has
+/// held, has failed, or was skipped.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Check {
     /// What was expected, as in `node 1: quorate, votes 2`.
@@ -27,6 +28,7 @@ pub struct Check {
     /// was skipped for such a limit. It is no part of the reason in `skipped`, so that a search can
     /// count equal reasons over many runs.
     pub occasion: Option<String>,
+    /// The exit status and the output, if the check has run a shell command.
     pub command: Option<CommandResult>,
     /// The kind of failure, by which the failures of different runs are compared. `None` stands for
     /// the general kind [`Failure::Check`].
@@ -41,7 +43,7 @@ pub struct Check {
 pub struct Place {
     /// The file's name as given by the user.
     pub file: String,
-    /// The line is counted from 1. It is `None` if a search has generated the text that ran.
+    /// The line number, counted from 1. It is `None` if a search has generated the text that ran.
     pub line: Option<usize>,
 }
 
@@ -55,7 +57,7 @@ impl fmt::Display for Place {
 }
 
 impl Check {
-    /// The check has failed if `failure` is given, and has held otherwise.
+    /// Creates a check that has failed if `failure` is given, and has held otherwise.
     #[must_use]
     pub fn new(name: impl Into<String>, at: Duration, failure: Option<String>) -> Self {
         Self {
@@ -99,6 +101,8 @@ impl Check {
         format!("not examined: {self}")
     }
 
+    /// Returns why this check has failed, in the form by which runs are compared, or `None` if it
+    /// has not failed.
     #[must_use]
     pub fn as_failure(&self) -> Option<Failure> {
         let difference = self.failure.clone()?;

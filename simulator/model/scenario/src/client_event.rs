@@ -66,6 +66,7 @@ pub enum Handling {
 pub enum Usage {
     /// All connections to the service have ended.
     Closed,
+    /// A program is connected to the service, but is not subscribed to its events.
     Connected,
     /// A program has requested a single event with the current state (`CS_TRACK_CURRENT`), and has
     /// not subscribed to later changes.
@@ -73,6 +74,8 @@ pub enum Usage {
     Subscribed,
 }
 
+/// The events that corosync has sent to the programs in one run, and the services that these
+/// programs have connected to.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClientTrace {
     /// The events, in the order in which they were sent.
@@ -88,7 +91,7 @@ pub(crate) fn sources() -> impl Iterator<Item = (&'static str, &'static [Signatu
     services.into_iter().chain([(NCSSDK, [EPOCH].as_slice())])
 }
 
-/// With `None`, lists the events of all services.
+/// Lists the events that a service can send, or with `None` those of all services.
 fn events(service: Option<&str>) -> impl Iterator<Item = &'static Signature> {
     let chosen = sources().filter(move |(name, _)| service.is_none_or(|service| service == *name));
     chosen.flat_map(|(_, events)| events)
@@ -117,7 +120,8 @@ pub fn events_of(service: Option<&str>) -> Vec<&'static str> {
 }
 
 impl ClientEvent {
-    /// Returns `None` if the message is not an event.
+    /// Decodes a message that a service sends to a client. Returns `None` if the message is not an
+    /// event.
     #[must_use]
     pub fn decode(service: Service, bytes: &[u8]) -> Option<Self> {
         let api = api(service);

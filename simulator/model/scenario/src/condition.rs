@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::event_expectation::comma_separated;
 
-/// The default of a step's key `within`.
+/// How long a step waits for its `connected` or `check` to hold, if the step has no key `within`.
 pub(super) const WITHIN: Duration = Duration::from_secs(10);
 
 /// The virtual time after which a step's failed `check` is retried, if anything has happened that
@@ -19,7 +19,7 @@ pub const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// much, and more if the step's `within` lasts longer.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The run fails if a condition does not come to hold in time.
+/// Something that a step waits for. The run fails if the condition does not come to hold in time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Condition {
     pub line: usize,

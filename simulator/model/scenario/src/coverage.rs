@@ -21,7 +21,8 @@ impl Counts {
     }
 }
 
-/// What the programs have met in one run or in many.
+/// Counts of the operations, calls, errors and events that the programs have met in one run or in
+/// many.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Coverage {
     /// How often steps have run each kind of operation.

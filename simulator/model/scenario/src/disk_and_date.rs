@@ -52,6 +52,7 @@ impl Losses {
         }
     }
 
+    /// Checks that each path begins with the directory of one of `nodes`, as `node1/log` does.
     pub(crate) fn validate(&self, nodes: &[NodeId]) -> Result<(), FileOnNoNode> {
         let Self::Only(files) = self else {
             return Ok(());
@@ -143,7 +144,8 @@ pub struct Offset {
 }
 
 impl Offset {
-    /// The limit is fifty years, so that a jump backwards from today's date cannot end before 1970.
+    /// The largest permitted offset. It is fifty years, so that a jump backwards from today's date
+    /// cannot end before 1970.
     const LONGEST: Duration = Duration::from_secs(50 * 365 * 24 * 3600);
 }
 

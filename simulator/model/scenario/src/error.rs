@@ -89,16 +89,19 @@ pub enum ScenarioErrorKind {
     /// `KEY: `.
     #[error("{0}")]
     Key(String),
+    /// A step has more than one of the keys that say when it runs.
     #[error("only one of at, after, pace, on_call and on_event is permitted")]
     When,
     #[error("expected a time such as \"500ms\", \"1.5s\" or \"2m\"")]
     Time,
+    /// A step does nothing.
     #[error("does nothing; add an operation, expect, connected or check")]
     Empty,
     #[error("expected a node id or a list of node ids")]
     Ids,
     #[error("expected a node id")]
     Id,
+    /// The value of `partition` is not a list of lists of node ids.
     #[error("expected lists of node ids such as [[1], [2, 3]]")]
     Groups,
     #[error("node {0} is not in the cluster")]
@@ -121,6 +124,7 @@ pub enum ScenarioErrorKind {
     NoExpectation,
     #[error("expected \"votequorum\", \"quorum\", \"cmap\", \"cfg\", \"cpg\" or \"ncssdk\"")]
     Service,
+    /// A number that is counted from 1, such as `nth`, is 0.
     #[error("expected a number above 0")]
     Zero,
 }

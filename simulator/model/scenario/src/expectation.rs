@@ -10,13 +10,14 @@ use crate::daemon_state::DaemonState;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Expectation {
     pub line: usize,
-    /// An empty list means all nodes that are up.
+    /// The nodes that are checked. An empty list means all nodes that are up.
     pub nodes: Vec<NodeId>,
     pub quorate: Option<bool>,
     /// The total votes of the members, as `corosync-quorumtool` shows them.
     pub votes: Option<u32>,
     /// votequorum's expected votes.
     pub expected: Option<u32>,
+    /// The number of votes that each checked node requires to be quorate.
     pub quorum: Option<u32>,
     pub members: Option<Vec<NodeId>>,
     pub state: Option<DaemonState>,

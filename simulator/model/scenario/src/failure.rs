@@ -21,7 +21,7 @@ pub enum Failure {
         node: u32,
         misuse: Misuse,
     },
-    /// `key` is `invariant`, `progress` or `eventually`.
+    /// A property has failed. `key` is `invariant`, `progress` or `eventually`.
     Property { key: String, command: String },
     /// The main program has not ended with the scenario's `exit_code`.
     ExitStatus { expected: i32, found: i32 },
@@ -30,11 +30,12 @@ pub enum Failure {
     /// The cluster, and not a program, has broken one of its guarantees, as when two partitions are
     /// quorate at once.
     ClusterInvariant,
-    /// Any other failed check. `name` says what was expected, and `difference` what was found
-    /// instead.
+    /// Any other failed check, such as a scenario's expectation that a node is quorate. `name` says
+    /// what was expected, and `difference` what was found instead.
     Check { name: String, difference: String },
 }
 
+/// The way in which a program has failed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum ProgramEnd {
     /// The program's exit status as a shell shows it, and the name of the signal if the status
@@ -54,7 +55,8 @@ pub enum Misuse {
     /// The program has connected again, but has not asked for the service's events again.
     NotResubscribed(String),
     IgnoresEvents(String),
-    /// Unread events are waiting on every service that has sent the program any.
+    /// The program has stopped reading its events: unread events are waiting on every service that
+    /// has sent the program any.
     StoppedReading,
 }
 

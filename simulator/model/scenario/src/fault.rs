@@ -17,7 +17,7 @@ use crate::api::{MCAST, SERVICES, api};
 /// libraries that contacts the daemon, or a function of libncssdk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Function {
-    /// The service is `None` for a function of libncssdk.
+    /// The service that the function talks to, or `None` for a function of libncssdk.
     pub service: Option<Service>,
     pub name: &'static str,
 }
@@ -29,7 +29,8 @@ impl serde::Serialize for Function {
 }
 
 impl Function {
-    /// Returns `None` if the name is unknown or the function never contacts the daemon.
+    /// Returns the function with this name in C, or `None` if the name is unknown or the function
+    /// never contacts the daemon.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::all().find(|function| function.name == name)
@@ -57,13 +58,14 @@ impl Function {
         })
     }
 
+    /// Returns whether the function belongs to libncssdk.
     #[must_use]
     pub fn is_of_sdk(self) -> bool {
         self.service.is_none()
     }
 
     /// Returns whether a fault may make this function return `error`, which is the name of an error
-    /// of libncssdk.
+    /// of libncssdk, such as `NCS_TIMED_OUT`.
     pub(crate) fn can_return(self, error: &str) -> bool {
         match error {
             "NCS_TRYLOCK_HELD" => self.name == "NCS_TryLock",
@@ -95,6 +97,7 @@ impl Function {
         })
     }
 
+    /// Returns whether the function opens a connection to its service, as `cpg_initialize` does.
     #[must_use]
     pub fn connects(self) -> bool {
         self.service.map(Function::connecting) == Some(self)
@@ -150,26 +153,28 @@ pub fn service_named(name: &str) -> Option<Service> {
     SERVICES.into_iter().find(|service| service.name() == name)
 }
 
+/// A validated table `[[fault]]`, which selects calls of programs and says what happens to them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Fault {
     /// The name by which `fault_on` and `fault_off` refer to the fault. It is empty if the fault
     /// has no name.
     pub name: String,
-    /// An empty list means all nodes.
+    /// The nodes on which the fault applies. An empty list means all nodes.
     pub nodes: Vec<NodeId>,
-    /// `None` means all services.
+    /// The service whose calls the fault applies to, or `None` for all services.
     pub service: Option<Service>,
-    /// `None` means all functions.
+    /// The function whose calls the fault applies to, or `None` for all functions.
     pub function: Option<Function>,
+    /// Which of the calls with a matching node, service and function are affected.
     pub calls: CallFilter,
     /// Whether the fault applies from the start of the run, and not only after a step's `fault_on`.
     pub on: bool,
     pub action: Action,
 }
 
-/// Selects among the calls that match a fault's node, service and function. These calls are
-/// numbered over all clients, from 1 at the start of the run or at the `fault_on` that activates
-/// the fault.
+/// Selects the calls that a fault affects, such as every third, among those that match the fault's
+/// node, service and function. These calls are numbered over all clients, from 1 at the start of
+/// the run or at the `fault_on` that activates the fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum CallFilter {
     /// The numbers of the first and the last affected call.
@@ -195,8 +200,9 @@ pub enum Action {
     /// The call is executed, but the daemon withholds its reply until a step ends the fault with
     /// `fault_off`.
     Stall,
-    /// Before the call is executed, every client of the called service on the caller's node gets
-    /// its latest event of each kind again. The value is the number of repetitions.
+    /// Floods programs with duplicate events. Before the call is executed, every client of the
+    /// called service on the caller's node gets its latest event of each kind again. The value is
+    /// the number of repetitions.
     Burst(u32),
     /// The daemon withholds its events from programs until a step ends the fault with `fault_off`.
     /// Calls are not affected.
@@ -211,7 +217,8 @@ pub struct Call {
 }
 
 impl Fault {
-    /// A fault that is limited to one function concerns that function's service.
+    /// Returns whether the fault is aimed at this service on this node. A fault that is limited to
+    /// one function counts as aimed at that function's service.
     #[must_use]
     pub fn concerns(&self, node: NodeId, service: Service) -> bool {
         let of_function = self.function.and_then(|function| function.service);

@@ -52,7 +52,8 @@ pub enum Vendor {
 }
 
 impl Vendor {
-    /// Only corosync's libraries depend on libqb, so this looks for that name in the file.
+    /// Determines who has built a library file such as `libcpg.so.4`. Only corosync's libraries
+    /// depend on libqb, so this looks for that name in the file.
     ///
     /// # Errors
     ///
@@ -120,12 +121,14 @@ impl CorosyncLibraryUsers {
         Ok(uses)
     }
 
+    /// Returns whether recording is on, which it is once `record_from_now` has created the file.
     #[must_use]
     pub fn are_recorded(&self) -> bool {
         self.file.exists()
     }
 
-    /// `process` is a directory `/proc/PID`. Does nothing if recording is off.
+    /// Records that a process has connected with corosync's libraries. `process` is its directory
+    /// `/proc/PID`, from which its name is read. Does nothing if recording is off.
     pub fn add(&self, process: &Path) {
         if let Ok(mut file) = File::options().append(true).open(&self.file) {
             let name = std::fs::read(process.join("comm"));
@@ -135,6 +138,7 @@ impl CorosyncLibraryUsers {
         }
     }
 
+    /// Returns one warning for each recorded program.
     #[must_use]
     pub fn warnings(&self) -> BTreeSet<String> {
         let bytes = std::fs::read(&self.file).unwrap_or_default();

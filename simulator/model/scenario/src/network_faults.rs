@@ -30,7 +30,7 @@ pub struct Cut {
 pub struct PacketLoss {
     #[serde(with = "node")]
     pub node: NodeId,
-    /// The percentage is from 0 to 100.
+    /// The percentage of the node's packets that are dropped, from 0 to 100.
     pub percent: u8,
 }
 

@@ -20,6 +20,7 @@ pub enum NodeNameError {
     Zero,
 }
 
+/// The ids and names of a cluster's nodes, for resolving the nodes that a command line names.
 #[derive(Debug, Default)]
 pub struct NodeNames(Vec<(u32, String)>);
 
@@ -73,7 +74,7 @@ impl NodeNames {
         Ok(ids)
     }
 
-    /// The error quotes the whole `list`.
+    /// Parses one id, range or name in a comma-separated list. The error quotes the whole `list`.
     fn parse_item(&self, item: &str, list: &str) -> Result<Vec<u32>, NodeNameError> {
         let ids = parse_range(item).or_else(|| self.node(item).ok().map(|id| vec![id]));
         ids.ok_or_else(|| NodeNameError::List(list.to_owned()))

@@ -18,6 +18,8 @@ use crate::scenario::{Scenario, When};
 use crate::validate::Situation;
 use crate::{EventExpectation, ProgramAction, Target};
 
+/// A simulated or real cluster, as the code that plays a scenario sees it: something to query and
+/// to apply operations to.
 pub trait Nodes {
     /// Returns the time since the cluster was created.
     fn now(&self) -> Duration;
@@ -62,6 +64,7 @@ pub trait Nodes {
     fn synchrony_errors(&self) -> Vec<(Duration, String)> {
         Vec::new()
     }
+    /// Removes and returns the log records that have accumulated since the last call.
     fn take_log(&mut self) -> Vec<Record>;
     /// Takes the requests to start, signal or kill programs, which operations such as `signal` and
     /// `power_off` queue. The cluster does not control processes, so the caller must carry them
@@ -73,10 +76,11 @@ pub trait Nodes {
     fn take_machine_operations(&mut self) -> Vec<Operation> {
         Vec::new()
     }
-    /// Returns what the caller needs to check whether an operation such as `kill = 3` is possible
-    /// now.
+    /// Returns a copy of the cluster's configuration, faults and node states, with which the caller
+    /// can check whether an operation such as `kill = 3` is possible now.
     fn situation(&self) -> Situation;
-    /// If the operation is a request to votequorum, the result is votequorum's answer.
+    /// Applies an operation to the cluster. If the operation is a request to votequorum, the result
+    /// is votequorum's answer.
     fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal>;
     /// Applies a `link_down` or `link_up` that another link change follows at the same instant.
     /// Unlike `apply`, this does not refuse a resulting network that the simulation cannot model,
@@ -84,6 +88,7 @@ pub trait Nodes {
     fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         self.apply(operation)
     }
+    /// Writes a warning about a node to the event log.
     fn warn(&mut self, node: NodeId, text: String);
     /// Runs a simulated cluster until the virtual time `time`, at which the next step is due.
     /// Returns false if the step is late, because the clock was already past `time`, unless the

@@ -14,7 +14,8 @@ const MIN_KEY_BYTES: u64 = 128;
 const CIPHER: &str = "totem.crypto_cipher";
 const HASH: &str = "totem.crypto_hash";
 
-/// Returns whether `option`, which is [`CIPHER`] or [`HASH`], selects an algorithm.
+/// Returns whether `option`, which is [`CIPHER`] or [`HASH`], selects an algorithm. If the option
+/// is not set, `totem.secauth: on` selects the default algorithm.
 fn is_enabled(keys: &Keys, option: &str) -> bool {
     let default = keys.text("totem.secauth").as_deref() == Some("on");
     keys.text(option).map_or(default, |value| value != "none")
@@ -36,8 +37,8 @@ impl Totem {
         Ok(())
     }
 
-    /// corosync takes the key from `totem.keyfile`, else from `totem.key`, else from the default
-    /// file.
+    /// Checks that the secret key exists and is long enough, if corosync needs a key. corosync
+    /// takes the key from `totem.keyfile`, else from `totem.key`, else from the default file.
     pub(super) fn check_key(
         &mut self,
         keys: &mut Keys,
@@ -57,6 +58,7 @@ impl Totem {
             let length = bytes.len() - 1;
             return Err(rejection(Problem::KeyShort, "totem.key", [&length]));
         }
+        // A key file on another machine can't be checked here.
         if machine.is_other() {
             return Ok(());
         }
@@ -69,7 +71,8 @@ impl Totem {
     }
 }
 
-/// An error points at `setting`, the cmap key because of which corosync reads the file.
+/// Checks that the file with the secret key exists on this machine and is long enough. An error
+/// points at `setting`, the cmap key because of which corosync reads the file.
 fn check_key_file(file: &str, setting: &str) -> Result<(), Rejection> {
     let (problem, detail) = match std::fs::metadata(file) {
         Ok(metadata) if metadata.is_dir() => (Problem::KeyFileUnreadable, strerror(libc::EISDIR)),

@@ -25,6 +25,8 @@ impl Totem {
         keys: &mut Keys,
         machine: &Machine,
     ) -> Result<(), Rejection> {
+        // Choose the local node, on which corosync is assumed to start: the first node if corosync
+        // can identify it, and otherwise the last in key order.
         let address = keys.text(&node_key(0, "ring0_addr"));
         let resolves = |name: &String| machine.resolve(name, IpVersion::default()).is_some();
         self.has_local_node =
@@ -53,6 +55,8 @@ impl Totem {
         Ok(())
     }
 
+    /// Adds the keys `mcastaddr` and `mcastport` of each link that lacks them, with the defaults
+    /// that corosync has chosen.
     fn publish_multicast_defaults(&self, keys: &mut Keys) {
         for (number, link) in self.configured() {
             // These names are valid, so `set` can't fail.
@@ -81,8 +85,8 @@ impl Totem {
         Ok(())
     }
 
-    /// `at_start` is false at a reload, where corosync does not read the bind and multicast
-    /// addresses.
+    /// Reads each section `totem.interface.N` into link N. `at_start` is false at a reload, where
+    /// corosync does not read the bind and multicast addresses.
     fn read_sections(
         &mut self,
         keys: &Keys,
@@ -118,7 +122,8 @@ impl Totem {
         Ok(())
     }
 
-    /// With the transport udp, a missing multicast address is derived from the cluster's name.
+    /// Reads `bindnetaddr`, `mcastaddr` and `broadcast` of the link with this number. With the
+    /// transport udp, a missing multicast address is derived from the cluster's name.
     fn read_bind_and_multicast(&mut self, keys: &Keys, machine: &Machine, number: usize) {
         let key = |name: &str| format!("totem.interface.{number}.{name}");
         let version = self.ip_version;
@@ -149,12 +154,15 @@ impl Totem {
         self.broadcast |= keys.text(&key("broadcast")).as_deref() == Some("yes");
     }
 
+    /// Returns a resolved address. Otherwise records the error, and the address counts as unset.
     fn record_if_unresolved(&mut self, resolved: Result<IpAddr, Rejection>) -> Option<IpAddr> {
         let address = resolved.as_ref().ok().copied();
         self.rejections.extend(resolved.err());
         address
     }
 
+    /// Reads the port, the TTL and the knet options of the link with this number, and marks the
+    /// link as configured.
     fn read_link_options(&mut self, keys: &Keys, number: usize) {
         let key = |name: &str| format!("totem.interface.{number}.{name}");
         let transport = keys
@@ -175,6 +183,7 @@ impl Totem {
         link.ttl = keys.u8(&key("ttl")).unwrap_or(1);
         link.priority = keys.u8(&key("knet_link_priority")).unwrap_or(1);
         link.transport = transport;
+        // A ping timer of 0 is derived from the token timeout later.
         link.ping_interval = keys.u32(&key("knet_ping_interval")).unwrap_or(0);
         link.ping_timeout = keys.u32(&key("knet_ping_timeout")).unwrap_or(0);
         let pong_count = keys.u32(&key("knet_pong_count"));
@@ -197,6 +206,7 @@ impl Totem {
                 let key = format!("{prefix}{rest}");
                 unresolved(Problem::NodeAddress, &key, &text, self.ip_version)
             })?;
+            // This section has no node ids.
             self.links[number].members.push(Member { id: 0, address });
         }
         Ok(())
@@ -277,7 +287,8 @@ impl Totem {
         if *link >= MAX_LINKS {
             return Err(rejection(Problem::LinkNumber, key, [link]));
         }
-        // The id 0 means that the file gives none.
+        // Determine the node's id, for which 0 means that the file gives none. knet requires an
+        // explicit id of 16 bits. The other transports can derive one from an IPv4 address.
         let id_key = node_key(position, "nodeid");
         let mut id = keys.u32(&id_key).unwrap_or(0);
         let ring0 = keys.text(&node_key(position, "ring0_addr"));

@@ -30,6 +30,8 @@ impl Totem {
         }
     }
 
+    /// Checks that the cluster has a link, and that corosync can identify its own node in the node
+    /// list.
     pub(super) fn check_local_node(&mut self, _: &mut Keys, _: &Machine) -> Result<(), Rejection> {
         if self.configured().next().is_none() {
             return Err(rejection(Problem::NoInterfaces, "nodelist", []));
@@ -40,6 +42,7 @@ impl Totem {
         Ok(())
     }
 
+    /// Checks that each link's addresses, port, TTL and priority suit the transport.
     pub(super) fn check_interfaces(
         &mut self,
         keys: &mut Keys,
@@ -90,6 +93,8 @@ impl Totem {
         }
     }
 
+    /// Checks the effective timeouts against their lower limits, and that `token_warning` is a
+    /// percentage.
     pub(super) fn check_parameters(
         &mut self,
         keys: &mut Keys,
@@ -130,8 +135,9 @@ impl Totem {
         Ok(())
     }
 
-    /// With several links, every node needs a name, and all links need the same number of nodes.
-    /// The addresses on one link must have the same IP version.
+    /// Checks that the nodes fit together on each link. With several links, every node needs a
+    /// name, and all links need the same number of nodes. The addresses on one link must have the
+    /// same IP version.
     pub(super) fn check_links(&mut self, keys: &mut Keys, _: &Machine) -> Result<(), Rejection> {
         let mut rejections = Vec::new();
         let first_link = self.configured().next();
@@ -166,8 +172,8 @@ impl Totem {
         Ok(())
     }
 
-    /// This check deliberately copies a bug of corosync, which overlooks some duplicates in a list
-    /// of more than ten nodes.
+    /// Rejects a node list in which two nodes have the same id. This deliberately copies a bug of
+    /// corosync, which overlooks some duplicates in a list of more than ten nodes.
     ///
     /// corosync visits the nodes in the order of their cmap keys, in which position 10 comes before
     /// position 2. It compares each node with the nodes from the start of that order, and stops at
@@ -214,6 +220,7 @@ impl Totem {
         }
     }
 
+    /// Rejects several links and encryption, unless the transport is knet.
     pub(super) fn check_knet_features(
         &mut self,
         keys: &mut Keys,

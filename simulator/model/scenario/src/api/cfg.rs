@@ -35,6 +35,7 @@ pub(super) const API: Api = Api {
 };
 
 fn decode_event(bytes: &[u8]) -> Option<EventParts> {
+    // The first `?` rejects a malformed message, and the second one a message that is no event.
     let Event { flags, .. } = Event::decode(bytes).ok()??;
     Some(("shutdown", vec![Argument::number(flags)]))
 }

@@ -25,6 +25,7 @@ pub(super) const API: Api = Api {
 };
 
 fn decode_event(bytes: &[u8]) -> Option<EventParts> {
+    // The first `?` rejects a malformed message, and the second one a message that is no event.
     let Event { name, change, .. } = Event::decode(bytes).ok()??;
     let change = match change {
         track::DELETE => "deleted",

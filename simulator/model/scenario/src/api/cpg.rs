@@ -4,8 +4,8 @@ use quorate_proto::cpg::{Address, Event, request_id as id};
 
 use super::table::{Api, Argument, EventParts};
 
-/// Faults treat this function specially, because it is the only function whose request corosync
-/// does not reply to.
+/// The function that multicasts a message to a group. Faults treat it specially, because it is the
+/// only function whose request corosync does not reply to.
 pub(crate) const MCAST: &str = "cpg_mcast_joined";
 
 pub(super) const API: Api = Api {
@@ -43,7 +43,8 @@ fn decode_event(bytes: &[u8]) -> Option<EventParts> {
     let ids = |list: &[Address]| {
         Argument::Nodes(list.iter().map(|address| address.nodeid.get()).collect())
     };
-    // A fragment of a long message is described as a delivery too.
+    // The first `?` rejects a malformed message, and the second one a message that is no event. A
+    // fragment of a long message is described as a delivery too.
     Some(match Event::decode(bytes).ok()?? {
         Event::Confchg {
             group,

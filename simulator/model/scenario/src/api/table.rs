@@ -6,6 +6,8 @@ use quorate_proto::votequorum::RingId;
 
 use crate::log::Spaced;
 
+/// A table of the C API of one corosync service, such as cpg. It maps the functions to the ids of
+/// their IPC requests, and the daemon's event messages to callbacks.
 pub(crate) struct Api {
     /// The name of the C function that connects to the service, such as `cpg_initialize`.
     pub(crate) initialize: &'static str,
@@ -18,7 +20,8 @@ pub(crate) struct Api {
     /// from its name in C: `cpg_deliver_fn` is `deliver`, and `votequorum_qdevice_extra_info_fn` is
     /// `extra_info`. Contexts and process ids are left out of the arguments.
     pub(crate) events: &'static [(&'static str, &'static [&'static str])],
-    /// Returns `None` if the daemon's message is malformed or is not an event.
+    /// Decodes a message from the daemon into a callback and its arguments. Returns `None` if the
+    /// message is malformed or is not an event.
     pub(crate) decode_event: fn(&[u8]) -> Option<EventParts>,
 }
 
@@ -51,6 +54,8 @@ impl Argument {
         Argument::Text(format!("{:x}.{:x}", ring.nodeid, ring.seq))
     }
 
+    /// Creates a text argument from a C string, such as a cmap key's name. A terminating NUL is
+    /// dropped.
     pub(crate) fn text(bytes: &[u8]) -> Self {
         Argument::Text(text(bytes))
     }
@@ -59,8 +64,9 @@ impl Argument {
         Argument::Message(text(bytes), bytes.len())
     }
 
-    /// `self` is the argument that a program has received. The order in a list of nodes does not
-    /// matter, and a cpg message matches a string with the same text.
+    /// Returns whether the argument that a program has received (`self`) matches the value that a
+    /// scenario expects. The order in a list of nodes does not matter, and a cpg message matches a
+    /// string with the same text.
     pub(crate) fn satisfies(&self, expected: &Self) -> bool {
         match (self, expected) {
             (Argument::Message(text, _), Argument::Text(expected)) => text == expected,

@@ -13,11 +13,13 @@
 use super::{Comparison, EventListing, ExpectedEvent, comma_separated};
 use crate::client_event::{Delivered, Handling, NCSSDK, Usage, sources};
 
+/// The failure message of the key `callbacks` if the run cannot tell whether a callback has run.
 pub(super) const UNKNOWN_LIBRARY: &str = "the key callbacks cannot be checked, because the program \
     does not use the C libraries of this Quorate, which alone report their callbacks; pass \
     --libraries quorate, or use the key received";
 
 impl Comparison<'_> {
+    /// Returns the likely reason why the callback for an expected event has not run.
     pub(super) fn cause(&self, expected: &ExpectedEvent) -> String {
         // An event that was read before the step began cannot explain anything.
         let is_recent = |event: &&Delivered| event.read_in.is_none() || self.window.is_new(event);
@@ -33,6 +35,7 @@ impl Comparison<'_> {
                 )
             });
         }
+        // Otherwise, events for the same callback may have come with other arguments.
         let is_of_kind = |event: &&Delivered| event.event.name == expected.event;
         let of_kind = Vec::from_iter(recent.into_iter().filter(is_of_kind));
         if !of_kind.is_empty() {
@@ -41,6 +44,7 @@ impl Comparison<'_> {
                 EventListing(&of_kind)
             );
         }
+        // corosync has sent nothing of the kind, so look at the connections and subscriptions.
         self.missing_program(expected)
             .unwrap_or_else(|| self.cause_in_subscription(expected))
     }

@@ -32,6 +32,7 @@ use crate::client_event::{ClientTrace, Delivered, Handling};
 
 const MAX_LISTED: usize = 20;
 
+/// The key under which a scenario lists expected events, which decides how the list is checked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum EventKey {
     Received,
@@ -64,12 +65,14 @@ pub struct EventWindow {
 }
 
 impl EventWindow {
+    /// Returns whether a program has read the event in the step `self.step` or later.
     fn is_new(self, event: &Delivered) -> bool {
         // An unread event has `None`, which is less than any `Some`.
         event.read_in >= Some(self.step)
     }
 }
 
+/// A list of events that programs are expected to receive, or to run callbacks for, in this order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct EventExpectation {
     pub line: usize,
@@ -83,8 +86,9 @@ pub struct EventExpectation {
 /// A pattern for one event. Only the fields that are given are compared.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ExpectedEvent {
-    /// The node of the program that receives the event.
+    /// The node of the program that receives the event, or `None` for any node.
     pub node: Option<NodeId>,
+    /// The name of the service that sends the event, or `None` for any service.
     pub service: Option<&'static str>,
     /// The name of the event's callback, such as `confchg`.
     pub event: String,
@@ -107,7 +111,8 @@ impl ExpectedEvent {
 }
 
 impl EventExpectation {
-    /// Returns one check that has held or failed.
+    /// Compares the expected events with the run's events in `trace`, of which `window` says which
+    /// are recent enough. Returns one check that has held or failed.
     ///
     /// A second, skipped check follows as a warning if `received` or `received_exactly` has held
     /// only because of an event that is older than the step, or that has run no callback.
@@ -131,7 +136,8 @@ impl EventExpectation {
     }
 }
 
-/// The methods of a comparison decide whether an expectation holds, and word the failure.
+/// One list of expected events, together with the events that programs were really sent. Its
+/// methods decide whether the list holds, and word the failure.
 struct Comparison<'a> {
     expectation: &'a EventExpectation,
     trace: &'a ClientTrace,
@@ -159,8 +165,8 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Returns the index of the first expected event that was not sent in the expected order. Sent
-    /// events for which `counts` returns false are ignored.
+    /// Returns the index of the first expected event that was not sent in the expected order, or
+    /// `None` if all were sent. Sent events for which `counts` returns false are ignored.
     fn first_missing(&self, counts: impl Fn(&Delivered) -> bool) -> Option<usize> {
         // All expected events share this iterator, so each search continues after the previous
         // match.
@@ -213,8 +219,9 @@ impl<'a> Comparison<'a> {
         self.window.is_new(event) && event.handling == Handling::Callback
     }
 
-    /// A client library that does not report its callbacks gets the benefit of the doubt: it is
-    /// enough that the program has read the event in this step.
+    /// Returns whether an event counts as having run a callback in this step. A client library that
+    /// does not report its callbacks gets the benefit of the doubt: it is enough that the program
+    /// has read the event in this step.
     fn may_have_run_callback(&self, event: &Delivered) -> bool {
         self.window.is_new(event)
             && matches!(event.handling, Handling::Callback | Handling::Unknown)
@@ -222,6 +229,7 @@ impl<'a> Comparison<'a> {
 
     /// Returns the failure of `callbacks`, or `None` if the key holds.
     fn missing_callback(&self) -> Option<String> {
+        // The `?` returns `None`, which means success, if no expected callback is missing.
         self.first_missing(|event| self.has_run_callback(event))?;
         // If the expectation holds once the uncertain events count too, then its result is unknown.
         let Some(missing) = self.first_missing(|event| self.may_have_run_callback(event)) else {

@@ -32,6 +32,7 @@ pub use view::{NodeView, OWN_FLAGS, View};
 /// New events and fields do not change the version, but a new meaning of existing ones does.
 pub const LOG_VERSION: u32 = 1;
 
+/// One line of an event log: an event with its time and node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Record {
     /// The virtual time since the cluster was created. In a recording, it is the time since the
@@ -42,7 +43,7 @@ pub struct Record {
         deserialize_with = "from_micros"
     )]
     pub at: Duration,
-    /// The node is `None` if the event concerns the whole cluster.
+    /// The node on which the event has happened, or `None` if it concerns the whole cluster.
     #[serde(
         default,
         serialize_with = "node",
@@ -54,8 +55,8 @@ pub struct Record {
     pub event: LogEvent,
 }
 
-/// A field `client` has the number that identifies a connection in the log. The serde aliases are
-/// the names that logs of earlier releases use.
+/// Something that has happened in a cluster. A field `client` has the number that identifies a
+/// connection in the log. The serde aliases are the names that logs of earlier releases use.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum LogEvent {
@@ -70,6 +71,7 @@ pub enum LogEvent {
     /// corosync is shutting down cleanly.
     Leaving,
     Stopped,
+    /// The node's corosync was paused (SIGSTOP).
     Paused,
     Resumed,
     PoweredOff,
@@ -138,6 +140,7 @@ pub enum LogEvent {
     /// The node's votequorum multicasts a message to its ring.
     #[serde(alias = "sends")]
     Multicast {
+        /// A short description of the message.
         message: String,
     },
     Request {
@@ -173,7 +176,7 @@ pub enum LogEvent {
     CpgDelivered {
         client: u64,
         from: u32,
-        /// The number in the sender's `CpgSent` record.
+        /// The number in the sender's `CpgSent` record, which links the delivery to the sending.
         number: u64,
     },
     /// A process of the node has ended, but remains a member of its cpg group. This reproduces a
@@ -207,9 +210,10 @@ pub enum LogEvent {
     ClientDisconnected {
         client: u64,
     },
-    /// The simulator has injected a fault.
+    /// The simulator has injected a fault, such as an error or a delay in a program's call.
     Fault {
-        /// The client is `None` if the fault is not limited to one connection.
+        /// The connection that the fault has hit, or `None` if the fault is not limited to one
+        /// connection.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         client: Option<u64>,
         text: String,
@@ -218,13 +222,15 @@ pub enum LogEvent {
     Timer {
         timer: Cow<'static, str>,
     },
+    /// The node's simulated quorum device has done something, such as changing its vote.
     #[serde(alias = "device")]
     Qdevice {
         action: String,
     },
+    /// A cmap key was set or removed.
     Key {
         key: String,
-        /// The value is `None` if the cmap key was removed.
+        /// The key's new value as text, or `None` if the key was removed.
         value: Option<String>,
     },
     Reload,
@@ -234,7 +240,7 @@ pub enum LogEvent {
         level: Cow<'static, str>,
         text: String,
     },
-    /// Only checks that have failed or have run a shell command are logged.
+    /// The result of a check. Only checks that have failed or have run a shell command are logged.
     Check {
         check: String,
         /// What was found in place of the expected result, or `None` if the check has held.
@@ -275,7 +281,8 @@ pub enum LogEvent {
     View(View),
 }
 
-/// How long a dead process stays in its cpg group.
+/// How long a dead process stays in its cpg group, when the simulator reproduces that defect of
+/// corosync.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum KeptUntil {
@@ -294,8 +301,8 @@ impl LogEvent {
         }
     }
 
-    /// Returns whether the event is a detail, which `quorate run` writes to its log file but does
-    /// not print.
+    /// Returns whether the event is a detail, such as a single request or reply, which
+    /// `quorate run` writes to its log file but does not print.
     #[must_use]
     pub fn is_detail(&self) -> bool {
         match self {
@@ -336,8 +343,8 @@ fn from_node<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<NodeId
     u32::deserialize(deserializer).map(|node| Some(NodeId(node)))
 }
 
-/// Some old logs have the number of a `cs_error_t` as the reply, which is replaced by the error's
-/// name.
+/// Deserializes the summary of a reply. Some old logs have the number of a `cs_error_t` there,
+/// which is replaced by the error's name.
 fn from_reply<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     let reply = String::deserialize(deserializer)?;
     let error = reply.parse().ok().and_then(CsError::from_number);
@@ -345,7 +352,7 @@ fn from_reply<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::E
 }
 
 impl Record {
-    /// Returns one line, without the newline.
+    /// Returns the record as one line of JSON, without the newline.
     #[must_use]
     pub fn to_json(&self) -> String {
         json_line(self)

@@ -19,9 +19,11 @@ pub struct NcsCall {
 /// by their ids, whereas the C callback receives bit masks.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Epoch {
-    /// `GroupEpoch`, which rises by one for each node that joins or leaves.
+    /// The number of the membership (`GroupEpoch`), which rises by one for each node that joins or
+    /// leaves.
     pub epoch: u32,
-    /// `Members`, which is empty if the program's node has left the cluster.
+    /// The nodes in the cluster (`Members`). The list is empty if the program's node has left the
+    /// cluster.
     pub members: Vec<u32>,
     /// `FailedMask`: the nodes that have failed since the previous epoch.
     pub failed: Vec<u32>,

@@ -91,13 +91,14 @@ pub struct LogReader<'a, R> {
     size: u64,
     /// The time of the previous record, or `None` until a record has been read.
     last_time: Option<Duration>,
+    /// The warning about an incomplete or invalid last line.
     warning: Option<LogError>,
     unknown_event: Option<LogError>,
     has_ended: bool,
 }
 
 impl<'a, R: BufRead> LogReader<'a, R> {
-    /// `file` is the name that errors use for the log.
+    /// Creates a reader for the log in `input`. `file` is the name that errors use for the log.
     pub fn new(file: &'a str, input: R) -> Self {
         Self {
             file,
@@ -169,8 +170,9 @@ impl<'a, R: BufRead> LogReader<'a, R> {
         }
     }
 
-    /// An invalid last line without a newline is no error if valid records precede it: the result
-    /// is then `None`, and `self.warning` is set.
+    /// Parses the line in `self.bytes` as a record. Fails if its format version is unsupported, or
+    /// if its time is earlier than the previous record's. An invalid last line without a newline is
+    /// no error if valid records precede it: the result is then `None`, and `self.warning` is set.
     fn parse_line(&mut self) -> Result<Option<Record>, LineError> {
         let bytes = &self.bytes;
         let line = || String::from_utf8_lossy(bytes);
