@@ -13,6 +13,8 @@ use quorate_scenario::log::{LogEvent, Record};
 
 use crate::node::Node;
 
+/// Something that the cluster has scheduled for a virtual time.
+///
 /// An event is never cancelled. Instead, many events carry a [unique
 /// number](EventQueue::new_number), and their handler ignores an event whose number it no longer
 /// expects.
@@ -28,7 +30,8 @@ pub(crate) enum Event {
     Recorded(u64),
     /// A timer of a node's votequorum expires. Each start of the timer gets a new number.
     Timer(Node, Timer, u64),
-    /// A timer from `Cluster::start_timer` expires.
+    /// A timer that a service such as cfg has started expires. The number is the result of
+    /// `Cluster::start_timer`.
     ServiceTimer(Node, u64),
     /// A node's clean stop is complete, and its corosync exits.
     Stop(Node, u64),
@@ -48,14 +51,16 @@ pub(crate) enum Event {
 #[derive(Clone, Debug)]
 pub(crate) struct EventQueue {
     now: Duration,
-    /// The key is the time and a serial number, so that simultaneous events run in the order in
-    /// which they were scheduled.
+    /// The scheduled events, keyed by their time and a serial number, so that simultaneous events
+    /// run in the order in which they were scheduled.
     pending: BTreeMap<(Duration, u64), Event>,
+    /// The number of events that have ever been scheduled, which provides the serial numbers.
     scheduled: u64,
     last_number: u64,
     /// The generator for random delays, and for the choices of the membership protocol.
     pub(crate) rng: Rng,
-    /// See [`Cluster::set_ring_races`](crate::Cluster::set_ring_races).
+    /// Whether message delays and the detection of failures vary at random. See
+    /// [`Cluster::set_ring_races`](crate::Cluster::set_ring_races).
     pub(crate) has_ring_races: bool,
     pub(crate) log: Vec<Record>,
     /// Whether a service logs each notification that it sends to a client. This is off if
@@ -113,7 +118,8 @@ impl EventQueue {
         self.now = self.now.max(time);
     }
 
-    /// `node` is `None` for an event of the whole cluster.
+    /// Adds a record with the present time to the log. `node` is `None` for an event of the whole
+    /// cluster.
     pub(crate) fn record(&mut self, node: impl Into<Option<Node>>, event: LogEvent) {
         let (at, node) = (self.now, node.into().map(Node::id));
         self.log.push(Record { at, node, event });

@@ -36,6 +36,7 @@ impl Faults {
         }
     }
 
+    /// Switches all faults with this name on or off, and restarts their counts of matching calls.
     pub(crate) fn switch(&mut self, name: &str, on: bool) {
         self.changes += 1;
         for (fault, count) in &mut self.list {
@@ -74,11 +75,14 @@ impl Faults {
         unused.map(|number| &self.list[number].0)
     }
 
+    /// Returns a copy of all faults, in which the field `on` shows whether each is active at
+    /// present.
     pub(crate) fn list(&self) -> Vec<Fault> {
         self.list.iter().map(|(fault, _)| fault.clone()).collect()
     }
 
-    /// `number` is the fault's index, as [`apply`](Self::apply) returns it.
+    /// Returns whether a fault is on. `number` is the fault's index, as [`apply`](Self::apply)
+    /// returns it.
     pub fn is_on(&self, number: usize) -> bool {
         self.list[number].0.on
     }

@@ -37,6 +37,8 @@ const TICK: Duration = Duration::from_millis(200);
 /// The time from the start of corosync to knet's first ping, as measured on real nodes.
 const STARTUP: Duration = Duration::from_millis(600);
 
+/// The facts about a running node from which the model of knet computes when the node's links go
+/// down and come up.
 #[derive(Clone, Copy)]
 pub(crate) struct RunningNode<'a> {
     pub(crate) state: DaemonState,
@@ -51,7 +53,7 @@ type RunningNodes<'a> = BTreeMap<Node, RunningNode<'a>>;
 /// What the model remembers of a running node from one change of the network to the next.
 #[derive(Clone, Copy, Debug)]
 struct Pinger {
-    /// `None` while the node is paused, and so answers no pings.
+    /// The node's side, or `None` while the node is paused, and so answers no pings.
     side: Option<usize>,
     is_paused: bool,
     started_at: Duration,
@@ -125,6 +127,7 @@ enum Origin {
     Alone(Node),
 }
 
+/// The model of knet for a whole cluster, which decides when links notice a change of the network.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Knet {
     seed: u64,
@@ -134,9 +137,11 @@ pub(crate) struct Knet {
     /// reconnect together, when the slowest is ready.
     pub(crate) has_ring_races: bool,
     pingers: BTreeMap<Node, Pinger>,
+    /// The present and future holds, and the ended holds whose backoff still lengthens the ping
+    /// timeout.
     holds: Vec<Hold>,
-    /// The times at which some link will change, and for which the cluster has not scheduled an
-    /// event yet.
+    /// The times at which some link will change, and for which no event is scheduled yet. The
+    /// cluster fetches them with `take_changes`, and schedules those events.
     changes: Vec<Duration>,
     /// The time by which all links will match the network. The cluster does not count as idle
     /// before it.
@@ -157,6 +162,8 @@ impl Knet {
         }
     }
 
+    /// Returns whether all links have caught up with the network, so that no link is going to
+    /// change.
     pub(crate) fn is_steady(&self, now: Duration) -> bool {
         now >= self.last_change
     }
@@ -181,7 +188,9 @@ impl Knet {
             .collect()
     }
 
-    /// Updates the links after a change of the network, or of the set of running nodes.
+    /// Updates the links after a change of the network, or of the set of running nodes. Nodes
+    /// between which packets have begun to pass are kept apart until pings have brought their links
+    /// up.
     pub(crate) fn update(&mut self, now: Duration, nodes: &RunningNodes<'_>) {
         if self.is_instant {
             return;
@@ -232,6 +241,8 @@ impl Knet {
         destinations.into_keys().collect()
     }
 
+    /// Returns a node's updated record after a change of the network. `split` has the sides that
+    /// have just fallen apart.
     fn next_pinger(
         &self,
         now: Duration,
@@ -269,6 +280,8 @@ impl Knet {
         pinger
     }
 
+    /// Holds each of the former sides (`parts`) of a merged side apart, until knet's pings have
+    /// brought its links up.
     fn hold_parts(&mut self, now: Duration, parts: &[BTreeSet<Node>], nodes: &RunningNodes<'_>) {
         let pingers = || parts.iter().flatten().map(|node| self.pingers.get(node));
         // Nodes that start together are the beginning of a test, which need not wait for links.
@@ -330,8 +343,9 @@ impl Knet {
         })
     }
 
-    /// Computes when a node has lost its last link and when it gets the first one back. Returns
-    /// `None` if the outage was so short that knet kept one of the node's working links up.
+    /// Computes when a node has lost its last link and when it gets the first one back, for the
+    /// outage that `merge` ends. Returns `None` if the outage was so short that knet kept one of
+    /// the node's working links up.
     fn node_downtime(
         &self,
         node: Node,
@@ -346,7 +360,8 @@ impl Knet {
         of_links?.into_iter().reduce(Downtime::overlap)
     }
 
-    /// Returns `None` if the outage was too short to notice.
+    /// Computes when knet marks one link of a node down and up again, for the outage that `merge`
+    /// ends. Returns `None` if the outage was too short to notice.
     fn link_downtime(
         &self,
         node: Node,
@@ -422,6 +437,8 @@ impl Knet {
         }
     }
 
+    /// Notes that some link goes down or comes up at `time`, so that the cluster schedules an event
+    /// for then and does not count as idle before.
     fn change_at(&mut self, time: Duration) {
         if !self.is_instant {
             self.changes.push(time);
@@ -450,7 +467,8 @@ impl Knet {
         let last_pong = self
             .next_ping(node, pings, outage.lost_at)
             .saturating_sub(ticks(pings.interval));
-        // The factor of the backoff falls by one each second.
+        // For some seconds after a link has gone down, knet multiplies the link's timeout by a
+        // factor that falls by one each second.
         let timeout = |at: Duration| {
             let rest = outage.backoff_from.map_or(Duration::ZERO, |from| {
                 (from + KNET_BACKOFF).saturating_sub(at)

@@ -126,7 +126,7 @@ pub fn notification(event: &Event<'_>) -> String {
 pub(crate) enum ParsedNotification {
     /// The node has entered the ring with this sequence number and these members.
     NodeList { seq: u64, members: Vec<u32> },
-    /// `nodes` contains the id and the state of each known node.
+    /// The node has decided on quorum. `nodes` contains the id and the state of each known node.
     Quorum {
         quorate: bool,
         nodes: Vec<(u32, u32)>,

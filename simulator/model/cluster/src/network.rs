@@ -101,7 +101,8 @@ struct Class {
 }
 
 impl Class {
-    /// A node without a working link reaches nobody, so it fits no class and gets one of its own.
+    /// Returns whether a node has the same network settings as the nodes of this class. A node
+    /// without a working link reaches nobody, so it fits no class and gets one of its own.
     fn fits(&self, node: &Endpoint) -> bool {
         let has_same_list = Arc::ptr_eq(&self.known, &node.known) || self.known == node.known;
         has_same_list
@@ -128,8 +129,8 @@ impl Class {
     }
 }
 
-/// A change of the network affects the sides and groups only at the next call of
-/// [`regroup`](Self::regroup).
+/// All nodes, and the sets within which they can exchange messages. A change of the network affects
+/// the sides and groups only at the next call of [`regroup`](Self::regroup).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Network {
     nodes: BTreeMap<u32, Node>,
@@ -205,8 +206,8 @@ impl Network {
         self.group(node) == group && self.state(node).is_reachable()
     }
 
-    /// `named` maps nodes to partition numbers below `partitions`, and all other nodes form one
-    /// more partition.
+    /// Splits the network into partitions. `named` maps nodes to partition numbers below
+    /// `partitions`, and all other nodes form one more partition.
     pub(crate) fn partition(&mut self, named: &BTreeMap<Node, usize>, partitions: usize) {
         self.last_partition = partitions;
         for node in self.nodes.values() {
@@ -316,6 +317,7 @@ impl Network {
         self.nodes().filter(is_cut_off).collect()
     }
 
+    /// Takes one link of a node down or brings it up, and tells knet of the change.
     pub(crate) fn set_link(&mut self, node: Node, link: u8, up: bool, now: Duration) {
         let own = &self.endpoints[node];
         let is_running = own.state != DaemonState::Down;
@@ -350,7 +352,8 @@ impl Network {
         })
     }
 
-    /// Returns a node among `all` that is a bridge, if there is one.
+    /// Returns a node among `all` that is a bridge: it has working links to two nodes that share no
+    /// working link.
     ///
     /// `change` lets the caller test a change of a link before making it. It consists of a node,
     /// the number of one of its links, and whether that link will be up.
@@ -394,6 +397,7 @@ impl Network {
     ) -> (bool, u32, u32) {
         let [own, peer] = nodes;
         let start = self.started_at(own).unwrap_or(now);
+        // The times since that start at which either node's state has changed.
         let states = self.history[own].iter().chain(&self.history[peer]);
         let changes: BTreeSet<Duration> = states.map(|(at, _)| start.max(*at)).collect();
         let pings = self.endpoints[own].config.pings(link);
@@ -442,6 +446,7 @@ impl Network {
     /// Returns when a node's running corosync has started, or `None` if the node is down.
     fn started_at(&self, node: Node) -> Option<Duration> {
         let mut runs = self.history[node].rsplit(|(_, it)| it.state == DaemonState::Down);
+        // The first piece from the end is the latest run.
         runs.next()?.first().map(|(at, _)| *at)
     }
 
@@ -467,6 +472,7 @@ impl Network {
         now: Duration,
         config_of: impl Fn(Node) -> &'a RunningConfig,
     ) -> bool {
+        // Refresh each endpoint, and sort the running nodes of each partition into classes.
         let mut partitions: BTreeMap<usize, Vec<Class>> = BTreeMap::new();
         for &node in self.nodes.values() {
             let endpoint = &mut self.endpoints[node];

@@ -12,6 +12,7 @@ use quorate_engine::NodeId;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Node {
     id: u32,
+    /// The node's position in every [`PerNode`] table.
     index: usize,
 }
 

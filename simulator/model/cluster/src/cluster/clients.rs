@@ -30,7 +30,8 @@ pub(super) struct Pending {
     pub(super) new_nodes: Vec<NodeId>,
     pub(super) program_actions: Vec<(Target, ProgramAction)>,
     pub(super) machine_operations: Vec<Operation>,
-    /// How many [`Event::Wakeup`] events are still to come.
+    /// How many [`Event::Wakeup`] events from `wake_at` are still to come. The cluster does not
+    /// count as idle until this is 0.
     pub(super) wakeups: usize,
     /// Whether an [`Event::Tick`] is scheduled.
     pub(super) has_tick: bool,
@@ -82,6 +83,7 @@ impl Cluster {
             request: log_text::request(&request),
         };
         self.events.record(node, event);
+        // A program's registration of a quorum device waits until the simulated devices have gone.
         let is_held = self.with_devices(|devices, cx| devices.hold_back(client, &request, cx));
         if !is_held {
             self.on(node, |corosync| {
@@ -129,6 +131,8 @@ impl Cluster {
         Ok(())
     }
 
+    /// Removes and returns the replies, events and changes of state that the nodes have produced
+    /// since the last call.
     pub fn take_outputs(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.services.outbox.to_clients)
     }
@@ -139,7 +143,8 @@ impl Cluster {
         std::mem::take(&mut self.pending.new_nodes)
     }
 
-    /// Removes and returns the actions on programs that operations have requested.
+    /// Removes and returns the actions on programs that operations have requested, such as a start
+    /// or a signal.
     pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
         std::mem::take(&mut self.pending.program_actions)
     }
@@ -206,7 +211,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// All counts are 0 for an unknown node.
+    /// Returns how many deliveries, rings and other events a node has seen so far. All counts are 0
+    /// for an unknown node.
     #[must_use]
     pub fn progress(&self, node: NodeId) -> Progress {
         let progress = self.known(node).map(|node| self.services.progress(node));
@@ -246,6 +252,7 @@ impl Cluster {
         }
     }
 
+    /// Returns whether any injected fault has affected a program's call so far.
     #[must_use]
     pub fn has_fault_applied(&self) -> bool {
         !self.faults.used.is_empty()
@@ -281,6 +288,8 @@ impl Cluster {
         }
     }
 
+    /// Adds an event of a node to the cluster's log. The owner logs what happens on programs'
+    /// connections in this way.
     pub fn record_on(&mut self, node: NodeId, event: LogEvent) {
         self.events.record(self.network.node(node), event);
     }
@@ -310,7 +319,8 @@ impl Cluster {
         self.network.nodes().map(Node::id)
     }
 
-    /// All counts are 0 for an unknown node.
+    /// Returns the totem statistics of a node since its corosync started. All counts are 0 for an
+    /// unknown node.
     pub fn counters(&self, node: NodeId) -> Counters {
         let Ok(node) = self.known(node) else {
             return Counters::default();

@@ -6,7 +6,8 @@ use quorate_engine::NodeId;
 use super::{Cluster, DeviceAction, OperationError};
 
 impl Cluster {
-    /// Applies an action to the quorum device of a node.
+    /// Applies an action to the quorum device of a node: for example, starts or stops the device,
+    /// or changes its vote.
     ///
     /// # Errors
     ///
@@ -60,8 +61,8 @@ impl Cluster {
         self.with_devices(|devices, cx| devices.set_qnetd_running(reachable, cx));
     }
 
-    /// Sets whether the heuristics of a node's quorum device pass, which they do at first. The node
-    /// may be down.
+    /// Sets whether the heuristics of a node's quorum device pass, which they do at first.
+    /// `corosync-qnetd` prefers a partition in which more nodes pass. The node may be down.
     ///
     /// # Errors
     ///

@@ -33,7 +33,7 @@ pub struct Violation {
     pub is_device_overlap: bool,
 }
 
-/// Each variant states one invariant, and describes a violation of it.
+/// The invariants of a cluster. Each variant states one invariant, and describes a violation of it.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ViolationKind {
     /// At most one partition is quorate once membership changes are complete. Otherwise two parts
@@ -75,6 +75,7 @@ fn rings(rings: &[(RingId, Vec<NodeId>)]) -> String {
     Vec::from_iter(texts).join(", ")
 }
 
+/// Checks a cluster's invariants, and collects the violations.
 #[derive(Clone, Debug)]
 pub(super) struct Invariants {
     seed: u64,
@@ -85,7 +86,8 @@ pub(super) struct Invariants {
     /// change of votes at runtime, allow them to differ.
     must_agree: bool,
     waits_for_all: bool,
-    /// The rings of an ongoing `TwoQuorate` violation, so that it is not reported again.
+    /// The rings of an ongoing `TwoQuorate` violation, so that it is not reported again. Empty
+    /// while at most one ring is quorate.
     two_quorate: BTreeSet<RingKey>,
     /// The rings whose disagreement has been reported, so that it is not reported again.
     disagreeing: BTreeSet<RingKey>,
@@ -121,8 +123,8 @@ impl Invariants {
         }
     }
 
-    /// Must be called after the cluster has changed, because [`Self::check`] does nothing
-    /// otherwise.
+    /// Makes the next call of [`Self::check`] verify the invariants. Call it after the cluster has
+    /// changed, because the check is skipped otherwise.
     pub(super) fn changed(&mut self) {
         self.is_check_due = true;
     }
@@ -145,6 +147,8 @@ impl Invariants {
         }
     }
 
+    /// Reports a violation for each member of a new ring that had already stored the ring's
+    /// sequence number, or a higher one, on its disk.
     pub(super) fn check_sequence(&mut self, new: &NewRing, events: &mut EventQueue) {
         for (member, old) in new.ring.members.iter().zip(&new.before) {
             let (node, before, after) = (member.id(), old.stored_seq, new.ring.id.seq);
@@ -159,6 +163,8 @@ impl Invariants {
         }
     }
 
+    /// Checks, if the cluster has changed since the last check, that at most one ring is quorate,
+    /// and that the members of each ring agree.
     pub(super) fn check(
         &mut self,
         membership: &Membership,
@@ -201,8 +207,8 @@ impl Invariants {
         }
     }
 
-    /// A `TwoQuorate` violation starts out as an overlap. [`Self::check`] clears that flag if both
-    /// partitions will stay quorate.
+    /// Logs a violation, and adds it to the list. A `TwoQuorate` violation starts out as an
+    /// overlap. [`Self::check`] clears that flag if both partitions will stay quorate.
     pub(super) fn violated(&mut self, kind: ViolationKind, events: &mut EventQueue) {
         let text = kind.to_string();
         events.record(None, LogEvent::Violation { text });
@@ -215,6 +221,8 @@ impl Invariants {
         });
     }
 
+    /// Returns the most recent `TwoQuorate` violation, so that the caller can update it while it
+    /// lasts.
     fn last_exclusion(&mut self) -> Option<&mut Violation> {
         self.violations
             .iter_mut()
@@ -234,6 +242,7 @@ impl Invariants {
         }
         let rings = quorate.iter().map(|ring| (ring.id, ring.member_ids()));
         let kind = ViolationKind::TwoQuorate(rings.collect());
+        // Remember the quorate rings. If some were remembered before, their violation still lasts.
         let continues = !std::mem::replace(&mut self.two_quorate, keys).is_empty();
         match self.last_exclusion() {
             // Partitions complete their membership changes microseconds apart, so a further quorate
@@ -247,6 +256,8 @@ impl Invariants {
         }
     }
 
+    /// Reports a violation, once for each ring, if two members differ in the ring's id, in quorum
+    /// or in expected votes.
     fn check_agreement(&mut self, ring: &Ring, services: &Services, events: &mut EventQueue) {
         if self.disagreeing.contains(&ring.key) {
             return;

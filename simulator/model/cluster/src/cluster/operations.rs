@@ -14,7 +14,8 @@ use super::Cluster;
 use crate::node::Node;
 use crate::services::Exit;
 
-/// A failed operation changes nothing, unless its documentation says otherwise.
+/// The reason why an operation has failed. A failed operation changes nothing, unless its
+/// documentation says otherwise.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum OperationError {
     #[error("node {0} is not in the node list")]
@@ -345,6 +346,8 @@ impl Cluster {
         self.repartitioned(LogEvent::Healed);
     }
 
+    /// Logs `event`, a new partition, cut or heal, and then updates which quorum devices reach
+    /// their server and which rings break or form.
     fn repartitioned(&mut self, event: LogEvent) {
         self.events.record(None, event);
         self.membership.cancel_next_rings();
@@ -416,6 +419,8 @@ impl Cluster {
     }
 }
 
+/// Returns the error for a cut after which `node` would still reach two nodes that are cut off from
+/// each other.
 fn bridged_cut(node: Node) -> OperationError {
     OperationError::NotSimulated(format!("a cut whose sides both reach node {}", node.id()))
 }

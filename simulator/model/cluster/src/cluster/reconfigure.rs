@@ -228,7 +228,8 @@ impl Cluster {
     }
 }
 
-/// The operations that the cfg service in `quorate-daemon` needs from the layers below it.
+/// The operations that the cfg service in `quorate-daemon` needs from the layers below it: the
+/// status of links, commands that travel over the ring, and timers.
 ///
 /// The `send_` methods send nothing if the node `at` is unknown, down or paused.
 pub trait Totem {
@@ -252,7 +253,8 @@ pub trait Totem {
     /// Starts a timer on a node, and returns the number that [`OutputKind::TimerExpired`] will
     /// carry. Returns `None` if the node is unknown or down.
     fn start_timer(&mut self, node: NodeId, after: Duration) -> Option<u64>;
-    /// Does nothing if the timer is no longer running.
+    /// Cancels the timer for which [`start_timer`](Self::start_timer) returned `number`, if that
+    /// timer is still running.
     fn cancel_timer(&mut self, node: NodeId, number: u64);
 }
 

@@ -53,6 +53,9 @@ pub(super) struct LastToken {
 }
 
 impl LastToken {
+    /// Chooses at random which member has the token when a ring breaks, and how long the token
+    /// survives.
+    ///
     /// In half of the cases the ring was idle, and its representative holds the token until a
     /// member asks for it. Otherwise the token is at a random member.
     pub(super) fn new(ring: &Ring, rng: &mut Rng, cx: &DeliveryContext<'_>) -> Self {
@@ -85,9 +88,12 @@ fn path(ring: &Ring, side: &[Node], holder: Node) -> Vec<Node> {
 }
 
 impl Delivery {
-    /// Runs steps 1 and 2 of the module's example when a stalled ring's
-    /// [`Event::Rotate`](super::Event::Rotate) is due. `is_arriving` says whether the last round's
-    /// messages are due.
+    /// Delivers the last messages of a stalled ring when its
+    /// [`Event::Rotate`](super::Event::Rotate) is due. These are steps 1 and 2 of the module's
+    /// example.
+    ///
+    /// If the last round's messages are due (`is_arriving`), each side receives all, some or none
+    /// of those that it lacks. Then the side that has the last token sends once more.
     pub(super) fn rotate_broken(
         &mut self,
         ring: &Ring,

@@ -62,15 +62,18 @@ struct Traffic {
     transit: Transit,
     /// Whether an [`Event::Rotate`] is scheduled for this ring.
     is_rotating: bool,
-    /// Whether the next `Event::Rotate` is the arrival of the messages in transit, and not a new
-    /// round.
+    /// Whether the ring's next `Event::Rotate` is the arrival of the messages in transit, and not a
+    /// new round.
     is_arriving: bool,
-    /// Whether the ring was stalled when [`Delivery::rings_changed`] last ran.
+    /// Whether the ring was stalled when [`Delivery::rings_changed`] last ran. The next call
+    /// compares with it to find the rings that have just stalled or recovered.
     is_stalled: bool,
     /// The token of a stalled ring, until it has been used. Always `None` without ring races.
     last_token: Option<LastToken>,
 }
 
+/// Totem's ordered multicast for a whole cluster: each node's send queue, and the messages that are
+/// under way in each ring.
 #[derive(Clone, Debug)]
 pub(crate) struct Delivery {
     queues: PerNode<SendQueue>,
@@ -124,6 +127,7 @@ impl Delivery {
         self.queues[node].is_full(now)
     }
 
+    /// Makes a node's send queue count as full up to the time `until`, or until the node stops.
     pub(crate) fn fill_queue(&mut self, node: Node, until: Duration) {
         let full_until = &mut self.queues[node].full_until;
         *full_until = until.max(*full_until);
@@ -150,8 +154,9 @@ impl Delivery {
         self.is_synchronized(ring) && !self.rings[&ring.key].is_rotating
     }
 
-    /// Sets up delivery for a ring that has just formed, and starts its synchronization. `recorded`
-    /// gives the order in which the members are to send.
+    /// Sets up delivery for a ring that has just formed, and starts its synchronization. If the
+    /// ring repeats a real cluster's ring, `recorded` gives the order in which the members are to
+    /// send.
     pub(crate) fn install(
         &mut self,
         new: &NewRing,
@@ -244,7 +249,8 @@ impl Delivery {
         }
     }
 
-    /// Handles an [`Event::Rotate`].
+    /// Handles an [`Event::Rotate`]. If some members of a working ring still lack messages that
+    /// were sent, they receive them. Otherwise that ring runs its next round.
     pub(crate) fn rotate(&mut self, key: RingKey, cx: &mut DeliveryContext<'_>) {
         let (Some(ring), Some(traffic)) = (cx.membership.ring(key), self.rings.get_mut(&key))
         else {
@@ -263,7 +269,9 @@ impl Delivery {
         self.wake(ring, cx.events);
     }
 
-    /// Runs a round on a working ring.
+    /// Runs a round on a working ring, in which each member sends its queued messages. Normally all
+    /// members receive them at once. With ring races only the sender does, and the others receive
+    /// them later.
     fn round(&mut self, ring: &Ring, cx: &mut DeliveryContext<'_>) {
         let Some(traffic) = self.rings.get_mut(&ring.key) else {
             return;
@@ -320,6 +328,9 @@ impl Delivery {
         }
     }
 
+    /// Passes messages, and the starts and ends of synchronization phases, to the services of
+    /// `members`, in the order of `entries`.
+    ///
     /// A run of consecutive messages goes to one member after another, and not message by message.
     /// That is much faster in a large cluster, and the result is the same, because a member's
     /// reaction cannot reach another member within the same round.

@@ -42,16 +42,18 @@ pub(super) enum OrderEntry {
     End(Phase, Node),
 }
 
+/// Decides in which order the members of one ring send, and tracks the ring's synchronization.
 #[derive(Clone, Debug)]
 pub(super) struct TotalOrder {
     token: Token,
-    /// `None` once the synchronization is complete.
+    /// The current phase of the synchronization, or `None` once the synchronization is complete.
     phase: Option<Phase>,
     /// How many barriers of the current phase are still missing.
     awaited: usize,
     /// The members that have yet to start the current phase. The first list starts during the next
     /// round, the second list a round later, and so on.
     late: VecDeque<Vec<Node>>,
+    /// The real cluster's ring that this ring repeats, if any.
     recorded: Option<RecordedRing>,
     /// How many of the recorded `senders` have sent so far.
     turns_taken: usize,
@@ -120,7 +122,8 @@ impl TotalOrder {
         entries
     }
 
-    /// Returns the entries for the `messages` that `from` sends while it has the token.
+    /// Returns the entries for the `messages` that `from` sends while it has the token. A barrier
+    /// is only counted.
     pub(super) fn send(
         &mut self,
         from: Node,
@@ -141,6 +144,8 @@ impl TotalOrder {
         entries
     }
 
+    /// Counts the barrier of `from`. The last member's barrier appends the end of the phase to
+    /// `entries`, and starts the next phase.
     fn count_barrier(
         &mut self,
         from: Node,
@@ -174,6 +179,8 @@ impl TotalOrder {
         entries.extend(self.starts(at_once));
     }
 
+    /// Returns an `OrderEntry::Start` of the current phase for each of `nodes`, or nothing once the
+    /// ring has synchronized.
     fn starts(&self, nodes: impl IntoIterator<Item = Node>) -> impl Iterator<Item = OrderEntry> {
         let nodes = nodes.into_iter();
         nodes.filter_map(|node| Some(OrderEntry::Start(self.phase?, node)))

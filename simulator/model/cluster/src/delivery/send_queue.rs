@@ -34,6 +34,7 @@ pub(super) struct SendQueue {
     pub(super) full_until: Duration,
 }
 
+/// Returns how much a message adds to the size of a send queue. Only cpg's messages count.
 fn bytes(message: &TotemMessage) -> usize {
     match message {
         TotemMessage::Cpg(message, _)
@@ -57,7 +58,8 @@ impl SendQueue {
         }
     }
 
-    /// Deferred messages do not count.
+    /// Returns whether the node has nothing to send with the next token. Deferred messages do not
+    /// count.
     pub(super) fn is_empty(&self) -> bool {
         self.ready.is_empty()
     }
@@ -107,7 +109,8 @@ impl SendQueue {
         self.is_synchronizing = true;
     }
 
-    /// Puts the deferred messages at the front of the queue.
+    /// Ends the wait for the synchronization. The deferred messages go to the front of the queue,
+    /// and later messages no longer wait.
     pub(super) fn on_synchronized(&mut self) {
         self.is_synchronizing = false;
         self.deferred.append(&mut self.ready);

@@ -30,6 +30,7 @@ use crate::node::Node;
 /// The odds, one in this many, that a member starts a phase one round later.
 const LATE_ODDS: u64 = 16;
 
+/// The position of a ring's token, which decides who sends first in the next round.
 #[derive(Clone, Debug)]
 pub(super) struct Token {
     members: Arc<[Node]>,
@@ -41,6 +42,8 @@ pub(super) struct Token {
 }
 
 impl Token {
+    /// Creates the token of a ring that has formed at the time `at`. The second of `members` sends
+    /// first, because the representative creates the token and passes it on.
     pub(super) fn new(members: Arc<[Node]>, at: Duration) -> Self {
         let first = 1 % members.len();
         Token { members, first, at }

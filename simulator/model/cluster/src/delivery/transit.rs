@@ -63,6 +63,7 @@ impl Transit {
         missing
     }
 
+    /// Discards the entries if each of the ring's `members` has received all of them.
     pub(super) fn forget_if_complete(&mut self, members: &[Node]) {
         if members
             .iter()

@@ -47,8 +47,9 @@ pub(super) struct RingMerge {
 }
 
 impl RingMerge {
-    /// `interval` is `totem.merge`, the interval at which a ring sends the packets by which other
-    /// rings discover it.
+    /// Chooses at random when the `parts` discover each other, and whether some of them merge
+    /// before the others. `interval` is `totem.merge`, the interval at which a ring sends the
+    /// packets by which other rings discover it.
     pub(super) fn new(parts: &[RingPart<'_>], interval: Duration, events: &mut EventQueue) -> Self {
         let at = events.now() + events.rng.below(interval);
         // With ring races, three courses are equally likely: a random subset merges first, the part
@@ -59,6 +60,7 @@ impl RingMerge {
                 let some = parts.iter().filter(|_| events.rng.one_in(2));
                 some.map(|(ring, _)| ring.key).collect()
             }
+            // Plan a ring for each part alone, and take the earliest.
             Some(1) => {
                 let alone = parts.iter().filter_map(|part| plan_for(&[*part], Some(at)));
                 alone

@@ -34,24 +34,28 @@ pub(crate) struct NewRing {
     pub(crate) before: Vec<Member>,
 }
 
+/// The state of the membership protocol on one node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Member {
     /// The node's ring, or `None` if the node is down or has not entered a ring yet.
     pub(crate) ring: Option<RingKey>,
     /// The ring sequence number that the node has stored on its disk, which survives a restart.
     pub(crate) stored_seq: u64,
-    /// Like `consensus_timeouts`, this counts from the start of the node's corosync.
+    /// How often the node has lost the token since its corosync started.
     pub(crate) tokens_lost: u64,
+    /// How often the node's consensus timeout has expired since its corosync started.
     pub(crate) consensus_timeouts: u64,
 }
 
+/// The rings of a cluster, and the rings that are going to form.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Membership {
     members: PerNode<Member>,
     rings: BTreeMap<RingKey, Ring>,
-    /// The merge of each group that is still divided into several rings.
+    /// The merge of each group that is still divided into several rings, by the number from
+    /// `Network::group`.
     merges: BTreeMap<usize, RingMerge>,
-    /// The next ring of each group that needs one.
+    /// The next ring of each group that needs one, by the group's number.
     plans: BTreeMap<usize, PlannedRing>,
 }
 
@@ -88,7 +92,8 @@ impl Membership {
         self.members[node].stored_seq += 1;
     }
 
-    /// `cleanly` says that the node has announced its stop to the others.
+    /// Takes a stopped node out of its ring, and forgets all its state except the stored sequence
+    /// number. `cleanly` says that the node has announced its stop to the others.
     pub(crate) fn stopped(&mut self, node: Node, cleanly: bool) {
         let presence = if cleanly {
             Presence::LeftCleanly
@@ -124,13 +129,15 @@ impl Membership {
         self.members[node]
     }
 
-    /// Must be called whenever the network has renumbered its groups, because the plans and merges
-    /// are stored by those numbers.
+    /// Cancels all planned rings and merges. Must be called whenever the network has renumbered its
+    /// groups, because the plans and merges are stored by those numbers.
     pub(crate) fn cancel_next_rings(&mut self) {
         self.merges.clear();
         self.plans.clear();
     }
 
+    /// Marks the rings that have lost a member as broken, and the rings whose members all reach
+    /// each other again as whole. Removes the rings that no member is left in.
     pub(crate) fn update_rings(
         &mut self,
         network: &Network,
@@ -149,6 +156,7 @@ impl Membership {
         timing: Timings<'_>,
         events: &mut EventQueue,
     ) {
+        // Collect the rings that the reachable nodes of each group are in.
         let mut groups: BTreeMap<usize, BTreeSet<RingKey>> = BTreeMap::new();
         for node in network.nodes().filter(|&n| network.state(n).is_reachable()) {
             let rings = groups.entry(network.group(node)).or_default();
@@ -191,6 +199,7 @@ impl Membership {
         timing: Timings<'_>,
         now: Duration,
     ) -> Option<Vec<Node>> {
+        // Events are never cancelled, so return here if this one belongs to an outdated plan.
         self.plans.get(&group).filter(|plan| plan.at == now)?;
         self.merges.remove(&group);
         let mut members = Vec::new();

@@ -47,6 +47,8 @@ const RETRY: Duration = Duration::from_micros(100);
 pub(crate) struct Recording(BTreeMap<u64, (RecordedRing, Duration)>);
 
 impl Recording {
+    /// Schedules an [`Event::Recorded`] for each of the `rings`. Each ring's `after` counts from
+    /// now.
     pub(crate) fn schedule(rings: Vec<RecordedRing>, events: &mut EventQueue) -> Self {
         let schedule = |ring: RecordedRing| {
             let number = events.new_number();

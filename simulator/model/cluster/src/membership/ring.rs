@@ -33,7 +33,8 @@ const LEAVE_DETECTION: Duration = Duration::from_millis(5);
 /// a recording are not always unique.
 pub(crate) type RingKey = u64;
 
-/// A ring exists until its last member has stopped or has entered another ring.
+/// A totem ring: its members, and their contact with each other. A ring exists until its last
+/// member has stopped or has entered another ring.
 #[derive(Clone, Debug)]
 pub(crate) struct Ring {
     pub(crate) key: RingKey,
@@ -42,8 +43,8 @@ pub(crate) struct Ring {
     pub(crate) members: Arc<[Node]>,
     /// One entry for each of `members`, in the same order.
     contacts: Vec<Contact>,
-    /// `None` while the ring is intact. A ring is broken while some member is unreachable, has
-    /// stopped or is in another ring.
+    /// When the ring broke, or `None` while the ring is intact. A ring is broken while some member
+    /// is unreachable, has stopped or is in another ring.
     broken: Option<Breakage>,
     /// Whether the members have given the token up for lost, after the token timeout or because a
     /// client has set `runtime.force_gather`. A new ring then forms even if all members reach each
@@ -63,7 +64,8 @@ struct Breakage {
 /// Whom one member of a ring still reaches, and when it last lost another member.
 #[derive(Clone, Copy, Debug)]
 struct Contact {
-    /// `None` if this member is down or paused.
+    /// A number that is equal for the members that reach each other, or `None` if this member is
+    /// down or paused.
     side: Option<usize>,
     presence: Presence,
     /// When this member last lost contact with another member, or resumed from a pause. Its
@@ -116,7 +118,8 @@ pub(super) enum Outlook {
     /// They first begin to gather, and the ring forms one `consensus` timeout later. If they lose
     /// another member meanwhile, at `lost_at`, that timeout restarts.
     Drops {
-        /// The members begin to gather at this time, or sooner if they discover another ring.
+        /// When the members' token timeout expires. They begin to gather then, or sooner if they
+        /// discover another ring.
         token_timeout: Duration,
         lost_at: Duration,
         consensus: Duration,
@@ -144,6 +147,8 @@ impl Ring {
         }
     }
 
+    /// Returns whether the token no longer circulates, because a member is missing or the members
+    /// have given the token up for lost.
     pub(crate) fn is_stalled(&self) -> bool {
         self.broken.is_some() || self.token_lost
     }
@@ -176,7 +181,8 @@ impl Ring {
         self.broken.map(|broken| broken.token_timeout)
     }
 
-    /// A broken ring that merges with another ring before its token timeout has not lost its token.
+    /// Returns whether the members have given the token up for lost by `now`. A broken ring that
+    /// merges with another ring before its token timeout has not lost its token.
     pub(super) fn has_lost_token(&self, now: Duration) -> bool {
         self.token_lost || self.token_timeout().is_some_and(|timeout| timeout <= now)
     }
@@ -189,8 +195,8 @@ impl Ring {
         self.remaining().next().is_none()
     }
 
-    /// For a clean stop, also notes which members could receive the leave message, and so need not
-    /// wait for a timeout.
+    /// Records that a member has left this ring. For a clean stop, also notes which members could
+    /// receive the leave message, and so need not wait for a timeout.
     pub(super) fn remove(&mut self, member: Node, presence: Presence) {
         let Ok(place) = self.members.binary_search(&member) else {
             return;
@@ -204,6 +210,8 @@ impl Ring {
         }
     }
 
+    /// Compares the ring with the network after a change: marks the ring as broken or whole, and
+    /// records which members have just lost contact with others.
     pub(super) fn update(
         &mut self,
         network: &Network,
@@ -328,8 +336,8 @@ impl Ring {
     }
 }
 
-/// The token timeout runs from the last token that a node saw, and an idle ring may have held the
-/// token back for a while before the failure.
+/// Returns a random lead, or zero without ring races. The token timeout runs from the last token
+/// that a node saw, and an idle ring may have held the token back for a while before the failure.
 fn draw_lead(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
         return Duration::ZERO;
@@ -337,8 +345,8 @@ fn draw_lead(timing: Timing, events: &mut EventQueue) -> Duration {
     events.rng.below(timing.hold.min(timing.token))
 }
 
-/// A lag is up to one consensus timeout, because a join message from the lost nodes may have
-/// restarted that timer.
+/// Returns a random lag, or zero without ring races. A lag is up to one consensus timeout, because
+/// a join message from the lost nodes may have restarted that timer.
 fn draw_lag(timing: Timing, events: &mut EventQueue) -> Duration {
     if !events.has_ring_races {
         return Duration::ZERO;

@@ -6,6 +6,7 @@ use quorate_engine::NodeId;
 use quorate_scenario::{DaemonState, Nodes};
 use quorate_scenario::{Expectation, expected_text};
 
+/// Returns the nodes that an expectation names, or all nodes that are up if it names none.
 pub(super) fn nodes_in(expectation: &Expectation, cluster: &dyn Nodes) -> Vec<NodeId> {
     if expectation.nodes.is_empty() {
         let is_up = |node: &NodeId| cluster.daemon_state(*node) == Some(DaemonState::Up);
@@ -24,6 +25,7 @@ pub(super) fn differences(
     let state = cluster.daemon_state(node).unwrap_or(DaemonState::Down);
     let mut differences = Vec::from_iter(differ("state", expectation.state, state));
     // A node that is down has no votequorum, which matters only if more than its state is expected.
+    // That is so if the expectation is not empty without its line, its nodes and its state.
     let expects_more = Expectation {
         line: 0,
         nodes: Vec::new(),
@@ -52,6 +54,8 @@ pub(super) fn differences(
     differences
 }
 
+/// Describes how the value `name` differs from its expectation. Returns `None` if the value is as
+/// expected, or if nothing is expected of it.
 fn differ<T: PartialEq + fmt::Debug>(name: &str, expected: Option<T>, found: T) -> Option<String> {
     let expected = expected.filter(|expected| *expected != found)?;
     Some(format!(

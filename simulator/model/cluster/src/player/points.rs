@@ -45,6 +45,7 @@ pub(super) struct Position {
     pub(super) previous: Duration,
 }
 
+/// Collects the points of a run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Points {
     pub(super) all: Vec<Point>,
@@ -68,12 +69,14 @@ pub(super) struct Points {
 }
 
 impl Points {
-    /// Must be called when a step has run.
+    /// Restarts all counts, as a trigger's count restarts. Must be called when a step has run.
     pub(super) fn step(&mut self) {
         self.since_step.clear();
         self.change();
     }
 
+    /// Restarts the ranks and rounds after a change, so that the next few calls and events become
+    /// points again.
     fn change(&mut self) {
         self.since_change.clear();
         self.round = 0;
@@ -121,6 +124,7 @@ impl Points {
         }
     }
 
+    /// Notes that a call or event happens at `now`, which begins a new round if it follows a pause.
     fn pass_time(&mut self, now: Duration) {
         let last = self.last.replace(now);
         if last.is_some_and(|last| now > last + ROUND_GAP) {
@@ -131,6 +135,8 @@ impl Points {
 
     /// Counts a call or an event, and records it as a point if it comes soon after a change and has
     /// a `position`.
+    ///
+    /// `is_setup` marks a call by which a program sets up its connection.
     fn count(
         &mut self,
         now: Duration,

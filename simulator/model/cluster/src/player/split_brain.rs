@@ -20,6 +20,7 @@ pub enum Reaction {
     Fenced,
 }
 
+/// One period in which each node of a `two_node` cluster was quorate alone.
 #[derive(Clone, Debug)]
 struct Split {
     /// The violations that were reported during this split, as indices into `Cluster::violations`.
@@ -27,9 +28,11 @@ struct Split {
     reaction: Reaction,
 }
 
+/// Tracks the splits of a run, and whether the programs have fenced in each.
 #[derive(Clone, Debug, Default)]
 pub struct Splits {
     ended: Vec<Split>,
+    /// The split that is going on now, if any.
     open: Option<Split>,
     /// The number of the cluster's violations at the last call of [`Self::follow`]. If the next
     /// call finds a new split, the violations from this index on belong to it.

@@ -14,13 +14,14 @@ use quorate_scenario::{
     ClusterEvent, EVENT_TIMEOUT, EventTrigger, NodeId, Nodes, Since, Trigger, When,
 };
 
+/// Counts the calls or events that the next step waits for. The count begins at the previous step.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TriggerCounter {
     count: u64,
     /// The nodes' total of the awaited events at the first call of `observe`. The nodes count over
     /// the whole run, so this is subtracted from their total.
     start: Option<u64>,
-    /// When the `nth` event came.
+    /// When the `nth` event came, or `None` until then. The step's delay counts from this time.
     came_at: Option<Duration>,
     /// How many rings each node had entered when the previous step ran, for `since = "membership"`.
     rings: Option<BTreeMap<NodeId, u64>>,
@@ -46,7 +47,7 @@ impl TriggerCounter {
         matches && self.count >= trigger.nth
     }
 
-    /// Fills `rings`, at most once for each step.
+    /// Takes a snapshot of how many rings each node has entered, at most once for each step.
     pub(super) fn remember_rings(&mut self, cluster: &Cluster) {
         let all = || {
             cluster
@@ -66,6 +67,8 @@ impl TriggerCounter {
             && Nodes::votequorum(cluster, node).is_some_and(|status| status.members.len() > 1)
     }
 
+    /// Counts the events that `trigger` waits for, and records the time at which the `nth` has
+    /// come.
     pub(super) fn observe(&mut self, trigger: &EventTrigger, cluster: &Cluster) {
         let counts = |node: &_| trigger.nodes.is_empty() || trigger.nodes.contains(node);
         // A node that a reload has removed stays in the sum, so that the sum never falls.

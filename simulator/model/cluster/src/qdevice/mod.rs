@@ -37,6 +37,7 @@ const DECISION_TIME: Duration = Duration::from_millis(10);
 /// The interval at which a program's postponed `votequorum_qdevice_register` is tried again.
 const RETRY: Duration = Duration::from_millis(1);
 
+/// The simulated `corosync-qdevice` process of one node.
 #[derive(Clone, Debug)]
 struct Device {
     /// The device's connection to votequorum.
@@ -54,7 +55,7 @@ struct Device {
     /// The members of `ring`. Empty until votequorum's first notification of a ring.
     members: Vec<NodeId>,
     quorate: bool,
-    /// The number of the device's next [`Event::Poll`].
+    /// The number of the device's next [`Event::Poll`]. Events with other numbers are outdated.
     next_poll: u64,
     /// When that poll is due. If corosync is paused, the device blocks from that time on.
     poll_at: Duration,
@@ -63,8 +64,10 @@ struct Device {
     /// before the first attempt.
     attempt_at: Option<Duration>,
     /// Whether the server is reachable, and the device only waits for its next attempt to connect.
+    /// The cluster does not count as idle meanwhile.
     is_connecting: bool,
-    /// Whether the device has yet to poll, after its vote or its ring has changed.
+    /// Whether the device has yet to poll, after its vote or its ring has changed. The cluster does
+    /// not count as idle meanwhile.
     vote_pending: bool,
 }
 
@@ -95,18 +98,20 @@ impl DeviceContext<'_> {
 #[derive(Clone, Debug)]
 pub(crate) struct Devices {
     devices: BTreeMap<Node, Device>,
-    /// `None` if the cluster has no server. It stays `Some` while the server is killed.
+    /// The server, or `None` if the cluster has none. It stays `Some` while the server is killed.
     qnetd: Option<Qnetd>,
     is_qnetd_running: bool,
     /// Whether corosync.conf had no quorum device when the server was to start. The server can be
     /// started once a reload has added one.
     pub(crate) awaits_configuration: bool,
-    /// An entry is removed once both ends have closed the connection.
+    /// Each device's connection to the server. An entry is removed once both ends have closed the
+    /// connection.
     sessions: BTreeMap<Node, Session>,
     /// The nodes that were powered off while connected to `corosync-qnetd`, and that the server has
     /// not given up yet. They could not close the connection, so it must time out.
     without_power: BTreeSet<Node>,
     rng: Rng,
+    /// The nodes that a partition separates from `corosync-qnetd`.
     cut_off: BTreeSet<Node>,
     /// The nodes whose heuristics fail.
     failing: BTreeSet<Node>,
@@ -135,7 +140,8 @@ impl Devices {
         }
     }
 
-    /// Returns false if the action requires a device that does not run or cannot run.
+    /// Applies a scenario's action to the quorum device of a node. Returns false if the action
+    /// requires a device that does not run or cannot run.
     pub(crate) fn act(
         &mut self,
         node: Node,
@@ -194,8 +200,8 @@ impl Devices {
         true
     }
 
-    /// To votequorum, a device that hangs looks like a device that has disconnected: it stays
-    /// registered, and does not poll.
+    /// Makes a node's device hang, or continue. To votequorum, a device that hangs looks like a
+    /// device that has disconnected: it stays registered, and does not poll.
     fn hang(&mut self, node: Node, hangs: bool, cx: &mut DeviceContext<'_>) {
         let Some(device) = self.devices.get_mut(&node).filter(|it| it.is_hung != hangs) else {
             return;
@@ -220,6 +226,8 @@ impl Devices {
             && self.sessions.values().all(|it| it.deadline().is_none())
     }
 
+    /// Starts the quorum device of a node whose corosync has started, if the cluster has a
+    /// `corosync-qnetd` and the device is configured and not disabled.
     pub(crate) fn node_started(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let keys = &cx.services.config(node).keys;
         let is_wanted = keys.get("quorum.device.model").is_some() && !self.disabled.contains(&node);
@@ -238,7 +246,7 @@ impl Devices {
     /// to votequorum.
     ///
     /// The first such request ends the simulated `corosync-qnetd` and all devices that take their
-    /// votes from it.
+    /// votes from it. [`Self::register_programs`] passes the requests on later.
     pub(crate) fn hold_back(
         &mut self,
         client: ClientId,
@@ -248,6 +256,7 @@ impl Devices {
         if !matches!(request, Request::QdeviceRegister { .. }) {
             return false;
         }
+        // `take` removes the server, so only the first registration gets into this branch.
         if self.qnetd.take().is_some() {
             for node in self.nodes_with(|device| device.follows_qnetd) {
                 self.unregister(node, cx);
@@ -336,7 +345,8 @@ impl Devices {
         }
     }
 
-    /// If `vote` is `None`, the device follows `corosync-qnetd`.
+    /// Starts a device on a node, and registers it with votequorum. If `vote` is `None`, the device
+    /// follows `corosync-qnetd`.
     fn start(&mut self, node: Node, vote: Option<bool>, cx: &mut DeviceContext<'_>) {
         let action = match vote {
             Some(true) => "starts and votes",

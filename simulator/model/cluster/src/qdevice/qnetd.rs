@@ -63,6 +63,7 @@ struct Report {
 /// vote.
 pub(super) type Votes = Vec<(NodeId, bool)>;
 
+/// A simulated `corosync-qnetd`.
 #[derive(Clone, Debug)]
 pub(super) struct Qnetd {
     pub(super) algorithm: Algorithm,
@@ -77,8 +78,8 @@ pub(super) struct Qnetd {
 }
 
 impl Qnetd {
-    /// Returns `None` if `keys` lack a quorum device of model `net`, or if its settings are invalid
-    /// for `corosync-qdevice`.
+    /// Creates a server from the keys under `quorum.device.net`. Returns `None` if `keys` lack a
+    /// quorum device of model `net`, or if its settings are invalid for `corosync-qdevice`.
     pub(super) fn new(keys: &Keys) -> Option<Self> {
         let net = |name: &str| keys.str(&format!("quorum.device.net.{name}"));
         if keys.str("quorum.device.model") != Some("net") || net("host").is_none() {
@@ -168,6 +169,7 @@ impl Qnetd {
         }
     }
 
+    /// Handles the report of a new result of a node's heuristics.
     pub(super) fn heuristics(&mut self, node: NodeId, passes: bool) -> Votes {
         let Some(report) = self.reports.iter_mut().find(|report| report.node == node) else {
             return Votes::new();
@@ -179,6 +181,8 @@ impl Qnetd {
         }
     }
 
+    /// Removes a node whose device has lost its connection, and decides again for the remaining
+    /// nodes.
     pub(super) fn disconnect(&mut self, node: NodeId) -> Votes {
         let before = self.reports.len();
         self.reports.retain(|report| report.node != node);
@@ -193,8 +197,8 @@ impl Qnetd {
         self.reports.iter().find(|report| report.node == node)
     }
 
-    /// Returns a vote for every connected node, or no votes while the reports contradict each
-    /// other.
+    /// Chooses the partition that gets the vote under ffsplit. Returns a vote for every connected
+    /// node, or no votes while the reports contradict each other.
     fn ffsplit(&mut self) -> Votes {
         if !self.is_stable() {
             return Votes::new();
@@ -287,6 +291,9 @@ impl Qnetd {
         }
     }
 
+    /// Computes the decision of lms for the node of `reports[index]`, which is in `ring`, without
+    /// storing it.
+    ///
     /// Returns `None` for a newly connected node if another partition already has the vote. Such a
     /// node is refused too.
     fn lms_decision(&self, index: usize, ring: RingId) -> Option<Decision> {

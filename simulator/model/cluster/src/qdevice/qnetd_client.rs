@@ -43,8 +43,8 @@ impl Devices {
         self.qnetd.as_ref().map(|qnetd| qnetd.algorithm)
     }
 
-    /// The machine of a killed server closes the server's connections, and a restarted server
-    /// remembers nothing.
+    /// Kills `corosync-qnetd` or starts it again. The machine of a killed server closes the
+    /// server's connections, and a restarted server remembers nothing.
     pub(crate) fn set_qnetd_running(&mut self, is_running: bool, cx: &mut DeviceContext<'_>) {
         if self.qnetd.is_none() || is_running == self.is_qnetd_running {
             return;
@@ -62,8 +62,8 @@ impl Devices {
         self.update_all(cx);
     }
 
-    /// A device that loses power cannot close its connection, so the server notices only by a
-    /// timeout.
+    /// Silences the session of a node that loses power. The device cannot close its connection, so
+    /// the server notices only by a timeout.
     pub(crate) fn power_off(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if self.sessions.contains_key(&node) {
             self.without_power.insert(node);
@@ -71,7 +71,8 @@ impl Devices {
         }
     }
 
-    /// With `mode: sync`, the device reports the new result only with its next ring.
+    /// Sets whether a node's heuristics pass, and reports that to the server. With `mode: sync`,
+    /// the device reports the new result only with its next ring.
     pub(crate) fn set_heuristics(&mut self, node: Node, pass: bool, cx: &mut DeviceContext<'_>) {
         let verb = if pass { "passes" } else { "fails" };
         cx.record(node, &format!("{verb} its heuristics"));
@@ -173,6 +174,8 @@ impl Devices {
         }
     }
 
+    /// Lets the server decide on the votes of the remaining devices, after it has lost the device
+    /// of `node`.
     fn on_device_lost(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         // Log only a timeout, and not a connection that an ending device has closed.
         let now = cx.events.now();
@@ -187,6 +190,8 @@ impl Devices {
         }
     }
 
+    /// Makes a device that has lost the server give up its vote, and try to connect again after a
+    /// random time.
     fn on_server_lost(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         cx.record(node, "loses corosync-qnetd");
         let running = cx.services.config(node);
@@ -261,6 +266,8 @@ impl Devices {
             .is_some_and(|session| session.has_device)
     }
 
+    /// Reports a node's ring and quorum, after its device has connected or its session has fallen
+    /// behind.
     fn report_all(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         self.sessions
             .entry(node)

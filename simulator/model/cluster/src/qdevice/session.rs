@@ -24,7 +24,7 @@ pub(super) struct Obstacles {
     /// Whether the network is partitioned, or the device's node has no power.
     pub(super) is_cut: bool,
     /// The time from which the device neither sends nor reads messages, because it hangs or waits
-    /// for its paused corosync.
+    /// for its paused corosync. `None` if the device runs normally.
     pub(super) blocked_from: Option<Duration>,
 }
 
@@ -39,11 +39,13 @@ pub(super) enum Loss {
     OfServer,
 }
 
-/// A session exists for as long as at least one end keeps the connection.
+/// The connection between one device and the server, which exists for as long as at least one end
+/// keeps it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Session {
     heartbeat: Heartbeat,
-    /// The device sends its echo requests at whole heartbeat intervals from this time.
+    /// When the connection counts as established. The device sends its echo requests at whole
+    /// heartbeat intervals from this time.
     opened_at: Duration,
     /// When the server last received a report, such as a new ring. Echo requests do not count.
     pub(super) reported_at: Duration,
@@ -78,6 +80,8 @@ impl Session {
         self.has_server && self.has_device && self.server_deadline.is_none()
     }
 
+    /// Returns the earliest time at which one end will give the other up, or `None` if no timeout
+    /// is running.
     pub(super) fn deadline(&self) -> Option<Duration> {
         self.server_deadline
             .into_iter()
@@ -132,6 +136,7 @@ impl Session {
     }
 }
 
+/// Combines the `old` deadline of one end with the `new` deadline that the present obstacles give.
 /// A silence that continues keeps its earlier deadline, and a silence that has ended has none.
 fn next_deadline(old: Option<Duration>, new: Option<Duration>) -> Option<Duration> {
     let new = new?;

@@ -154,6 +154,7 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
 /// keeping them all would only crowd out other candidates.
 fn best_of_each_state(sorted: Vec<Candidate>) -> Vec<Candidate> {
     let mut states = Vec::new();
+    // The filter also remembers each state that it lets through.
     let is_new = |candidate: &Candidate| {
         let state = candidate.state();
         let is_new = !states.contains(&state);

@@ -122,6 +122,9 @@ impl<'a> ScenarioPlayer<'a> {
     }
 
     /// Handles the timeout or the retry interval of the awaited condition.
+    ///
+    /// Missing connections, or a command that is still running, fail the condition. A command that
+    /// has failed becomes due again.
     pub(super) fn retry(&mut self, now: Duration) {
         let Awaiting::Condition(condition, attempt, _) = &mut self.state else {
             return;
@@ -167,6 +170,8 @@ impl<'a> ScenarioPlayer<'a> {
     }
 }
 
+/// Returns a suffix such as ` after 5s` for a failure message, or an empty string if `time` is
+/// zero.
 fn after(time: Duration) -> String {
     match time {
         Duration::ZERO => String::new(),

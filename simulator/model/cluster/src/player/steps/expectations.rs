@@ -12,7 +12,8 @@ use quorate_scenario::{Allowed, Check, EventExpectation, EventKey, EventWindow, 
 use super::{Awaiting, ScenarioPlayer};
 use crate::player::compare::{differences, nodes_in};
 
-/// The warning for an overlap that does not count as a violation.
+/// The warning for two partitions that were quorate at once for a while (an overlap), if that does
+/// not count as a violation.
 const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
     can cause; only a property can tell whether that did harm";
 
@@ -41,6 +42,7 @@ impl ScenarioPlayer<'_> {
         !self.events.unchecked.is_empty()
     }
 
+    /// Compares the events that programs have received with the events that the last step expects.
     pub fn check_events(&mut self, at: Duration, received: &ClientTrace) {
         let unchecked = std::mem::take(&mut self.events.unchecked);
         self.compare(unchecked, at, received, self.events.window);
@@ -143,6 +145,7 @@ impl ScenarioPlayer<'_> {
             self.checks
                 .push(Check::skipped("every step runs", now, reason));
         }
+        // Compare the main program's exit status, or warn if the program has not ended.
         match (self.scenario.exit_code, exit_code) {
             (Some(expected), Some(code)) => {
                 let failure = (expected != code).then(|| format!("it ended with {code}"));
@@ -171,7 +174,7 @@ impl ScenarioPlayer<'_> {
             let name = "the nodes keep extended virtual synchrony".to_owned();
             self.checks.push(Check::new(name, at, Some(error)));
         }
-        // `None` means that the scenario accepts any number.
+        // Compare the number of invariant violations, unless the scenario accepts any number.
         if let Some(expected) = self.scenario.violations {
             self.check_violations(cluster, expected);
         }
@@ -200,7 +203,8 @@ impl ScenarioPlayer<'_> {
             self.checks
                 .push(Check::skipped("only one side acts", now, reason))
         };
-        // Warn of two quorate partitions that were tolerated, unless a node was fenced.
+        // Warn of two quorate partitions that were tolerated, unless a node was fenced. If a
+        // `two_node` cluster fails the check instead, add advice on fencing.
         if !self.scenario.relies_on_fencing {
             if overlaps.iter().any(|overlap| !violations.contains(overlap)) {
                 warn(DEVICE_OVERLAP);

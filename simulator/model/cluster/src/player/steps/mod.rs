@@ -56,8 +56,8 @@ enum Awaiting<'a> {
     /// The step has applied its operation, and its `expect` will be checked once the cluster is
     /// idle. Such a step has no conditions.
     Idle(&'a Step),
-    /// The fields are the awaited condition, the progress of its command, and the step's further
-    /// conditions.
+    /// The step waits for one of its conditions. The fields are the awaited condition, the progress
+    /// of its command, and the step's further conditions.
     Condition(&'a Condition, Attempt, &'a [Condition]),
 }
 
@@ -97,27 +97,32 @@ pub struct ScenarioPlayer<'a> {
     next: usize,
     state: Awaiting<'a>,
     times: Times,
+    /// Counts the calls or events that the next step waits for.
     counter: TriggerCounter,
     events: ExpectedEvents<'a>,
     notes: SearchNotes,
     /// Whether operations skip unsuitable nodes instead of failing.
     is_lenient: bool,
     checks: Vec<Check>,
-    /// The splits decide the verdict of a scenario that [relies on
-    /// fencing](Scenario::relies_on_fencing).
+    /// The periods in which both nodes of a `two_node` cluster were quorate alone. They decide the
+    /// verdict of a scenario that [relies on fencing](Scenario::relies_on_fencing).
     pub splits: Splits,
 }
 
+/// The times from which the steps' `at` and `after` count, and by which a step is judged to be
+/// late.
 #[derive(Clone, Debug, Default)]
 struct Times {
     /// When the scenario's setup was done. No step is due earlier.
     begin: Duration,
-    /// The time to which a step's `at` is added. It is zero, unless `count_from` has moved it.
+    /// The time to which the key `at` of a scenario's step is added. It is zero, unless
+    /// `count_from` has moved it past the startup of real daemons.
     origin: Duration,
     /// When the previous step ran, or when its last condition ended. The next step's `after` counts
     /// from here.
     previous: Duration,
-    /// The time passed to the last call of `ScenarioPlayer::excuse`.
+    /// The time passed to the last call of `ScenarioPlayer::excuse`. A step that runs at exactly
+    /// this time does not count as late.
     excused: Option<Duration>,
 }
 
@@ -125,13 +130,15 @@ struct Times {
 /// influence the run itself.
 #[derive(Clone, Debug, Default)]
 struct SearchNotes {
+    /// How many steps have run because their trigger came, by names such as `on_call cpg_join`.
     triggers: Counts,
     /// For each step that has run, the time since the previous step.
     waits: Vec<Duration>,
     step_times: Vec<Duration>,
-    /// `None` unless `record_points` has turned the recording on.
+    /// The points so far, or `None` unless `record_points` has turned the recording on.
     points: Option<Points>,
-    /// Whether `end_steps` has been called.
+    /// Whether the run has begun to repair the cluster or to end its programs (`end_steps`). No
+    /// points are recorded from then on.
     are_steps_over: bool,
 }
 
@@ -185,6 +192,8 @@ impl<'a> ScenarioPlayer<'a> {
         self.is_lenient = !self.scenario.programs.is_empty();
     }
 
+    /// Returns when the scenario can continue: with its next step, or with the `expect` or the
+    /// condition that its last step still waits for.
     #[must_use]
     pub fn due(&self) -> Due {
         let (condition, attempt) = match self.state {
@@ -232,6 +241,7 @@ impl<'a> ScenarioPlayer<'a> {
     /// step is complete.
     #[must_use]
     pub fn waits_for(&self) -> Option<String> {
+        // Find the line of the scenario that is waiting, and the words that complete "is due".
         let (line, what) = match self.state {
             // In the first two states, the step that ran last is still unfinished.
             Awaiting::Idle(step) => (step.line, "when the cluster is idle".to_owned()),
@@ -359,6 +369,7 @@ impl<'a> ScenarioPlayer<'a> {
         is_open.then_some(Position { steps, previous })
     }
 
+    /// Turns on the recording of points, which `observations` returns.
     pub fn record_points(&mut self) {
         self.notes.points = Some(Points::default());
     }
@@ -393,8 +404,8 @@ impl<'a> ScenarioPlayer<'a> {
         self.advance(cluster);
     }
 
-    /// Moves on by one step, without applying that step's operation. Records a failed check if the
-    /// step's trigger was required and has not come.
+    /// Moves on by one step, without applying that step's operation. Notes the step's time for a
+    /// search, and records a failed check if the step's trigger was required and has not come.
     fn advance(&mut self, cluster: &dyn Nodes) {
         let Some(step) = self.next_step() else {
             return;

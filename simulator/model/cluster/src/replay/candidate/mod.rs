@@ -85,15 +85,18 @@ pub(super) struct NodeSummary {
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
     pub(super) cluster: Cluster,
-    /// The recorded node.
+    /// The node on which the recording was made.
     node: NodeId,
-    /// `None` until the cluster has been set up to match the first state in the recording.
+    /// Converts the recording's times to virtual times. `None` until the cluster has been set up to
+    /// match the first state in the recording.
     offset: Option<TimeOffset>,
-    /// The earliest time for the operations that reproduce the next recorded event.
+    /// The earliest time for the operations that reproduce the next recorded event. It lies
+    /// `STEP_GAP` after the cluster has finished reacting to the previous event.
     earliest: Duration,
     /// The nodes that are cut off from the recorded node, each with the number of its partition.
     separated: BTreeMap<u32, usize>,
-    /// Supplies fresh partition numbers for `separated`.
+    /// How many partitions this candidate has created, which supplies fresh numbers for
+    /// `separated`.
     partition_count: usize,
     /// The client that stands in for the recorder. `None` while the recorded node is down.
     observer: Option<ClientId>,
@@ -138,12 +141,15 @@ impl Candidate {
         }
     }
 
-    /// The candidate with the lowest cost is the best.
+    /// Returns the score by which candidates are ranked, the lowest being best: the number of
+    /// deviations, and then the number of rings with a wrong sequence number.
     pub(super) fn cost(&self) -> (usize, usize) {
         let deviations = self.archived_deviations + self.deviations.len();
         (deviations, self.mismatched_rings)
     }
 
+    /// Returns a summary of each node's state, by which the replay recognizes candidates that have
+    /// reached the same state in different ways.
     pub(super) fn state(&self) -> Vec<NodeSummary> {
         let mut lowest = BTreeMap::new();
         for (node, partition) in &self.separated {
@@ -279,8 +285,9 @@ impl Candidate {
         next
     }
 
-    /// Runs `operations` on a clone of the cluster. Returns the time until the observer is
-    /// notified, and the sequence number of the recorded node's ring afterwards.
+    /// Measures how long `operations` take to have an effect, by running them on a clone of the
+    /// cluster. Returns the time until the observer is notified, and the sequence number of the
+    /// recorded node's ring afterwards.
     fn probe(&self, operations: &[Operation]) -> (Duration, u64) {
         let mut cluster = self.cluster.clone();
         cluster.run_until(self.earliest);
@@ -320,6 +327,7 @@ impl Candidate {
     /// that expects the simulated view.
     fn compare_view(&mut self, event: &RecordedEvent, observation: &Observation) {
         let now = self.cluster.now();
+        // Collect the observer's notifications, as the same texts that a recording contains.
         let outputs = self.cluster.take_outputs().into_iter();
         let notifications = outputs.filter_map(|output| match output.kind {
             OutputKind::Notify {
