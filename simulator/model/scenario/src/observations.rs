@@ -21,14 +21,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::trigger::ClusterEvent;
 
+/// When the steps of one run ran, and which calls and events followed them.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Observations {
     /// For each step that has run, the time since the previous step. A step with this value as its
     /// `after` runs at the same time again.
     pub waits: Vec<Duration>,
+    /// The virtual time of each step that has run.
     pub step_times: Vec<Duration>,
-    /// Only the first few points after each change are recorded, and none once the run has begun to
-    /// repair the cluster or to end its programs.
+    /// The points at which a later run could add a failure. Only the first few after each change
+    /// are recorded, and none once the run has begun to repair the cluster or to end its programs.
     pub points: Vec<Point>,
     pub behaviours: Vec<Behaviour>,
 }
@@ -50,10 +52,12 @@ pub struct Point {
     /// How often this call or event had happened on this node since the previous step, including
     /// this time. A step that waits for the point uses the value as its `nth`.
     pub nth: u64,
-    /// The same count as `nth`, but since the latest change.
+    /// How early the point came in the programs' reaction: the same count as `nth`, but since the
+    /// latest change. A search prefers low ranks.
     pub rank: u64,
-    /// Rounds count from 0 at each change, and a pause of more than 20 ms begins the next round.
-    /// Late rounds are ordinary traffic.
+    /// The number of the point's round. Rounds count from 0 at each change, and a pause of more
+    /// than 20 ms begins the next round. A search prefers early rounds, because late ones are
+    /// ordinary traffic.
     pub round: u32,
     /// Whether this is a call by which a program initializes, right after it has connected. A
     /// search seldom puts a failure there.
@@ -65,6 +69,7 @@ pub struct Point {
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub enum PointKind {
+    /// A call of the function with this name.
     Call(String),
     Event(ClusterEvent),
 }

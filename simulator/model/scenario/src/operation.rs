@@ -107,15 +107,16 @@ pub struct Transition {
     pub nodes: Vec<NodeId>,
     /// The operation is possible only if each of its nodes is in one of these states.
     pub from: &'static [DaemonState],
-    /// `None` means that the states of the nodes do not change.
+    /// The state of the nodes after the operation, or `None` if their states do not change.
     pub to: Option<DaemonState>,
 }
 
 impl Operation {
-    /// Validation, the search and the clusters all take these rules from here.
+    /// Returns the operation's nodes, with the states that it requires and leaves. Validation, the
+    /// search and the clusters all take these rules from here.
     #[must_use]
     pub fn transition(&self) -> Transition {
-        // A paused corosync still runs, but answers no request.
+        // The sets of permitted states. A paused corosync still runs, but answers no request.
         const ANY: &[DaemonState] = DaemonState::ALL;
         const RUNNING: &[DaemonState] = &[Up, Leaving, Paused];
         const ANSWERING: &[DaemonState] = &[Up, Leaving];
@@ -179,7 +180,8 @@ impl Operation {
         }
     }
 
-    /// Programs that run in real time would not notice these faults of disks and dates.
+    /// Returns whether the operation needs the programs to run in virtual time. Programs that run
+    /// in real time would not notice these faults of disks and dates.
     #[must_use]
     pub fn requires_virtual_time(&self) -> bool {
         matches!(
@@ -217,7 +219,7 @@ impl fmt::Display for Operation {
     expecting = "a table like { node = 1, votes = 2 }"
 )]
 pub struct Votes {
-    /// The id 0 stands for the quorum device.
+    /// The node whose votes are changed. The id 0 stands for the quorum device.
     #[serde(with = "node")]
     pub node: NodeId,
     pub votes: u32,
@@ -231,6 +233,7 @@ pub struct Votes {
 }
 
 impl Votes {
+    /// Returns the node that calls `votequorum_setvotes`.
     #[must_use]
     pub fn sender(&self) -> NodeId {
         self.on.unwrap_or(self.node)
@@ -254,7 +257,8 @@ pub struct ExpectedVotes {
 pub struct RingSeq {
     #[serde(with = "node")]
     pub node: NodeId,
-    /// A stored number that is already higher is not lowered.
+    /// The new ring sequence number on the node's disk. A stored number that is already higher is
+    /// not lowered.
     #[serde(alias = "number")]
     pub seq: u64,
 }
@@ -265,13 +269,15 @@ pub struct RingSeq {
     expecting = "a table like { node = 1, for = \"10s\" }"
 )]
 pub struct FlowControl {
-    /// The key is `node`, although it can be a list.
+    /// The nodes whose flow control is turned on. The key is `node`, although it can be a list.
     #[serde(with = "nodes")]
     pub node: Vec<NodeId>,
+    /// How long flow control lasts, in virtual time.
     #[serde(rename = "for", with = "crate::time")]
     pub time: Duration,
 }
 
+/// The argument of `own_config`, which gives one node a different corosync.conf from the others.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -281,7 +287,7 @@ pub struct OwnConfig {
     #[serde(with = "node")]
     pub node: NodeId,
     pub file: String,
-    /// This is `None` until the operation has been validated.
+    /// The parsed content of the file. It is `None` until the operation has been validated.
     #[serde(skip)]
     pub loaded: Option<Box<ClusterConfig>>,
 }
@@ -297,6 +303,7 @@ pub struct Reload {
 }
 
 impl Reload {
+    /// Creates a reload of `file`. The file is read only when the operation is validated.
     #[must_use]
     pub fn of(file: impl Into<String>) -> Self {
         let file = file.into();
@@ -327,8 +334,8 @@ pub struct Key {
 }
 
 impl Key {
-    /// A `value` of `None` deletes the key. A value that can be parsed as an integer becomes a
-    /// number.
+    /// Creates a change that sets a cmap key to `value`, or with `None` deletes the key. A value
+    /// that can be parsed as an integer becomes a number.
     #[must_use]
     pub fn new(node: NodeId, key: &str, value: Option<&str>) -> Self {
         let literal = |text: &str| {

@@ -13,17 +13,17 @@ use crate::check::Place;
 use crate::error::ScenarioErrorKind;
 use crate::toml_values::node;
 
-/// The default of the key `within`.
+/// How long `progress` and `eventually` are each retried if the scenario has no key `within`.
 const WITHIN: Duration = Duration::from_secs(60);
 
-/// A table `[[program]]`.
+/// A program that a run starts on some of its nodes, as a table `[[program]]` describes it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Program {
     /// The name by which steps and the output refer to the program.
     pub name: String,
     /// The executable and its arguments.
     pub words: Vec<OsString>,
-    /// Each of these nodes runs one instance.
+    /// The nodes on which the program runs, with one instance on each.
     pub nodes: Vec<NodeId>,
     /// How long the run waits before it restarts the program after a failure, an excused error or a
     /// step's SIGKILL. `None` means that the program is not restarted.
@@ -31,7 +31,8 @@ pub struct Program {
     /// How long the program may take to end after the SIGTERM at the end of the run, before it gets
     /// SIGKILL. `None` selects the default.
     pub stop_timeout: Option<Duration>,
-    /// If this is set, the program's nodes are private.
+    /// The directories and accounts that the program needs of its own. If this is set, the
+    /// program's nodes are private.
     pub private: Option<Private>,
     /// Whether the program is only a helper of the test, such as a load generator. A search sends
     /// no signals to a helper, and its use of corosync is not checked.
@@ -43,8 +44,10 @@ pub struct Program {
 /// The table `[main]`, which gives the main program if the command line names none.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Main {
+    /// The executable and its arguments.
     pub words: Vec<OsString>,
-    /// `None` means the scenario's `default_node`, or else the first node.
+    /// The node of the main program. `None` means the scenario's `default_node`, or else the first
+    /// node.
     pub node: Option<NodeId>,
 }
 
@@ -97,15 +100,19 @@ impl Program {
     }
 }
 
-/// A property holds if its command exits with 0.
+/// The shell commands that state what the programs of a scenario must achieve. A property holds if
+/// its command exits with 0.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Properties {
-    /// These run after each step and at random times in between, and must hold every time.
+    /// The commands that must hold every time. They run after each step, and at random times in
+    /// between.
     pub invariants: Vec<Property>,
-    /// After the last step, these are retried on the quorate nodes until they hold. Partitions and
+    /// The commands that check that the programs still work while parts of the cluster are down.
+    /// After the last step, they are retried on the quorate nodes until they hold. Partitions and
     /// dead nodes are not repaired before that.
     pub progress: Vec<Property>,
-    /// These are retried until they hold, once the network is healed and all nodes run again.
+    /// The commands that check that the programs recover. They are retried until they hold, once
+    /// the network is healed and all nodes run again.
     pub eventually: Vec<Property>,
     /// How long, in virtual time, `progress` and `eventually` are each retried before the run
     /// fails.
@@ -149,19 +156,21 @@ impl Properties {
 pub struct Property {
     /// The command line, which is passed to `sh -c`.
     pub command: String,
-    /// `None` means that the property comes from the command line.
+    /// The line of the scenario that states the property, or `None` if the property comes from the
+    /// command line.
     pub place: Option<Place>,
     pub nodes: PropertyNodes,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum PropertyNodes {
-    /// `progress` runs on all nodes. `invariant` and `eventually` run on the main program's node,
-    /// even if that node is powered off.
+    /// The scenario names no nodes. `progress` then runs on all nodes. `invariant` and `eventually`
+    /// run on the main program's node, even if that node is powered off.
     #[default]
     Default,
-    /// Nodes that are powered off at the time are skipped, here and in `Listed`.
+    /// `nodes = "all"`: the command runs on every node that is not powered off.
     All,
+    /// The command runs on those of the listed nodes that are not powered off.
     Listed(Vec<NodeId>),
 }
 
@@ -174,7 +183,7 @@ pub enum PropertyNodes {
 pub struct Target {
     #[serde(with = "node")]
     pub node: NodeId,
-    /// `None` selects all programs of the node.
+    /// The name of the selected program, or `None` for all programs of the node.
     pub program: Option<String>,
 }
 
@@ -202,8 +211,8 @@ impl Target {
         self.node == node && self.program.as_ref().is_none_or(|program| program == name)
     }
 
-    /// Checks the target against the existing `programs`, each of which is given as its node and
-    /// its name.
+    /// Checks that the target selects at least one of the existing `programs`, each of which is
+    /// given as its node and its name.
     ///
     /// # Errors
     ///
@@ -238,7 +247,7 @@ pub struct Signalling {
     #[serde(with = "node")]
     pub node: NodeId,
     pub signal: Signal,
-    /// `None` selects all programs of the node.
+    /// The name of the program that receives the signal, or `None` for all programs of the node.
     pub program: Option<String>,
 }
 
@@ -312,6 +321,7 @@ pub enum ProgramAction {
     /// Starts the programs that are not running.
     Start,
     Signal(Signal),
-    /// Updates the corosync.conf that the programs of a private node see.
+    /// Updates the corosync.conf that the programs of a private node see, after a step has replaced
+    /// that file.
     Configure,
 }

@@ -15,6 +15,7 @@ use quorate_engine::NodeId;
 
 use crate::{DaemonState, Device, DeviceAction, DiskError, Errno, Link, Operation};
 
+/// The faults that steps have caused and not yet undone.
 #[derive(Clone, Debug, Default)]
 pub struct OutstandingFaults {
     /// The names of the `[[fault]]` tables that steps have switched on, the oldest first.
@@ -24,7 +25,7 @@ pub struct OutstandingFaults {
     pub failing_disks: BTreeSet<NodeId>,
     pub is_qnetd_down: bool,
     pub hung_devices: BTreeSet<NodeId>,
-    /// The links are in the order in which `link_down` has cut them.
+    /// The links that are still down, in the order in which `link_down` has cut them.
     pub links_down: Vec<Link>,
     /// The groups of nodes that the last `partition` or `cut` has separated. The list is empty if
     /// there was none since the last `heal`.

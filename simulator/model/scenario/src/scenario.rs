@@ -209,12 +209,13 @@ impl Allowed {
     }
 }
 
+/// One step of a scenario: a time, an optional operation, and what is expected afterwards.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Step {
     /// The line of the scenario at which the step begins.
     pub line: usize,
     pub when: When,
-    /// `None` means that the step only checks or waits.
+    /// What the step does, or `None` if the step only checks or waits.
     pub operation: Option<Operation>,
     /// The states that nodes are expected to be in after the operation.
     pub expect: Vec<Expectation>,
@@ -225,7 +226,7 @@ pub struct Step {
     pub conditions: Vec<Condition>,
 }
 
-/// `Display` writes the value as in a scenario, like `after = "1s"`.
+/// Says when a step runs. `Display` writes the value as in a scenario, like `after = "1s"`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum When {
@@ -243,6 +244,7 @@ pub enum When {
     Event(EventTrigger),
 }
 
+/// Writes `When::Idle` as `pace = "idle"`.
 fn idle<S: Serializer>(to: S) -> Result<S::Ok, S::Error> {
     to.serialize_str("idle")
 }

@@ -112,7 +112,11 @@ pub(super) struct RawCluster {
     pub(super) compat: Vec<Spanned<Word>>,
     #[serde(default)]
     pub(super) quorum: BTreeMap<String, Spanned<Value>>,
+    /// The name of a file in the form of `/etc/hosts`, which resolves the host names in `config`.
     pub(super) hosts: Option<Spanned<String>>,
+    /// Whether the corosync.conf in `config` was written for other machines than this one. Its
+    /// unknown host names then get made-up addresses, and the files that it names are assumed to
+    /// exist.
     #[serde(default)]
     pub(super) other_machine: bool,
     pub(super) start: Option<bool>,
@@ -182,9 +186,9 @@ pub(super) struct RawStep {
     pub(super) check: Option<Spanned<String>>,
     pub(super) node: Option<Spanned<Id>>,
     pub(super) within: Option<Spanned<Word>>,
-    /// A valid step has at most one operation. The field's TOML name is `""`, because
-    /// `gather_operations` moves all operations into a list of that name before serde reads the
-    /// step.
+    /// The step's operations, such as `kill = 3`, of which a valid step has at most one. The
+    /// field's TOML name is `""`, because `gather_operations` moves all operations into a list of
+    /// that name before serde reads the step.
     #[serde(default, rename = "")]
     pub(super) operations: Vec<Spanned<Operation>>,
 }
@@ -228,8 +232,9 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
     step.insert(Spanned::new(0..0, "".into()), operations);
 }
 
-/// The keys that are reported if they stand below a table header. TOML would assign such a key to
-/// that table, so that `[files]` could silently accept it, and other tables would call it unknown.
+/// The top-level keys that are reported as misplaced if they stand below a table header. TOML would
+/// assign such a key to that table, so that `[files]` could silently accept it, and other tables
+/// would call it unknown.
 const TOP_LEVEL_KEYS: [&str; 16] = [
     "default_node",
     "invariant",

@@ -180,7 +180,8 @@ fn read_groups(value: &Value) -> Option<Vec<Vec<NodeId>>> {
     value.as_array()?.iter().map(read_group).collect()
 }
 
-/// corosync-qnetd must be written as "qnetd", and not as the id 0 that represents it.
+/// Reads one group of a partition, such as `[1, "qnetd"]`. corosync-qnetd must be written as
+/// "qnetd", and not as the id 0 that represents it.
 fn read_group(value: &Value) -> Option<Vec<NodeId>> {
     let member = |value: &Value| match value.as_str() {
         Some(QNETD) => Some(NodeId::QDEVICE),

@@ -15,17 +15,20 @@ use crate::toml_values::nodes;
 /// with `or_after` has its own limit, and then runs anyway.
 pub const EVENT_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The value of `on_call`.
+/// The value of `on_call`, which makes a step wait until a program calls a function such as
+/// `cpg_join`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Trigger {
     pub function: Function,
-    /// With 3, the step runs at the third matching call after the previous step.
+    /// The number of the call at which the step runs: with 3, it runs at the third matching call
+    /// after the previous step.
     #[serde(skip_serializing_if = "is_first")]
     pub nth: u64,
-    /// An empty list means all nodes.
+    /// The nodes whose programs' calls count. An empty list means all nodes.
     #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeId>,
-    /// With `None`, calls are counted from the previous step on.
+    /// The moment from which calls are counted. With `None`, they are counted from the previous
+    /// step on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Since>,
     /// If the call has not come this long after the previous step, the step runs anyway.
@@ -53,14 +56,15 @@ pub enum Since {
     Join,
 }
 
-/// The value of `on_event`.
+/// The value of `on_event`, which makes a step wait until something happens on a node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct EventTrigger {
     pub event: ClusterEvent,
-    /// With 3, the step runs at the third matching event after the previous step.
+    /// The number of the event at which the step runs: with 3, it runs at the third matching event
+    /// after the previous step.
     #[serde(skip_serializing_if = "is_first")]
     pub nth: u64,
-    /// An empty list means all nodes.
+    /// The nodes whose events count. An empty list means all nodes.
     #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeId>,
     /// The virtual time between the event and the step.
@@ -105,7 +109,8 @@ impl fmt::Display for ClusterEvent {
     }
 }
 
-/// `None` would be written as zero, so the field needs `skip_serializing_if`.
+/// Serializes an optional duration. `None` would be written as zero, so the field needs
+/// `skip_serializing_if`.
 fn some_time<S: Serializer>(wait: &Option<Duration>, to: S) -> Result<S::Ok, S::Error> {
     time::serialize(&wait.unwrap_or_default(), to)
 }

@@ -34,8 +34,9 @@ pub struct Verdict {
     pub name: String,
     pub seed: u64,
     pub checks: Vec<Check>,
-    /// The failed checks that are only reported as warnings. Only a served cluster has such checks,
-    /// because its test may have made a program exit or misuse corosync on purpose.
+    /// The failed checks that are only reported as warnings, and do not fail the run. Only a served
+    /// cluster has such checks, because its test may have made a program exit or misuse corosync on
+    /// purpose.
     pub tolerated: Vec<Check>,
     /// A text for the user with the backtraces and the core files of the crashed programs of a
     /// served cluster.
@@ -69,9 +70,10 @@ pub struct Verdict {
     /// affected any program. It is `None` if a program was still running at the end of the
     /// scenario.
     pub steps_seen: Option<usize>,
-    /// Whether a step or a fault has reached a running program, or the command of a check or
-    /// property has run. If not, a pass proves nothing.
+    /// Whether the run has tested the programs at all: a step or a fault has reached a running
+    /// program, or the command of a check or property has run. If not, a pass proves nothing.
     pub has_tested_programs: bool,
+    /// The counts of the operations, calls, errors and events that the programs have experienced.
     pub coverage: Coverage,
     pub observations: Observations,
 }

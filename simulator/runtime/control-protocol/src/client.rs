@@ -73,13 +73,16 @@ pub struct Client {
     pub(crate) directory: PathBuf,
     /// The time that the caller allows for each reply, in addition to a request's own duration.
     timeout: Option<Duration>,
+    /// The time limit of the request in progress.
     deadline: Deadline,
-    /// This drops to 0 once the server has turned out to be that old.
+    /// The protocol version in which requests are sent. It drops to 0 once the server has turned
+    /// out to be that old.
     version: Version,
     /// The request in progress, which is kept in case it must be repeated in an older version.
     request: Option<Request>,
     unsent: Vec<u8>,
     received: Vec<u8>,
+    /// Whether the reply to the last request has arrived.
     is_answered: bool,
     /// The summary from the reply to [`Request::Stop`].
     summary: Summary,
@@ -228,7 +231,8 @@ impl Client {
     ///
     /// Fails for the same reasons as [`Self::ask`].
     pub fn advance(&mut self) -> Result<Option<Reply>, ClientError> {
-        // `advanced` is true once the whole reply is there.
+        // Send the rest of the request, and then read the reply. `advanced` is true once the whole
+        // reply is there. An error closes the connection.
         let advanced = self.send().and_then(|sent| Ok(sent && self.receive()?));
         if !advanced.inspect_err(|_| self.close())? {
             return Ok(None);
@@ -239,6 +243,7 @@ impl Client {
         }
         let reply = protocol::parse_reply(&line, self.version);
         let reply = reply.inspect_err(|_| self.close())?;
+        // If the server only knows version 0 of the protocol, repeat the request in that version.
         let is_too_new = self.version == Version::Current && protocol::requires_version_0(&reply);
         match self.request.take() {
             Some(request) if is_too_new => {
@@ -324,7 +329,8 @@ impl Client {
         let _ = self.socket.shutdown(Shutdown::Both);
     }
 
-    /// Returns false if the socket has no room for the rest of the request.
+    /// Writes the unsent part of the request to the socket. Returns false if the socket has no room
+    /// for all of it.
     fn send(&mut self) -> Result<bool, ClientError> {
         while !self.unsent.is_empty() {
             match send(&self.socket, &self.unsent, SendFlags::NOSIGNAL) {
@@ -335,7 +341,8 @@ impl Client {
         Ok(true)
     }
 
-    /// Returns whether the reply is complete.
+    /// Reads the bytes of the reply that have arrived. Returns whether the reply is complete, which
+    /// a newline marks.
     fn receive(&mut self) -> Result<bool, ClientError> {
         let mut part = [0; 4096];
         while self.received.last() != Some(&b'\n') {
@@ -383,8 +390,8 @@ impl Client {
         Some(())
     }
 
-    /// `None` means that there is no limit. A request that waits or advances time gets its own
-    /// duration on top of the client's timeout.
+    /// Returns how long the reply to a request may take, or `None` if there is no limit. A request
+    /// that waits or advances time gets its own duration on top of the client's timeout.
     fn reply_timeout(&self, request: &Request) -> Option<Duration> {
         let own = match request {
             Request::Wait { limit_ms } | Request::WaitConnected { limit_ms, .. } => *limit_ms,

@@ -76,7 +76,8 @@ impl ClusterName {
     }
 
     /// Returns the file name for this cluster's new directory, without the prefix `quorate-`. The
-    /// IPC server adds the prefix, and creates the directory.
+    /// IPC server adds the prefix, and creates the directory. If another user owns the usual path,
+    /// the name ends with this process's id.
     #[doc(hidden)]
     #[must_use]
     pub fn server_name(&self) -> String {
@@ -91,6 +92,7 @@ impl ClusterName {
     }
 }
 
+/// Lists the name and the directory of each of the current user's clusters below `base`.
 fn directories(base: &Path) -> impl Iterator<Item = (ClusterName, PathBuf)> {
     let prefix = user_prefix();
     let entries = std::fs::read_dir(base).into_iter().flatten().flatten();
@@ -106,7 +108,8 @@ fn user_prefix() -> String {
     format!("{PREFIX}served-{}-", geteuid().as_raw())
 }
 
-/// Root's directories count too, because all files seem to be root's under fakeroot.
+/// Returns whether a file is a directory that belongs to the current user or to root. Root is
+/// accepted because all files seem to be root's under fakeroot.
 pub(crate) fn is_own(meta: &std::fs::Metadata) -> bool {
     meta.is_dir() && (meta.uid() == geteuid().as_raw() || meta.uid() == 0)
 }

@@ -31,6 +31,7 @@ use quorate_scenario::message::{Connection, ErrorKind, Reply, Request, Status};
 
 use crate::summary::{Note, Summary};
 
+/// The newest version of the control protocol, which this release speaks.
 const VERSION: u64 = 1;
 
 type Object = Map<String, Value>;
@@ -41,6 +42,7 @@ pub(crate) enum Version {
     Current,
 }
 
+/// A message that contains a status, extended by the keys of version 0 for old clients.
 #[derive(Serialize)]
 struct WithOldKeys<'a, T> {
     #[serde(flatten)]
@@ -81,7 +83,8 @@ fn mismatch(client: u64, server: u64) -> String {
     format!("the client has version {client} of the control protocol, the server version {server}")
 }
 
-/// Fails if the request contains a file that is not UTF-8, and the version is 0.
+/// Encodes a request as a line of JSON in this version of the protocol. Fails if the request
+/// contains a file that is not UTF-8, and the version is 0.
 pub(crate) fn request_line(request: &Request, version: Version) -> io::Result<Vec<u8>> {
     if version == Version::Current {
         return Ok(json_line(request));
@@ -114,8 +117,8 @@ pub(crate) fn requires_version_0(reply: &Reply) -> bool {
         if refusal.kind == ErrorKind::Invalid && refusal.text.contains("missing field `ask`"))
 }
 
-/// `version` is the version in which the request was sent. The reply of a newer server is accepted
-/// if it can be parsed; otherwise the error names both versions.
+/// Parses the reply to a request that was sent in this version of the protocol. The reply of a
+/// newer server is accepted if it can be parsed; otherwise the error names both versions.
 pub(crate) fn parse_reply(line: &[u8], version: Version) -> io::Result<Reply> {
     let mut object: Object = serde_json::from_slice(line)?;
     if version == Version::Zero {
@@ -142,14 +145,14 @@ pub(crate) fn parse_reply(line: &[u8], version: Version) -> io::Result<Reply> {
     Ok(reply)
 }
 
-/// `line` is the reply to `stop` or `judge`. If it has no summary, the result warns that the server
-/// is too old.
+/// Extracts the summary from the reply to `stop` or `judge`. If the reply has none, the result
+/// warns that the server is too old.
 pub(crate) fn parse_summary(line: &[u8]) -> Summary {
     serde_json::from_slice(line).unwrap_or_else(|_| Summary::of_old_server())
 }
 
-/// What a client asks of the server. `judge` is no [`Request`], because that type is stable and
-/// cannot be extended.
+/// What a client asks of the server: a [`Request`], or the internal request `judge`. `Request` is
+/// stable, and cannot get a variant for `judge`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
     Request(Request),
@@ -158,6 +161,8 @@ pub enum Message {
     Judge(Vec<Note>),
 }
 
+/// The reason why the server cannot parse a client's line. The message becomes the text of the
+/// refusal.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RequestError {
     #[error("invalid request: {0}")]
@@ -193,7 +198,8 @@ pub(crate) fn parse_request(line: &[u8]) -> Result<Message, RequestError> {
     Ok(Message::Request(serde_json::from_value(object.into())?))
 }
 
-/// The line has the keys of all protocol versions, which works because clients ignore unknown keys.
+/// Encodes a reply, and optionally a summary, as one line of JSON. The line has the keys of all
+/// protocol versions, which works because clients ignore unknown keys.
 pub(crate) fn reply_line(reply: &Reply, summary: Option<&Summary>) -> Vec<u8> {
     #[derive(Serialize)]
     struct Versioned<'a> {

@@ -39,9 +39,11 @@ const ACCEPT_BATCH: usize = 16;
 /// run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Ids are never reused.
+/// Identifies a client's connection. Ids are never reused.
 pub type ConnectionId = u64;
 
+/// The listening control socket of a cluster, with the connections of all its clients. No method
+/// blocks.
 #[derive(Debug)]
 pub struct ControlSocket {
     listener: UnixListener,
@@ -57,6 +59,7 @@ pub struct ControlSocket {
 #[derive(Debug)]
 struct Connection {
     stream: UnixStream,
+    /// The client's process id, from the socket's peer credentials.
     process: u32,
     input: Vec<u8>,
     output: Vec<u8>,
@@ -68,7 +71,8 @@ struct Connection {
 }
 
 impl ControlSocket {
-    /// Other users must not be able to write to the directory.
+    /// Creates the control socket in a cluster's directory, and listens on it. Other users must not
+    /// be able to write to the directory.
     pub fn open(directory: &Path) -> io::Result<Self> {
         let handle = std::fs::File::open(directory)?;
         // A socket's path is limited to 108 bytes, so name the directory by its descriptor.
@@ -87,7 +91,8 @@ impl ControlSocket {
         })
     }
 
-    /// The descriptor becomes readable when [`Self::requests`] must be called.
+    /// Returns a descriptor for the event loop to poll. It becomes readable when [`Self::requests`]
+    /// must be called.
     pub fn fd(&self) -> BorrowedFd<'_> {
         self.poller.as_fd()
     }
@@ -116,6 +121,7 @@ impl ControlSocket {
         let _ = epoll::wait(&self.poller, spare_capacity(&mut events), Some(&at_once));
         self.retry_at = self.accept().map(|pause| Instant::now() + pause);
         let mut requests = Vec::new();
+        // Serve every connection, and drop those that have failed or are finished.
         self.connections.retain(|&id, connection| {
             match connection.flush().and_then(|()| connection.next_request()) {
                 Ok(Some(Ok(request))) => requests.push((id, connection.process, request)),
@@ -133,7 +139,8 @@ impl ControlSocket {
         requests
     }
 
-    /// Does nothing if the client has disconnected.
+    /// Sends the reply to a connection's pending request. Does nothing if the client has
+    /// disconnected.
     pub fn reply(&mut self, id: ConnectionId, reply: &Reply) {
         self.reply_with(id, reply, None);
     }
@@ -152,8 +159,8 @@ impl ControlSocket {
         self.connections.contains_key(&id)
     }
 
-    /// If more connections may be waiting, returns the time after which to call this function
-    /// again.
+    /// Accepts up to [`ACCEPT_BATCH`] waiting connections. If more may be waiting, returns the time
+    /// after which to call this function again.
     fn accept(&mut self) -> Option<Duration> {
         for _ in 0..ACCEPT_BATCH {
             match self.listener.accept() {
@@ -166,6 +173,8 @@ impl ControlSocket {
         Some(Duration::ZERO)
     }
 
+    /// Adds an accepted connection if the client runs as this user or as root. Otherwise closes the
+    /// connection.
     fn admit(&mut self, stream: UnixStream) {
         let Ok(peer) = peer_credentials(stream.as_fd()) else {
             return;
@@ -219,9 +228,9 @@ impl Connection {
         self.busy || (self.output.is_empty() && self.input.contains(&b'\n'))
     }
 
-    /// Returns `None` if the request is incomplete, or the previous reply has not been sent yet.
-    /// The inner error means that the request is invalid, and the outer error that the connection
-    /// has failed.
+    /// Reads and parses the client's next request. Returns `None` if the request is incomplete, or
+    /// the previous reply has not been sent yet. The inner error means that the request is invalid,
+    /// and the outer error that the connection has failed.
     fn next_request(&mut self) -> io::Result<Option<Result<Message, protocol::RequestError>>> {
         if self.busy {
             return self.check_hangup().map(|()| None);
@@ -244,6 +253,8 @@ impl Connection {
         Ok(Some(request))
     }
 
+    /// Reads from the socket until `input` holds a complete line, the size limit is reached, the
+    /// input ends, or reading would block.
     fn read(&mut self) -> io::Result<()> {
         let mut part = [0; 16 << 10];
         while !self.closing && !self.input.contains(&b'\n') && self.input.len() < MAX_REQUEST {
@@ -270,6 +281,7 @@ impl Connection {
         }
     }
 
+    /// Appends a reply to the output buffer, which ends the request in progress.
     fn queue(&mut self, reply: &Reply, summary: Option<&Summary>) {
         self.busy = false;
         self.output.extend(protocol::reply_line(reply, summary));

@@ -24,6 +24,7 @@ pub struct Summary {
 }
 
 impl Summary {
+    /// Returns the summary to use if the server is too old to send one.
     pub(crate) fn of_old_server() -> Self {
         let warning = "not examined: the end of this cluster: the command quorate is too old to \
             judge it; use release 0.1.4 or later";
@@ -34,8 +35,8 @@ impl Summary {
     }
 }
 
-/// The facts about a test's child process that the server cannot observe itself, and needs to
-/// decide whether the process has failed.
+/// The facts about a test's child process that the server cannot observe itself. A test sends them
+/// with `judge`, so that the server can decide whether the process has failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Note {

@@ -5,8 +5,11 @@ use quorate_ipc::Credentials;
 
 use crate::services::cmap::map::Map;
 
+/// Checks whether a client may connect, by its real user and group ids, and returns `EACCES` if
+/// not.
+///
 /// A node admits root (as user or group), the users and groups that the keys `uidgid.*` in its cmap
-/// name, and `owner`, the user who runs the simulation. The client's real ids count.
+/// name, and `owner`, the user who runs the simulation.
 pub(crate) fn check_access(map: &Map, credentials: &Credentials, owner: u32) -> Result<(), i32> {
     let Credentials { uid, gid, .. } = *credentials;
     let allowed = Value::U8(1);

@@ -10,25 +10,27 @@ use quorate_ipc::server::ClientInfo;
 use quorate_ipc::server::read_proc_file;
 use quorate_scenario::{CorosyncLibraryUsers, Vendor};
 
-/// With more entries than this, `by_process` is emptied.
+/// The size limit of the cache `by_process`. With more entries than this, the cache is emptied.
 const MAX_CACHED: usize = 1000;
 
 #[derive(Debug)]
 pub struct ClientLibraries {
     /// The cluster's list of the programs that have used corosync's original libraries.
     originals: CorosyncLibraryUsers,
-    /// A cache by the path of the library. `None` means that the vendor could not be determined.
+    /// A cache of each library file's vendor, by path. `None` means that the vendor could not be
+    /// determined.
     by_file: BTreeMap<String, Option<Vendor>>,
-    /// The vendor for each client of the last poll, by process id and service. An entry is kept
-    /// from the handshake until the connection is logged.
+    /// The vendor of each client that the last poll of the sockets has accepted, by process id and
+    /// service. An entry is kept from the handshake until the connection is logged.
     admitted: BTreeMap<(i32, &'static str), Vendor>,
-    /// A cache by the process's [`identity`] and the service. Some programs connect for each
-    /// request, and their `/proc/PID/maps` is too long to read each time.
+    /// A cache of the vendor that a process uses, by the process's [`identity`] and the service.
+    /// Some programs connect for each request, and their `/proc/PID/maps` is too long to read each
+    /// time.
     by_process: BTreeMap<(String, String), Option<Vendor>>,
 }
 
 impl ClientLibraries {
-    /// `cluster` is the cluster's directory.
+    /// Creates an empty cache for the cluster whose directory is `cluster`.
     #[must_use]
     pub fn new(cluster: &Path) -> Self {
         Self {
@@ -39,7 +41,9 @@ impl ClientLibraries {
         }
     }
 
-    /// Must be called before the handshake is answered, because the process may exit afterwards.
+    /// Identifies the library of a connecting client, and keeps the result for
+    /// [`Self::admitted_vendor`]. Must be called before the handshake is answered, because the
+    /// process may exit afterwards.
     pub(crate) fn admit(&mut self, client: &ClientInfo) {
         let process = client.credentials.pid;
         let service = client.service.name();
@@ -73,7 +77,8 @@ impl ClientLibraries {
         self.admitted.get(&key).copied()
     }
 
-    /// Must be called before each poll, when the connections of the previous poll have been logged.
+    /// Discards the vendors that `admit` has noted. Must be called before each poll of the sockets,
+    /// when the connections of the previous poll have been logged.
     pub(crate) fn clear_admitted(&mut self) {
         self.admitted.clear();
     }

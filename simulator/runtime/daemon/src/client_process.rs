@@ -10,7 +10,8 @@ use quorate_scenario::client_event::NCSSDK;
 
 use crate::{Connection, SimDaemons};
 
-/// How many send times of cpg messages are remembered for each connection.
+/// How many send times of cpg messages are remembered for each connection. They keep messages that
+/// have only just arrived from counting as pending.
 const RECENT_MESSAGES: usize = 4096;
 
 /// How one process has used one service of its node, over all its connections to that service. All
@@ -50,13 +51,16 @@ pub struct NewProcess {
 
 #[derive(Debug, Default)]
 pub(crate) struct ClientProcesses {
-    /// This is `None` until [`SimDaemons::record_client_processes`] turns recording on.
+    /// One record for each pair of process and service. `None` until
+    /// [`SimDaemons::record_client_processes`] turns recording on.
     all: Option<Vec<ClientProcess>>,
     lineage_of: Option<fn(u32) -> Vec<u32>>,
     /// The lineage of each process that is connecting for the first time, by process id.
     admitted: BTreeMap<u32, Vec<u32>>,
     /// The command name of each process, which may be gone when a message needs the name.
     names: BTreeMap<u32, String>,
+    /// The processes that have connected for the first time since the last
+    /// [`SimDaemons::take_new_processes`].
     new: Vec<NewProcess>,
     /// The virtual times at which cpg's messages were sent on each open connection, the latest
     /// first. The key is the connection's number.
@@ -148,6 +152,8 @@ impl ClientProcesses {
 }
 
 impl Connection {
+    /// Returns the name of the service, or of libncssdk if that library has opened the connection
+    /// for itself.
     fn api_name(&self) -> &'static str {
         if self.is_internal {
             NCSSDK
@@ -176,7 +182,9 @@ fn find<'a>(
 }
 
 impl SimDaemons {
-    /// `lineage_of` must return the ids of a process and its ancestors.
+    /// Starts to record the processes that connect, for
+    /// [`client_processes`](Self::client_processes). `lineage_of` must return the ids of a process
+    /// and its ancestors.
     pub fn record_client_processes(&mut self, lineage_of: fn(u32) -> Vec<u32>) {
         self.processes.lineage_of = Some(lineage_of);
         self.processes.all.get_or_insert_default();

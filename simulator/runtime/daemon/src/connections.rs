@@ -10,7 +10,8 @@ use zerocopy::IntoBytes;
 
 use crate::{Client, Connection, SimDaemons, query_rate_limit};
 
-/// libncssdk marks its own connections by the message size that it requests in the handshake.
+/// Returns whether libncssdk has opened a connection for its own use. The library marks such
+/// connections by the message size that it requests in the handshake.
 pub(crate) fn is_opened_by_ncssdk(client: &ClientInfo) -> bool {
     [MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE].contains(&client.requested_size)
 }
@@ -40,6 +41,7 @@ impl SimDaemons {
             self.server.close(conn);
             return;
         };
+        // The model implements votequorum and cpg, so it must know their clients.
         let client = match service {
             Service::VoteQuorum => self.cluster.connect(node).ok(),
             Service::Cpg => self.cluster.connect_cpg(node).ok(),
@@ -84,14 +86,15 @@ impl SimDaemons {
         self.cluster.record_on(node, event);
     }
 
-    /// Returns 0 if the id is unknown.
+    /// Returns the process id of a connection's client, or 0 if the id is unknown.
     fn process_of(&self, conn: ConnId) -> u32 {
         let info = self.server.client_info(conn);
         info.and_then(|info| u32::try_from(info.credentials.pid).ok())
             .unwrap_or(0)
     }
 
-    /// `unread` is the number of events that the client has not read.
+    /// Forgets a connection, with the faults, retries and flow control that apply to it, and
+    /// returns its last state. `unread` is the number of events that the client has not read.
     pub(crate) fn remove_connection(&mut self, conn: ConnId, unread: usize) -> Option<Connection> {
         let connection = self.connections.remove(&conn)?;
         if let Some(deliveries) = &mut self.deliveries {

@@ -18,12 +18,12 @@ use crate::{Connection, SimDaemons};
 
 /// The library and the event name under which libncssdk's membership callbacks are counted.
 const EPOCH: (&str, &str) = (NCSSDK, "epoch");
-/// An eviction is a membership callback with no members, which tells a program that it is out of
-/// the cluster.
+/// The library and the event name under which evictions are counted. An eviction is a membership
+/// callback with no members, which tells a program that it is out of the cluster.
 const EVICTION: (&str, &str) = (NCSSDK, "epoch (Members == 0)");
 
-/// Traffic on the connections that libncssdk opens for itself is not counted as the program's, but
-/// still enters `behaviours`.
+/// Counts the calls, errors and events of the programs on all nodes. Traffic on the connections
+/// that libncssdk opens for itself is not counted as the program's, but still enters `behaviours`.
 #[derive(Debug, Default)]
 pub(crate) struct CallCounts {
     /// The programs' calls of corosync's functions.
@@ -32,11 +32,13 @@ pub(crate) struct CallCounts {
     internal_calls: Counts,
     /// The programs' calls of libncssdk's functions.
     ncs_calls: Counts,
-    /// The keys are the names of the service and the callback.
+    /// The number of events that programs were sent, by the names of the service and the callback.
     events: BTreeMap<(&'static str, &'static str), u64>,
     errors: Counts,
-    /// This is `None` unless a search has asked for the behaviours.
+    /// The behaviours that the programs have shown, or `None` unless a search has asked for them.
     behaviours: Option<Behaviours>,
+    /// Tells from a process id whether the process belongs to a check or property.
+    /// [`SimDaemons::ignore_checks`] sets it.
     is_check: Option<fn(u32) -> bool>,
 }
 
@@ -126,7 +128,7 @@ impl CallCounts {
 }
 
 impl SimDaemons {
-    /// Runs `count` unless the connection belongs to a check or property.
+    /// Runs `count` on the coverage counters, unless the connection belongs to a check or property.
     pub(crate) fn count(&mut self, connection: Connection, count: impl FnOnce(&mut CallCounts)) {
         if !connection.is_check {
             count(&mut self.counters);

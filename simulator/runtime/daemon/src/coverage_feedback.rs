@@ -29,18 +29,20 @@ pub(crate) struct Behaviours {
     nodes: BTreeMap<NodeId, RecentHistory>,
 }
 
-/// Each array holds hashes, the latest first.
+/// What has happened last to the programs of one node. Each array holds hashes, the latest first.
 #[derive(Debug, Default)]
 struct RecentHistory {
     /// The last two calls, errors or events.
     order: [u32; 2],
-    /// The last two changes.
+    /// The last two changes of a membership, of quorum or of a subscription.
     changes: [u32; 2],
     /// The number of events, such as cpg messages, since the last change.
     messages: u32,
 }
 
 impl Behaviours {
+    /// Hashes `what`, a call, error or event, together with the two before it on this node, and
+    /// adds the hash to `seen`.
     pub(crate) fn add(&mut self, node: NodeId, what: impl Hash) {
         let what = hash(what);
         let order = &mut self.nodes.entry(node).or_default().order;
@@ -50,7 +52,8 @@ impl Behaviours {
         }
     }
 
-    /// An event that lists nodes counts as a change.
+    /// Adds an event that a node has sent to a program, without the details that differ between
+    /// runs. An event that lists nodes counts as a change.
     pub(crate) fn add_event(&mut self, node: NodeId, event: &ClientEvent) {
         // The shape says whether a message is the node's own, its group and rough size, the flags,
         // and for a list of nodes its length and whether this node is the lowest.
@@ -74,6 +77,8 @@ impl Behaviours {
         }
     }
 
+    /// Adds a change of a membership, of quorum or of a subscription, both to the ordinary sequence
+    /// and to the sequence of changes.
     pub(crate) fn add_change(&mut self, node: NodeId, what: impl Hash) {
         let what = hash(what);
         self.add(node, what);

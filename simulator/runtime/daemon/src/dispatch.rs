@@ -57,6 +57,8 @@ impl SimDaemons {
         Ok(())
     }
 
+    /// Applies one output of the model to the services of its node, or sends it to the client that
+    /// it is meant for.
     fn dispatch(&mut self, output: Output) -> Result<(), DaemonError> {
         let node = output.node;
         match output.kind {
@@ -135,6 +137,8 @@ impl SimDaemons {
         Ok(())
     }
 
+    /// Opens the sockets of a node whose corosync has started, and decides whether the start is
+    /// slow.
     fn start_node(&mut self, node: NodeId) -> Result<(), DaemonError> {
         let dir = self.run_dir(node);
         let config = self.cluster.running_config(node);
@@ -147,6 +151,7 @@ impl SimDaemons {
         Ok(())
     }
 
+    /// Closes the sockets and all connections of a node whose corosync has stopped.
     fn stop_node(&mut self, node: NodeId) {
         self.trace_sent();
         let Some(services) = self.nodes.remove(&node) else {
@@ -167,7 +172,8 @@ impl SimDaemons {
             .retain(|_, conn| self.connections.contains_key(conn));
     }
 
-    /// Returns `None` if the node is down.
+    /// Calls a function with a node's cfg service and the context that the service needs. Returns
+    /// `None` if the node is down.
     pub(crate) fn with_cfg<R>(
         &mut self,
         node: NodeId,
@@ -187,6 +193,8 @@ impl SimDaemons {
         Some(call(cfg, &mut context))
     }
 
+    /// Handles a request, unless flow control or a pause of the node makes it wait, or flow control
+    /// refuses it with `CS_ERR_TRY_AGAIN`.
     pub(crate) fn handle_or_queue(
         &mut self,
         conn: ConnId,
@@ -248,8 +256,8 @@ impl SimDaemons {
         }
     }
 
-    /// If the request changes a cmap key that the model uses, returns that change, which the caller
-    /// must apply and answer.
+    /// Passes a request to the service of its connection. If the request changes a cmap key that
+    /// the model uses, returns that change, which the caller must apply and answer.
     fn dispatch_to_service(
         &mut self,
         conn: ConnId,
@@ -263,6 +271,8 @@ impl SimDaemons {
         match (connection.service, connection.client) {
             (Service::VoteQuorum, Some(client)) => {
                 let request = votequorum::decode(bytes)?;
+                // Versions of votequorum before 8.1 lack the calls for a quorum device's extra
+                // information.
                 let lacks_8_1 = self.cluster.compat().no_extra_info;
                 let is_full = self.cluster.backlog(connection.node) >= MAX_BACKLOG;
                 if lacks_8_1 && votequorum::requires_8_1(&request) {

@@ -23,20 +23,25 @@ use zerocopy::{FromBytes as _, IntoBytes as _};
 
 use crate::{Connection, SimDaemons};
 
+/// Records the events that were sent to programs, and the step in which each event was read.
 #[derive(Debug, Default)]
 pub(crate) struct Deliveries {
-    /// Every service is marked `Usage::Closed` here. `SimDaemons::client_trace` returns a copy with
-    /// the state of the open connections filled in from `receivers`.
+    /// All events that were sent so far, and the services to which programs have connected. Every
+    /// service is marked `Usage::Closed` here. `SimDaemons::client_trace` returns a copy with the
+    /// state of the open connections filled in from `receivers`.
     trace: ClientTrace,
     receivers: BTreeMap<ConnId, Receiver>,
 }
 
+/// An open connection, with what is needed to tell which of its events have run a callback.
 #[derive(Debug)]
 struct Receiver {
     node: NodeId,
     service: &'static str,
     /// The callbacks for which the program has passed a function rather than NULL.
     callbacks: CallbackSet,
+    /// What the client has asked for on this connection: no events, the current state once, or all
+    /// events.
     usage: Usage,
     /// The events that the client is not yet known to have read, the oldest first.
     unread: VecDeque<UnreadEvent>,
@@ -75,6 +80,8 @@ impl Deliveries {
         self.receivers.insert(conn, receiver);
     }
 
+    /// Records that a client has subscribed to events, asked once for the current state, or
+    /// unsubscribed, if its `request` does one of these.
     pub(crate) fn requested(&mut self, conn: ConnId, service: Service, request: &[u8]) {
         let subscribes = Function::of_request(service, request).and_then(Function::subscribes);
         let Some((receiver, subscribes)) = self.receivers.get_mut(&conn).zip(subscribes) else {
@@ -104,6 +111,8 @@ impl Deliveries {
         }
     }
 
+    /// Records an event that was sent to a client, and what the client's library will do when it
+    /// reads the event.
     pub(crate) fn sent(&mut self, connection: &Connection, sent: &Sent, event: ClientEvent) {
         let Some(receiver) = self.receivers.get_mut(&sent.conn) else {
             return;
@@ -148,7 +157,8 @@ impl Deliveries {
         });
     }
 
-    /// The client has read all events but the last `unread`.
+    /// Stops following a connection that has ended in `step`. The client has read all events but
+    /// the last `unread`.
     pub(crate) fn closed(&mut self, conn: ConnId, unread: usize, step: usize) {
         if let Some(mut receiver) = self.receivers.remove(&conn) {
             receiver.mark_read(&mut self.trace, unread, step);

@@ -20,6 +20,7 @@ use quorate_scenario::log::LogEvent;
 use crate::{Connection, DaemonError, SimDaemons};
 use quorate_cluster::Cluster;
 
+/// What the daemons must remember to inject faults, and the queue of delayed requests.
 #[derive(Debug, Default)]
 pub(crate) struct FaultInjector {
     /// The delayed requests, by the virtual time at which they are due and then by a serial number,
@@ -32,7 +33,7 @@ pub(crate) struct FaultInjector {
     /// The connections that a fault will close in place of sending their next reply.
     dropping: BTreeSet<ConnId>,
     /// The value of the cluster's `faults.changes` when the daemons last adjusted which replies and
-    /// events they withhold.
+    /// events they withhold. That counter rises whenever a fault is switched on or off.
     applied_changes: u64,
     /// The last event of each kind on each connection, which [`Action::Burst`] sends again.
     last_events: BTreeMap<ConnId, Vec<Vec<u8>>>,
@@ -55,6 +56,8 @@ impl FaultInjector {
         self.last_events.remove(&conn);
     }
 
+    /// Keeps an event in place of the connection's previous event of the same kind, so that a
+    /// `burst` can send it again.
     pub(crate) fn remember_event(&mut self, sent: &Sent) {
         let last = self.last_events.entry(sent.conn).or_default();
         // The first four bytes of an event are the id of its kind.
@@ -72,6 +75,7 @@ impl FaultInjector {
         taken.map(|request| request.bytes).collect()
     }
 
+    /// Returns the virtual time at which the last delayed request of a connection is due.
     fn last_due(&self, conn: ConnId) -> Option<Duration> {
         let mut latest_first = self.delayed.iter().rev();
         let ((at, _), _) = latest_first.find(|(_, request)| request.conn == conn)?;
@@ -117,12 +121,16 @@ pub(crate) fn sdk_error(cluster: &mut Cluster, call: Call) -> Option<&'static st
 }
 
 impl SimDaemons {
+    /// Handles a request that has just arrived. Delays it if the client is in a busy loop, or if an
+    /// earlier request of the connection is still delayed. Otherwise applies any fault, and passes
+    /// the request on.
     pub(crate) fn receive_request(
         &mut self,
         conn: ConnId,
         bytes: &[u8],
     ) -> Result<(), DaemonError> {
         let now = self.cluster.now();
+        // Slow down a busy loop of retries, or else one of queries.
         let delay = self
             .retries
             .delay(conn, now)
@@ -161,7 +169,8 @@ impl SimDaemons {
         Some(*at)
     }
 
-    /// Passes a request to its service, unless a fault fails, delays or drops it.
+    /// Applies the fault that hits a request, if any. Passes the request to its service, unless the
+    /// fault fails, delays or drops it.
     fn apply_fault(&mut self, conn: ConnId, bytes: &[u8]) -> Result<(), DaemonError> {
         let Some(connection) = self.connections.get(&conn).copied() else {
             return Ok(());
@@ -238,10 +247,12 @@ impl SimDaemons {
         }
     }
 
-    /// Follows the faults that were switched on or off, and closes the connections whose reply a
-    /// fault drops. Then handles at most one delayed request that is due. Returns whether it has
-    /// handled a request; the caller must then call it again.
+    /// Withholds or releases replies and events for the faults that were switched on or off, and
+    /// closes the connections whose reply a fault drops. Then handles at most one delayed request
+    /// that is due. Returns whether it has handled a request; the caller must then call it again.
     pub(crate) fn advance_faults(&mut self) -> Result<bool, DaemonError> {
+        // If a fault was switched on or off since the last call, update whose events are withheld,
+        // and send the replies that are no longer withheld.
         let changes = self.cluster.faults.changes;
         if std::mem::replace(&mut self.injector.applied_changes, changes) != changes {
             for conn in self.connections.keys().copied().collect::<Vec<_>>() {
@@ -254,11 +265,14 @@ impl SimDaemons {
                 self.server.hold_replies(conn, false);
             }
         }
+        // Close the connections whose reply is to be dropped, once the service has produced that
+        // reply.
         for conn in self.injector.dropping.clone() {
             if self.server.has_held_reply(conn) {
                 self.close(conn);
             }
         }
+        // Handle the earliest delayed request if it is due. The first part of its key is its time.
         let due = self.injector.delayed.first_entry();
         let Some(due) = due.filter(|next| next.key().0 <= self.cluster.now()) else {
             return Ok(false);

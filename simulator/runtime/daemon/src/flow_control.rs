@@ -29,6 +29,7 @@ const OFF: u32 = 0;
 /// The connections for which flow control begins and ends together.
 type Scope = (NodeId, Services);
 
+/// The two groups of a node's services, which have separate flow control.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Services {
     Others,
@@ -37,8 +38,10 @@ enum Services {
 
 #[derive(Debug, Default)]
 pub(crate) struct FlowControl {
-    /// A scope without connections has no entry.
+    /// The open connections of each scope (a node and a group of its services). A scope without
+    /// connections has no entry.
     connections: BTreeMap<Scope, BTreeSet<ConnId>>,
+    /// The scopes in which flow control is in force.
     active: BTreeSet<Scope>,
     /// How often flow control has begun on a node that had clients of services other than
     /// votequorum.
@@ -101,6 +104,8 @@ impl FlowControl {
         self.held.contains(&conn) || self.paused.contains(&conn)
     }
 
+    /// Records that a node is paused or runs again. During a pause, the requests that were already
+    /// read from the node's sockets are queued.
     pub(crate) fn pause(&mut self, node: NodeId, is_paused: bool) {
         let connections = self.connections.get(&(node, Services::Others));
         for conn in connections.into_iter().flatten() {
@@ -112,8 +117,9 @@ impl FlowControl {
         }
     }
 
-    /// Returns whether a request on a connection that is not held must be refused with
-    /// `CS_ERR_TRY_AGAIN`.
+    /// Returns whether a request must be refused with `CS_ERR_TRY_AGAIN`: it needs a message to
+    /// other nodes, and flow control is in force on its node. This concerns only connections that
+    /// are not held.
     pub(crate) fn refuses(&self, node: NodeId, service: Service, bytes: &[u8]) -> bool {
         self.active.contains(&(node, Services::Others))
             && Function::of_request(service, bytes).is_some_and(Function::is_flow_controlled)

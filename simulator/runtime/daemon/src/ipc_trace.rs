@@ -61,9 +61,9 @@ impl SimDaemons {
         }
     }
 
-    /// Logs the next event that is held on a connection, just before it is released, because the
-    /// log must show the events in the order in which the program gets them. Returns `None` if the
-    /// connection's next held output is not an event that can be decoded.
+    /// Logs the next event that lockstep holds on a connection, just before it is released, because
+    /// the log must show the events in the order in which the program gets them. Returns `None` if
+    /// the connection's next held output is not an event that can be decoded.
     pub(crate) fn trace_release(&mut self, conn: ConnId) -> Option<()> {
         let connection = self.connections.get(&conn)?;
         let bytes = self.server.held_event(conn)?;
@@ -119,7 +119,8 @@ impl SimDaemons {
         }
     }
 
-    /// The model logs the calls of votequorum itself.
+    /// Logs a request or a reply, except on a connection to votequorum, whose calls the model logs
+    /// itself.
     fn trace_call(&mut self, connection: Connection, event: LogEvent) {
         if connection.service != Service::VoteQuorum {
             self.cluster.record_on(connection.node, event);

@@ -161,14 +161,17 @@ struct Connection {
     /// Whether the client has a reason to read the connection's events. A client of cpg has none
     /// before it joins a group, although corosync already sends it the changes of the ring.
     expects_events: bool,
-    /// The virtual time before which the client's queries are delayed; see
-    /// [`query_rate_limit::first_answer_time`].
+    /// The virtual time before which the client's queries are delayed, so that the messages in
+    /// flight when it connected arrive first; see [`query_rate_limit::first_answer_time`].
     answers_from: Duration,
-    /// This and `events` are counted for cmap's map `stats`.
+    /// The number of requests that were handled on the connection, for cmap's map `stats`.
     requests: u64,
+    /// The number of events that were sent on the connection, for cmap's map `stats`.
     events: u64,
 }
 
+/// The corosync daemons of all nodes of a simulated cluster. They serve real programs over real
+/// sockets, and take their answers from the cluster model.
 #[derive(Debug)]
 pub struct SimDaemons {
     cluster: Cluster,
@@ -176,20 +179,24 @@ pub struct SimDaemons {
     /// The services of each node whose corosync is running or paused.
     nodes: BTreeMap<NodeId, NodeServices>,
     connections: BTreeMap<ConnId, Connection>,
-    /// The connections that have ended and wait for `reap_closed`, each with the number of events
-    /// that its client left unread.
+    /// The connections that have ended, each with the number of events that its client left unread.
+    /// `reap_closed` removes them in the order in which they were opened, so that the kernel's
+    /// order of closing does not affect the run.
     closed: Vec<(ConnId, usize)>,
     /// The first connection that was closed because its send queue was full.
     overflow: Option<Overflow>,
+    /// The connection of each of the model's clients, for the model's replies and events.
     client_conns: BTreeMap<ClientId, ConnId>,
     flow_control: FlowControl,
     retries: Retries,
     query_limit: QueryRateLimit,
     pub slow_starts: SlowStarts,
-    /// Decides slow starts and lost multicasts. It is separate from the cluster's generator, so
-    /// that clients do not change the cluster's random draws.
+    /// The generator that decides which starts are slow and which multicasts are lost. It is
+    /// separate from the cluster's generator, so that clients do not change the cluster's random
+    /// draws.
     rng: Rng,
     unmeasured_key: Option<String>,
+    /// The outputs that lockstep has held since the last [`Self::take_outputs`].
     held_outputs: Vec<HeldOutput>,
     /// Whether anything may have woken a client since the last [`Self::take_activity`].
     activity: bool,
@@ -204,13 +211,14 @@ pub struct SimDaemons {
     pub last_loss: Option<String>,
     injector: FaultInjector,
     counters: CallCounts,
-    /// This is `None` unless the scenario has expectations about events.
+    /// The record of the events sent to programs, and of whether each has run a callback. `None`
+    /// unless the scenario has expectations about events.
     deliveries: Option<Deliveries>,
     ncs_reports: NcsReports,
     sdk_calls: SdkCalls,
     processes: ClientProcesses,
     libraries: ClientLibraries,
-    /// The id of the user who runs the simulation.
+    /// The id of the user who runs the simulation, who may always connect.
     owner: u32,
     admits_others: bool,
     config_file: Option<PathBuf>,
@@ -240,6 +248,7 @@ impl SimDaemons {
     }
 
     fn with_server(cluster: Cluster, mut server: Server) -> Result<Self, DaemonError> {
+        // Make the server keep a copy of each reply and event, for the log and the coverage counts.
         server.record_sent();
         let owner = server.user_id();
         let path = server.runtime_dir().to_owned();
@@ -282,7 +291,8 @@ impl SimDaemons {
         Ok(daemons)
     }
 
-    /// Prepares the nodes that were added to the cluster since the last call.
+    /// Prepares the nodes that were added to the cluster since the last call: creates each node's
+    /// directory, and subscribes to the model's outputs for the node.
     fn prepare_new_nodes(&mut self) -> Result<(), DaemonError> {
         for node in self.cluster.take_new_nodes() {
             let path = self.run_dir(node);
@@ -331,6 +341,7 @@ impl SimDaemons {
         run_dir(self.server.runtime_dir(), node)
     }
 
+    /// Returns the model for reading. To change it, use [`Self::with_cluster`].
     #[must_use]
     pub fn cluster(&self) -> &Cluster {
         &self.cluster

@@ -13,6 +13,7 @@ use crate::SimDaemons;
 /// A reply, event or disconnect that is held until [`SimDaemons::release`] sends it.
 #[derive(Clone, Copy, Debug)]
 pub struct HeldOutput {
+    /// The output's connection and kind.
     pub held: Held,
     /// The virtual time at which the daemon produced the output.
     pub at: Duration,
@@ -22,14 +23,16 @@ pub struct HeldOutput {
 }
 
 impl SimDaemons {
-    /// From now on, the caller must [release](Self::release) each output, and must
-    /// [serve](Self::serve) clients only while all of them are blocked.
+    /// Makes the daemons hold all outputs from now on. The caller must [release](Self::release)
+    /// each output, and must [serve](Self::serve) clients only while all of them are blocked.
     pub fn begin_lockstep(&mut self) {
         self.server.begin_lockstep();
         // Events are logged when they are released.
         self.cluster.stop_logging_notifications();
     }
 
+    /// Takes the outputs that the IPC server has newly held, and stores them for `take_outputs`
+    /// with their virtual time and sending node.
     pub(crate) fn stamp_outputs(&mut self) {
         for held in self.server.take_held() {
             let node = self.connections.get(&held.conn).map(|open| open.node);

@@ -60,7 +60,8 @@ impl SimDaemons {
         let Some(connection) = self.connections.get(&conn) else {
             return 0;
         };
-        // Multicasts are the only requests without a reply.
+        // Count the multicasts at the end of the unread requests. They are the only requests
+        // without a reply.
         let multicasts = newest_first
             .map_while(|bytes| Function::of_request(connection.service, bytes))
             .take_while(|function| !function.has_reply())

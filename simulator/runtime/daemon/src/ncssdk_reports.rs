@@ -22,6 +22,7 @@ use rustix::fs::{CWD, Mode, mkfifoat};
 
 use crate::SimDaemons;
 
+/// What libncssdk is doing in one process, according to the library's reports.
 #[derive(Debug)]
 pub struct NcsProcess {
     /// The calls of libncssdk that have not returned, by thread id, each with the virtual time of
@@ -49,7 +50,7 @@ pub(crate) struct NcsReports {
 }
 
 impl NcsReports {
-    /// `cluster` is the cluster's directory.
+    /// Creates and opens the FIFO in the cluster's directory `cluster`.
     pub(crate) fn create(cluster: &Path) -> io::Result<Self> {
         let path = cluster.join(FIFO);
         mkfifoat(CWD, &path, Mode::RUSR | Mode::WUSR)?;
@@ -76,7 +77,8 @@ impl NcsReports {
         !self.unhandled.is_empty()
     }
 
-    /// The library writes each line with a single call, so no partial line is read.
+    /// Moves the pending lines from the FIFO to `unhandled`. The library writes each line with a
+    /// single call, so no partial line is read.
     pub(crate) fn read(&mut self) {
         let mut buffer = [0; 1024];
         while let Ok(length @ 1..) = self.fifo.read(&mut buffer) {
@@ -92,7 +94,7 @@ impl SimDaemons {
         &mut self.ncs_reports.processes
     }
 
-    /// Returns whether there were any new reports.
+    /// Reads and handles libncssdk's new reports. Returns whether there were any.
     pub(crate) fn handle_ncs_reports(&mut self) -> bool {
         self.ncs_reports.read();
         let lines = std::mem::take(&mut self.ncs_reports.unhandled);
@@ -141,10 +143,11 @@ impl SimDaemons {
                 }
             }
             ReportKind::Epoch([epoch, members, failed, master]) => {
+                // An epoch without members tells the process that it is out of the cluster.
                 if members == 0 {
                     process.evicted_at = Some(self.cluster.now());
                 }
-                // The master is 0 if its mask is empty.
+                // The library reports nodes as bit masks. The master is 0 if its mask is empty.
                 let epoch = Epoch {
                     epoch,
                     members: nodes_of(members),
@@ -164,7 +167,7 @@ impl SimDaemons {
     }
 }
 
-/// The lowest bit of the mask stands for node 1.
+/// Returns the node ids in a bit mask, whose lowest bit stands for node 1.
 fn nodes_of(mask: u32) -> Vec<u32> {
     (1..=u32::BITS)
         .filter(|node| mask & (1 << (node - 1)) != 0)

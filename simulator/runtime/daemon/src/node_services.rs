@@ -19,6 +19,8 @@ use crate::services::cmap::Cmap;
 use crate::services::cmap::runtime_keys as keys;
 use crate::services::quorum::Quorum;
 
+/// The sockets and services of a running node. The state of votequorum and cpg belongs to the
+/// cluster model.
 #[derive(Debug, Default)]
 pub(crate) struct NodeServices {
     pub(crate) cmap: Cmap,
@@ -61,7 +63,7 @@ impl NodeServices {
         Ok(services)
     }
 
-    /// The caller closes the connections.
+    /// Closes the node's listening sockets. The caller closes the connections.
     pub(crate) fn stop(self, server: &mut Server) {
         for listener in self.listeners {
             server.unbind(listener);
@@ -72,6 +74,7 @@ impl NodeServices {
         self.listeners.contains(&listener)
     }
 
+    /// Stops reading from the node's sockets while its corosync is paused, or resumes reading.
     pub(crate) fn pause(&self, server: &mut Server, paused: bool) -> Result<(), Error> {
         let mut listeners = self.listeners.iter();
         listeners.try_for_each(|listener| server.set_paused(*listener, paused))
@@ -127,9 +130,11 @@ impl NodeServices {
         self.quorum.update(server, ring, members, quorate);
     }
 
-    /// `keys` are the keys of the reloaded corosync.conf, or `None` if the node could not parse the
-    /// file. `accepted` says whether the node has accepted the file, and `position` is then the
-    /// node's own index in the nodelist.
+    /// Updates cmap after a reload of corosync.conf.
+    ///
+    /// `keys` are the keys of the file, or `None` if the node could not parse it. `accepted` says
+    /// whether the node has accepted the file, and `position` is then the node's own index in the
+    /// nodelist.
     pub(crate) fn update_config(
         &mut self,
         server: &mut Server,
@@ -160,6 +165,7 @@ impl NodeServices {
                 last = Some(name);
             }
         }
+        // Set the new keys and the node's position, and then the result of the reload.
         let status = if accepted {
             CS_OK
         } else {

@@ -27,18 +27,19 @@ use quorate_cluster::Cluster;
 /// a process about this long, and the token rotates many times meanwhile.
 const CONNECT_TIME: Duration = Duration::from_millis(2);
 
-/// This is several times the real time of a query, so that busy loops on several nodes keep up with
-/// the clock.
+/// The virtual time that the rate limit charges for one query. It is several times the real time of
+/// a query, so that busy loops on several nodes keep up with the clock.
 const QUERY_COST: Duration = Duration::from_micros(500);
 
 /// The debt up to which queries are answered at once.
 const BURST_ALLOWANCE: Duration = Duration::from_secs(5);
 
-/// Simulating a delay takes more real time than a query, so one long delay is used in place of many
-/// short ones.
+/// How long a query waits if its node is over the limit. Simulating a delay takes more real time
+/// than a query, so one long delay is used in place of many short ones.
 const DELAY: Duration = Duration::from_millis(10);
 
-/// The virtual time at which each node's debt is paid off.
+/// The rate limits of all nodes. The map holds the virtual time at which each node's debt is paid
+/// off.
 #[derive(Debug, Default)]
 pub(crate) struct QueryRateLimit(BTreeMap<NodeId, Duration>);
 

@@ -13,7 +13,8 @@ use crate::toml_schema::RawCluster;
 use crate::toml_values::number;
 use quorate_conf::{ClusterConfig, Machine, is_quorum_key};
 
-/// Returns a scenario in which only the cluster's fields are set.
+/// Validates the table `[cluster]`, and returns a scenario in which only the cluster's fields are
+/// set.
 pub(super) fn cluster(
     source: &Source<'_>,
     raw: &Spanned<RawCluster>,
@@ -32,6 +33,8 @@ pub(super) fn cluster(
         }
         _ => return source.fail(raw, "requires either nodes or config"),
     };
+    // The key `votes` and the table `[cluster.quorum]` override the generated or parsed
+    // configuration.
     if let Some(votes) = &cluster.votes {
         let count = config.nodes().len();
         let reason = format!(
@@ -105,6 +108,7 @@ fn set_votes(config: &mut ClusterConfig, value: &Value) -> Option<()> {
     Some(())
 }
 
+/// Sets a key of `[cluster.quorum]`, or returns the reason why the key or its value is invalid.
 /// `true` and `false` are stored as 1 and 0, as corosync.conf writes them.
 fn set_quorum_key(config: &mut ClusterConfig, name: &str, value: &Value) -> Result<(), String> {
     if !is_quorum_key(name) {
@@ -122,7 +126,8 @@ fn set_quorum_key(config: &mut ClusterConfig, name: &str, value: &Value) -> Resu
     result.map_err(|error| error.to_string())
 }
 
-/// Returns `None` if the word is unknown.
+/// Turns on the behaviour of corosync that a word of the key `compat` names. Returns `None` if the
+/// word is unknown.
 pub fn add_compat(compat: &mut Compat, word: &str) -> Option<()> {
     match word {
         "uint8-quorum" => compat.uint8_quorum = true,

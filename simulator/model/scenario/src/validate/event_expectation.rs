@@ -14,8 +14,8 @@ use crate::toml_values::number;
 
 pub(super) type RawEventList = Option<Spanned<Vec<Spanned<RawEvent>>>>;
 
-/// `nodes` is the key `node` of the `expect` table, or is empty for all nodes. `known` contains all
-/// nodes of the cluster.
+/// Validates the lists of one `expect` table. `nodes` is the table's key `node`, or is empty for
+/// all nodes. `known` contains all nodes of the cluster.
 pub(super) fn event_expectations(
     source: &Source<'_>,
     known: &NodeStates,
@@ -129,8 +129,9 @@ fn event_signature(
     Ok((event.to_owned(), names))
 }
 
-/// `epoch` is libncssdk's membership callback. It receives its nodes as bit masks, so a user may
-/// well write a mask where a scenario needs a list of ids.
+/// Checks the type of an expected argument of `epoch`, libncssdk's membership callback. The
+/// callback receives its nodes as bit masks, so a user may well write a mask where a scenario needs
+/// a list of ids.
 fn validate_epoch_argument(name: &str, value: &Argument) -> Result<(), ScenarioErrorKind> {
     match (name, value) {
         ("members" | "failed", Argument::Nodes(_)) | ("epoch" | "master", Argument::Number(_)) => {

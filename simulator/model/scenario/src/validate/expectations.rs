@@ -117,6 +117,7 @@ pub(super) fn expectation(
     Ok(((!says_nothing).then_some(expectation), events))
 }
 
+/// Validates the table `[expect]`, which applies at the end of a run, and adds it to the scenario.
 pub(super) fn add_final(
     source: &Source<'_>,
     raw: &RawFinalExpectations,

@@ -15,7 +15,7 @@ use crate::toml_schema::{RawCallTrigger, RawEventTrigger, RawFault};
 use crate::toml_values::Word;
 use crate::trigger::{ClusterEvent, EventTrigger, Since, Trigger};
 
-/// A larger `burst` would overflow any queue.
+/// The largest value of a fault's key `burst`. More events would overflow any queue.
 const BURST_MAX: u32 = 10_000;
 
 #[derive(Clone, Copy)]
@@ -60,7 +60,8 @@ impl FaultValidator<'_> {
         self.source.require(function, name, reason)
     }
 
-    /// Also checks that `function` belongs to the service. Returns `None` for the name "ncssdk".
+    /// Looks up the service with this name, and checks that `function` belongs to it. Returns
+    /// `None` for the name "ncssdk".
     fn service(
         &self,
         name: &Spanned<Word>,
@@ -154,8 +155,9 @@ impl FaultValidator<'_> {
         }
     }
 
-    /// A function of libncssdk accepts only an `NCS_*` error that it can return, and no other kind
-    /// of fault. corosync's functions accept no `NCS_*` error.
+    /// Checks that a fault's action suits the library of its function or service. A function of
+    /// libncssdk accepts only an `NCS_*` error that it can return, and no other kind of fault.
+    /// corosync's functions accept no `NCS_*` error.
     fn require_one_library(
         &self,
         raw: &Spanned<RawFault>,
@@ -181,6 +183,8 @@ impl FaultValidator<'_> {
         self.source.fail(name, reason)
     }
 
+    /// Checks that a fault's action is possible for its function. For example, a reply cannot be
+    /// dropped if the function has no reply.
     fn require_possible(
         &self,
         raw: &Spanned<RawFault>,

@@ -72,7 +72,7 @@ impl Scenario {
     }
 }
 
-/// The lines of `text` must end without carriage returns.
+/// Does the work of `Scenario::parse`. The lines of `text` must end without carriage returns.
 fn scenario(file: &str, text: &str, read: ReadFile<'_>) -> Result<Scenario, ScenarioError> {
     let source = Source::new(file, text, read);
     if let Some((span, key)) = misplaced_key(text) {
@@ -106,6 +106,7 @@ fn scenario(file: &str, text: &str, read: ReadFile<'_>) -> Result<Scenario, Scen
     let faults = raw.fault.iter().map(|fault| validator.fault(fault));
     scenario.faults = faults.collect::<Result<_, _>>()?;
 
+    // Follow the nodes' states through the setup and the steps, to refuse impossible operations.
     let situation = Situation {
         nodes: states.clone(),
         config: scenario.config.clone(),

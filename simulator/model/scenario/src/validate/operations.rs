@@ -104,8 +104,9 @@ impl Situation {
         Ok(Some(operation))
     }
 
-    /// If the operation names a corosync.conf, this also parses that file and stores it in
-    /// `operation`. The states of the nodes are not checked here. Errors point at `written`.
+    /// Checks an operation's arguments, for example that the link of a `link_down` exists. If the
+    /// operation names a corosync.conf, also parses that file and stores it in `operation`. The
+    /// states of the nodes are not checked here. Errors point at `written`.
     fn validate_arguments(
         &mut self,
         source: &Source<'_>,
@@ -200,6 +201,8 @@ impl Situation {
         state.ok_or(ScenarioErrorKind::UnknownNode(node))
     }
 
+    /// Checks that the nodes' states permit an operation, and updates them: after `kill = 3`, for
+    /// example, node 3 counts as down.
     fn apply_transition(&mut self, transition: &Transition) -> Result<(), ScenarioErrorKind> {
         let mut named = BTreeSet::new();
         for &node in &transition.nodes {
@@ -236,8 +239,8 @@ impl Situation {
         Err(format!("node {node} has no link {link}").into())
     }
 
-    /// Switches `self` to the new corosync.conf and its node list, so that later steps are checked
-    /// against them, and fills in `reload.loaded`.
+    /// Validates a `reload`, and switches `self` to the new corosync.conf and its node list, so
+    /// that later steps are checked against them. Also fills in `reload.loaded`.
     fn apply_reload(
         &mut self,
         source: &Source<'_>,

@@ -24,7 +24,8 @@ use crate::toml_values::{Id, Word, ids};
 /// nanoseconds in 63 bits, which overflow in 2262.
 const LAST_DATE: Duration = Duration::from_secs(7_289_654_400);
 
-/// The scenario must already have its cluster and its steps.
+/// Validates the programs, the properties and the top-level keys about them, and adds them to the
+/// scenario. The scenario must already have its cluster and its steps.
 pub(super) fn add(
     source: &Source<'_>,
     raw: &RawScenario,
@@ -58,6 +59,8 @@ pub(super) fn add(
     add_programs(source, &raw.program, scenario)
 }
 
+/// Validates the top-level keys that say how programs run, such as `schedule`, `libraries` and
+/// `date`, and stores them in `scenario`.
 fn set_environment(
     source: &Source<'_>,
     raw: &RawScenario,
@@ -127,8 +130,8 @@ fn add_programs(
     Ok(())
 }
 
-/// The value of `invariant`, `progress` or `eventually` is one property or a list of them, and each
-/// is a shell command or a table with `command` and `nodes`.
+/// Validates the key `invariant`, `progress` or `eventually`. Its value is one property or a list
+/// of them, and each is a shell command or a table with `command` and `nodes`.
 fn properties(
     source: &Source<'_>,
     raw: &Option<Spanned<Value>>,
@@ -139,7 +142,8 @@ fn properties(
     };
     let reason = "expected a shell command in quotes, or a list of them; \
                   on several nodes, a table like { command = \"./check\", nodes = \"all\" }";
-    // Entries have no positions of their own, so errors point at the key's whole value.
+    // Validates one entry. Entries have no positions of their own, so errors point at the key's
+    // whole value.
     let property = |value: &Value| {
         // A table with an unknown key takes the second case, and is refused below as no string.
         let (command, nodes) = match value {
@@ -166,7 +170,7 @@ fn properties(
     one_or_more(raw.get_ref()).iter().map(property).collect()
 }
 
-/// `all` lists every node that the cluster ever has.
+/// Validates one table `[[program]]`. `all` lists every node that the cluster ever has.
 fn program(
     source: &Source<'_>,
     raw: &RawProgram,
@@ -274,7 +278,8 @@ fn valid_texts(value: &Value, is_valid: fn(&str) -> bool) -> Option<Vec<String>>
     texts(value)?.into_iter().map(checked).collect()
 }
 
-/// A private directory must not hide "/", "/dev" or anything in "/proc", which programs need.
+/// Returns whether a node can have its own copy of this directory. The copy must not hide "/",
+/// "/dev" or anything in "/proc", which programs need.
 fn can_be_private(path: &str) -> bool {
     let path = Path::new(path);
     let is_needed =
@@ -282,6 +287,7 @@ fn can_be_private(path: &str) -> bool {
     path.is_absolute() && !is_needed && path.components().all(|part| part != Component::ParentDir)
 }
 
+/// Returns whether the text has the form `USER` or `USER:GROUP`.
 fn is_account(account: &str) -> bool {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-$".contains(letter);
     let mut names = account.splitn(2, ':');

@@ -20,13 +20,16 @@ use crate::time;
 use crate::toml_schema::OLD_KEYS;
 use crate::toml_values::{Word, ids};
 
-/// The keys are all nodes that a scenario may name in the table or step that is being validated.
+/// The state of corosync on each node. The keys are all nodes that a scenario may name in the table
+/// or step that is being validated.
 pub(super) type NodeStates = BTreeMap<NodeId, DaemonState>;
 
 /// A function that returns the content of the file with a given name, or the reason why it cannot
 /// be read.
 pub(super) type ReadFile<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
 
+/// The name and text of the scenario that is being validated, with access to the files that it
+/// names.
 pub(super) struct Source<'a> {
     file: &'a str,
     text: &'a str,
@@ -46,7 +49,8 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// The message is prefixed with the TOML key at `span`, unless `reason` already names the key.
+    /// Creates an error that points at the bytes `span` of the scenario's text. The message is
+    /// prefixed with the TOML key at that position, unless `reason` already names the key.
     pub(super) fn error(
         &self,
         span: Range<usize>,
@@ -83,8 +87,9 @@ impl<'a> Source<'a> {
         read.ok_or_else(|| self.error(at.span(), reason))
     }
 
-    /// `prepare` may rearrange the parsed tables before serde reads them. If a step has an unknown
-    /// key, the error lists `more_keys` and then the operations.
+    /// Parses the scenario's text into a `T`. `prepare` may rearrange the parsed tables before
+    /// serde reads them. If a step has an unknown key, the error lists the valid ones: `more_keys`,
+    /// and then the operations.
     pub(super) fn parse<T: DeserializeOwned>(
         &self,
         prepare: fn(&mut DeTable<'_>),

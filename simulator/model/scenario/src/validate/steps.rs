@@ -16,13 +16,15 @@ use crate::toml_schema::RawStep;
 
 struct StepValidator<'a> {
     source: &'a Source<'a>,
+    /// The state of the cluster after the steps that have been validated so far.
     situation: Situation,
     /// A lower bound for the virtual time of the next step: the last `at` so far, plus each `after`
     /// since then. An earlier `at` is refused.
     earliest: Duration,
 }
 
-/// Returns the operations of the setup, and the steps.
+/// Validates the tables `[[setup]]` and `[[step]]`, starting from the cluster's initial
+/// `situation`. Returns the operations of the setup, and the steps.
 pub(super) fn steps(
     source: &Source<'_>,
     setup: &[Spanned<RawStep>],
@@ -105,13 +107,14 @@ impl StepValidator<'_> {
         })
     }
 
-    /// A step has at most one of `at`, `after`, `pace`, `on_call` and `on_event`, and the default
-    /// is `pace = "idle"`.
+    /// Validates the key that says when a step runs. A step has at most one of `at`, `after`,
+    /// `pace`, `on_call` and `on_event`, and the default is `pace = "idle"`.
     fn when(&mut self, raw: &Spanned<RawStep>) -> Result<When, ScenarioError> {
         let step = raw.get_ref();
         let timed = step.at.is_some() || step.after.is_some() || step.pace.is_some();
         let (source, nodes) = (self.source, &self.situation.nodes);
         let validator = FaultValidator { source, nodes };
+        // A step that waits for a call or an event must have no other key about its time.
         match (&step.on_call, &step.on_event, timed) {
             (None, None, _) => {}
             (Some(call), None, false) => return validator.trigger(call.get_ref()).map(When::Call),
