@@ -22,6 +22,8 @@ const FIRST_DELAYED_RETRY: u32 = 16;
 const FIRST_DELAY: Duration = Duration::from_micros(100);
 const LONGEST_DELAY: Duration = Duration::from_millis(50);
 
+/// Detects clients that retry in a busy loop, by tracking the connections whose last request was
+/// refused.
 #[derive(Debug, Default)]
 pub(crate) struct Retries {
     /// Whether the requests of busy loops are delayed at all. This must be false while virtual time
@@ -60,6 +62,7 @@ impl Retries {
             return None;
         }
         *retries = retries.saturating_add(1);
+        // The subtraction fails for the first retries, which get no delay.
         let factor = 2_u32.saturating_pow(retries.checked_sub(FIRST_DELAYED_RETRY)?);
         Some((FIRST_DELAY * factor).min(LONGEST_DELAY))
     }

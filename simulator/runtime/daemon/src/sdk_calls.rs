@@ -24,6 +24,7 @@ use quorate_scenario::fault::{Action, Call, Fault};
 use crate::{DaemonError, SimDaemons, fault_injection};
 use quorate_cluster::Cluster;
 
+/// The watched functions, their sockets, and the callers that wait for permission to begin a call.
 #[derive(Debug, Default)]
 pub(crate) struct SdkCalls {
     watched: Vec<WatchedCall>,
@@ -49,6 +50,7 @@ struct WatchedCall {
 }
 
 impl SdkCalls {
+    /// Accepts the pending connections of callers, and queues their calls as undecided.
     pub(crate) fn accept(&mut self) {
         for (call, socket) in &self.sockets {
             while let Ok((caller, _)) = socket.accept() {
@@ -78,7 +80,8 @@ impl SdkCalls {
 }
 
 impl SimDaemons {
-    /// Makes libncssdk wait for the simulation's permission at the start of each of these calls.
+    /// Makes libncssdk wait for the simulation's permission at the start of each of these calls, so
+    /// that a scenario can make the call fail or run an `on_call` step first.
     ///
     /// # Errors
     ///
@@ -125,7 +128,8 @@ impl SimDaemons {
     }
 
     /// Serves a program that waits at the start of a call. That takes two calls of this function:
-    /// the first decides, and the second answers. Returns whether a program was waiting.
+    /// the first runs the `on_call` steps and chooses the error to inject, if any, and the second
+    /// sends the answer. Returns whether a program was waiting.
     pub(crate) fn serve_sdk_call<E: From<DaemonError>>(
         &mut self,
         on_call: &mut impl FnMut(&mut Cluster, &Call) -> Result<(), E>,

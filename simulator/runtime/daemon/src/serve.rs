@@ -60,7 +60,8 @@ impl SimDaemons {
         Ok(!self.closed.is_empty() || self.can_serve_sdk_call() || self.server.receive_input()?)
     }
 
-    /// In lockstep, a call of libncssdk has to wait until all programs are blocked.
+    /// Returns whether a program waits at the start of a call of libncssdk, and may be served at
+    /// once. In lockstep, such a call has to wait until all programs are blocked.
     fn can_serve_sdk_call(&self) -> bool {
         self.sdk_calls.are_waiting() && !self.server.is_in_lockstep()
     }
@@ -93,6 +94,7 @@ impl SimDaemons {
             // Serving the call may have woken a process, and lockstep wakes only one at a time.
             return Ok(true);
         }
+        // After a disconnect, wait briefly for the other connections of an exiting process.
         let some_closed = !self.closed.is_empty();
         let limit = if some_closed { Some(EXIT_GRACE) } else { limit };
         // In lockstep, no program has run since the server last polled, so the server knows whether
@@ -124,6 +126,7 @@ impl SimDaemons {
         Ok(has_served)
     }
 
+    /// Handles one event of the IPC server. A disconnect is only queued, for `reap_closed`.
     fn handle_server_event<E: From<DaemonError>>(
         &mut self,
         event: ServerEvent,
@@ -155,7 +158,8 @@ impl SimDaemons {
     }
 
     /// Returns whether a node has begun to accept clients since the last call, so that programs
-    /// must be given time to connect. This happens only after a slow start.
+    /// must be given time to connect. This happens only in a slow start, when the node has refused
+    /// the first connection.
     pub fn take_readiness(&mut self) -> bool {
         std::mem::take(&mut self.has_become_ready)
     }

@@ -16,6 +16,7 @@ const LONGEST_START: Duration = Duration::from_secs(3);
 
 const SLOW_START_ONE_IN: u64 = 2;
 
+/// The nodes that will refuse the first connection after their start.
 #[derive(Debug, Default)]
 pub struct SlowStarts {
     is_enabled: bool,

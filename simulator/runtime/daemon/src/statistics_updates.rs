@@ -42,13 +42,15 @@ impl SimDaemons {
         self.start_date = date.checked_sub(self.cluster.now()).unwrap_or(date);
     }
 
-    /// Returns whether a client tracks a counter that rises with time alone. Such a client keeps
-    /// getting events as long as virtual time advances.
+    /// Returns whether a client tracks a counter that rises with time alone, such as the number of
+    /// received tokens. Such a client keeps getting events as long as virtual time advances.
     pub fn awaits_tick(&self) -> bool {
         let mut nodes = self.nodes.values();
         nodes.any(|services| services.cmap.tracks_passing_time())
     }
 
+    /// Returns the virtual time of corosync's latest scan of the map `stats`: the present time,
+    /// rounded down to a multiple of [`SCAN_INTERVAL`].
     fn last_scan_time(&self) -> Duration {
         let now = self.cluster.now().as_millis() / SCAN_INTERVAL.as_millis();
         SCAN_INTERVAL * u32::try_from(now).unwrap_or(u32::MAX)
@@ -79,6 +81,7 @@ impl SimDaemons {
         let Some(services) = self.nodes.get_mut(&node) else {
             return keys;
         };
+        // Add the pauses of the node's corosync that no client has cleared, with their dates.
         let misses = self.cluster.scheduling_misses(node);
         let cleared = services.cmap.cleared.clear_misses(misses.len());
         let latest_first = misses[cleared..].iter().rev();
@@ -98,7 +101,7 @@ impl SimDaemons {
     }
 }
 
-/// The name is empty if the process has ended.
+/// Returns the name of a process as a cmap value. The name is empty if the process has ended.
 fn program_name(process: u32) -> Value {
     let name = std::fs::read(format!("/proc/{process}/comm")).unwrap_or_default();
     Value::text(name.trim_ascii_end())

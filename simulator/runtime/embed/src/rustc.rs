@@ -27,8 +27,8 @@ fn values_of(name: &str) -> impl Iterator<Item = String> {
     })
 }
 
-/// Returns false under `cargo check`, rustdoc or an editor, where the libraries need not be
-/// embedded.
+/// Returns whether the compiler is producing code. That is false under `cargo check`, rustdoc or an
+/// editor, where the libraries need not be embedded.
 pub(crate) fn generates_code() -> bool {
     let kinds = Vec::from_iter(values_of("--emit")).join(",");
     if kinds.is_empty() {

@@ -9,6 +9,7 @@
 //! group   all                  -shared
 //! ```
 
+/// The inputs from which one shared library is linked.
 pub(crate) struct Recipe<'a> {
     /// The library's full file name, such as `libcpg.so.4.1.0`.
     pub(crate) file: &'a str,

@@ -28,6 +28,8 @@ pub(crate) fn agenda(testbed: &Testbed<'_>, requested: Agenda) -> Agenda {
             .is_some(),
         ..requested
     };
+    // Decide whether the programs have settled. That depends on the messages in flight, and on how
+    // soon a program will wake up or be acted on.
     let has_traffic = pending.has_traffic || testbed.scheduler().has_traffic();
     let wake_ups = [testbed.scheduler().next_wake_up(&agenda), agenda.action];
     let wake_up = wake_ups.into_iter().flatten().min();
@@ -53,7 +55,8 @@ pub(crate) fn agenda(testbed: &Testbed<'_>, requested: Agenda) -> Agenda {
     agenda
 }
 
-/// Carries out the scheduler's decision `next`. `programs` says whether the scheduler has found the
+/// Carries out the scheduler's decision `next`: runs the cluster's next event or the scenario's
+/// next step, or advances virtual time. `programs` says whether the scheduler has found the
 /// programs blocked or possibly running.
 pub(crate) fn perform(
     testbed: &mut Testbed<'_>,

@@ -47,9 +47,11 @@ pub(crate) struct Attached {
     pub(crate) spawned: BTreeMap<u32, Spawned>,
 }
 
+/// An attached program, whose process id its test has sent with `Request::Attach`.
 #[derive(Debug)]
 pub(crate) struct Spawned {
     pub(crate) node: NodeId,
+    /// The process id of the test, which is the parent of the program's first process.
     pub(crate) parent: u32,
     /// The exit status of the first process, as read from `/proc` while that process was a zombie.
     /// It is `None` while the process runs, or if the test has reaped it first.
@@ -90,10 +92,13 @@ impl Attached {
         self.running.keys().copied()
     }
 
+    /// Returns the node and the process id of each attached program and daemon that is still
+    /// running.
     pub(crate) fn survivors(&self) -> impl Iterator<Item = (NodeId, u32)> {
         self.running.iter().map(|(&id, &(node, _))| (node, id))
     }
 
+    /// Stores what a test has told the cluster about its programs, for judging their exits later.
     pub(crate) fn annotate(&mut self, notes: Vec<Note>) {
         for note in notes {
             if let Some(spawned) = self.spawned.get_mut(&note.process) {
@@ -170,6 +175,7 @@ impl Attached {
         }
     }
 
+    /// Returns the node whose sockets are in `run_dir`, if that node has had an attached program.
     fn node_of(&self, run_dir: Option<PathBuf>) -> Option<NodeId> {
         let run_dir = run_dir?;
         let (node, _) = self.run_dirs.iter().find(|(_, dir)| **dir == run_dir)?;
@@ -206,14 +212,15 @@ impl Attached {
     }
 
     /// Prepares a power cut of these nodes: sends SIGSTOP to all processes of their attached
-    /// programs, so that no process can react to the death of another.
+    /// programs, so that no process can react to the death of another. Dropping the result kills
+    /// the processes.
     pub(crate) fn freeze(&mut self, nodes: &[NodeId]) -> Frozen {
         self.remove_exited();
         Frozen(freeze_all(|| with_descendants(self.roots(nodes))))
     }
 
     /// Returns the attached programs on these nodes, and the daemons that have forked away from
-    /// them.
+    /// them. A power cut kills these processes and their descendants.
     fn roots(&self, nodes: &[NodeId]) -> Vec<u32> {
         if self.run_dirs.is_empty() {
             return Vec::new();
@@ -240,6 +247,7 @@ fn terminate(process: u32) {
 impl Drop for Attached {
     fn drop(&mut self) {
         let nodes: Vec<_> = self.run_dirs.keys().copied().collect();
+        // Dropping the frozen processes kills them.
         drop(self.freeze(&nodes));
     }
 }

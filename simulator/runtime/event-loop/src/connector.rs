@@ -27,7 +27,7 @@ use rustix::process::geteuid;
 
 use quorate_schedule::process::{ancestors, run_dir_of};
 
-/// The size of `sun_path`.
+/// The size of `sun_path`, the field for the name in the address of a Unix socket.
 const MAX_ADDRESS_LEN: usize = 108;
 
 /// How long to wait for a new connection to close if its listening process cannot be identified.

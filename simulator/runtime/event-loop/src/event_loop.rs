@@ -51,8 +51,8 @@ pub enum Stop {
     Requested,
 }
 
-/// The hooks through which the event loop lets its caller manage the processes on the nodes. Each
-/// pass begins with `collect`, may call `act`, and ends with `follow`.
+/// The hooks through which the event loop lets its caller, such as `quorate run`, manage the
+/// processes on the nodes. Each pass begins with `collect`, may call `act`, and ends with `follow`.
 pub trait Programs {
     /// Collects the programs' output and exit statuses, and the caller's signals. `is_readable`
     /// says whether a watched descriptor may have input. Returns a reason if the loop has to stop.
@@ -68,8 +68,8 @@ pub trait Programs {
         Vec::new()
     }
 
-    /// Returns the virtual time of the caller's next action. The event loop does not advance time
-    /// beyond it before it has called [`Self::act`].
+    /// Returns the virtual time of the caller's next action, such as the restart of a program. The
+    /// event loop does not advance time beyond it before it has called [`Self::act`].
     fn next_action(&self, _testbed: &Testbed<'_>) -> Option<Duration> {
         None
     }
@@ -93,8 +93,8 @@ pub trait Programs {
         false
     }
 
-    /// Performs one action that is due. Returns the real time for which the event loop may then
-    /// sleep, or `None` if nothing was due.
+    /// Performs one action that is due, such as starting or signalling a program. Returns the real
+    /// time for which the event loop may then sleep, or `None` if nothing was due.
     ///
     /// Unless virtual time follows the wall clock, the loop calls this only while all programs are
     /// blocked, so the action happens at the same point in every run.
@@ -105,8 +105,9 @@ pub trait Programs {
 /// scheduler's decisions.
 #[derive(Debug)]
 pub struct EventLoop<'a> {
-    /// This field comes first, so that the testbed removes its files before the control connections
-    /// are closed. Clients take the closed connection to mean that no file is left.
+    /// The cluster that the loop drives: its nodes, scenario, scheduler and log. This field comes
+    /// first, so that the testbed removes its files before the control connections are closed.
+    /// Clients take the closed connection to mean that no file is left.
     pub testbed: Testbed<'a>,
     control: ControlServer,
     watchdog: Watchdog,
@@ -186,7 +187,8 @@ impl<'a> EventLoop<'a> {
         }
     }
 
-    /// Returns whether a watched descriptor may be readable.
+    /// Blocks until a program sends something, a watched descriptor is readable, or the timeout
+    /// expires. Returns whether a watched descriptor may be readable.
     fn wait(&mut self, timeout: Option<Duration>) -> Result<bool> {
         // A report of the preload library does not wake the loop, and is logged with the time at
         // which it is read. So the wait must be short.
@@ -229,6 +231,7 @@ impl<'a> EventLoop<'a> {
         if matches!(pace, Pace::Real(_)) && self.catch_up(programs)? {
             return Ok(AT_ONCE);
         }
+        // Without lockstep, answer the programs' requests as they arrive.
         if !is_in_lockstep && self.testbed.serve()? {
             if pace == Pace::Idle {
                 // Wait briefly before examining threads, because the program's next request often
@@ -246,8 +249,8 @@ impl<'a> EventLoop<'a> {
         }
 
         let agenda = self.agenda(programs);
-        // In lockstep, requests are answered only while all programs are blocked. Time may skip
-        // only if the deadline of every thread is known too.
+        // Find out whether all programs are blocked. In lockstep, requests are answered only then.
+        // Time may skip only if the deadline of every thread is known too.
         let mut state = program_state::poll(
             &mut self.testbed,
             &agenda,
@@ -275,7 +278,7 @@ impl<'a> EventLoop<'a> {
     }
 
     /// Runs the events, steps and actions that are due, in the order of virtual time, until a
-    /// program may have been woken.
+    /// program may have been woken. `state` says whether all programs were found blocked.
     fn advance(&mut self, programs: &mut dyn Programs, state: ProgramsState) -> Result<Timeout> {
         // Discard earlier activity, so that the loop below sees only what it causes itself.
         advance::take_activity(&mut self.testbed);

@@ -22,7 +22,8 @@ pub fn warn_of_evicted(testbed: &mut Testbed<'_>) {
     if allowed.contains(&Allowed::LostConnection) {
         return;
     }
-    // Copy the evicted processes, because adding a warning needs the testbed again.
+    // Collect the evicted processes, each with the time of its eviction. Copy them, because adding
+    // a warning needs the testbed again.
     let all = testbed
         .backend
         .daemons()
@@ -70,6 +71,8 @@ pub fn shortage<'a>(testbed: &'a Testbed<'_>) -> Option<&'a Shortage> {
     testbed.backend.server().shortage().or(of_threads)
 }
 
+/// Returns the first connection that a simulated node has closed because its queue of events was
+/// full.
 pub fn overflow(testbed: &mut Testbed<'_>) -> Option<Overflow> {
     testbed.backend.daemons()?.overflow()
 }
@@ -87,8 +90,9 @@ pub fn take_notices(testbed: &mut Testbed<'_>) -> Vec<String> {
     notices
 }
 
-/// Takes the scheduler's log of what the programs have done and when. `--check-determinism`
-/// compares the logs of two runs to explain why they differ.
+/// Takes the scheduler's log of what the programs have done and when, such as connecting to
+/// corosync or beginning to wait. `--check-determinism` compares the logs of two runs to explain
+/// why they differ.
 pub fn take_activities(testbed: &mut Testbed<'_>) -> Vec<Activity> {
     let activities = testbed.state.scheduler.findings_mut().activities();
     activities.and_then(Option::take).unwrap_or_default()
@@ -149,8 +153,9 @@ pub(crate) fn publish_warnings(testbed: &mut Testbed<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Returns a skipped check for each thing that the programs have needed so far and the simulation
-/// cannot provide.
+/// Returns a skipped check, which the user sees as a warning, for each thing that the programs have
+/// needed so far and the simulation cannot provide, such as a partition of their own TCP
+/// connections.
 pub(crate) fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
     let now = testbed.now();
     let error = testbed.read_reports().err();

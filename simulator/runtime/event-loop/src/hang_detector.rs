@@ -23,8 +23,8 @@ const EXAMINE_AFTER: Duration = Duration::from_secs(4);
 /// The virtual time at one step after which a run looks endless, even though its cluster or its
 /// programs are still active.
 const LONGEST_STEP: Duration = Duration::from_secs(600);
-/// Replaces [`LONGEST_STEP`] if virtual time follows the wall clock. It is shorter, because the
-/// user has to sit through this time.
+/// The limit that replaces [`LONGEST_STEP`] if virtual time follows the wall clock. It is shorter,
+/// because the user has to sit through this time.
 const LONGEST_REAL_STEP: Duration = Duration::from_secs(60);
 
 /// The interval at which a slow run is examined for signs that it is endless. The signs must also
@@ -60,6 +60,7 @@ impl HangDetector {
         report: impl FnOnce(&str),
     ) -> Option<Duration> {
         let (step, due) = (testbed.player().position(), testbed.player().due());
+        // A new step of the scenario is progress, so start measuring anew.
         if step != self.step {
             *self = Self {
                 step,
@@ -96,6 +97,8 @@ impl HangDetector {
         Some(rest)
     }
 
+    /// Returns whether the run seems stuck at its present step: all programs are blocked for good
+    /// in an inactive cluster, or the step has lasted too long in virtual time.
     fn looks_endless(&self, testbed: &Testbed<'_>) -> bool {
         let scheduler = testbed.scheduler();
         let agenda = advance::agenda(testbed, Agenda::default());

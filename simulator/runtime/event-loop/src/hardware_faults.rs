@@ -48,7 +48,7 @@ pub(crate) fn refusal(operation: &Operation, scheduler: &mut Scheduler) -> Optio
     })
 }
 
-/// Returns `None` unless the programs run in virtual time.
+/// Returns the simulated disks of the nodes, or `None` unless the programs run in virtual time.
 pub(crate) fn disks(scheduler: &mut Scheduler) -> Option<&mut Disks> {
     Some(scheduler.hardware()?.disks())
 }
@@ -97,7 +97,8 @@ impl HardwareFaults {
         records
     }
 
-    /// Returns the node and a text for the event log, if there is something to log.
+    /// Carries out `operation` if it affects a node's disk or date. Returns the node and a text for
+    /// the event log, if there is something to log.
     fn operate(
         &mut self,
         operation: &Operation,

@@ -8,8 +8,9 @@ use quorate_schedule::{Influence, Output};
 use crate::error::Result;
 use crate::testbed::Testbed;
 
-/// Handles the programs' requests, and sends at most one reply. Call this while all programs are
-/// blocked. Returns a timeout of zero if a program may be running again, and otherwise `None`.
+/// Handles the programs' requests, and sends at most one reply, so that only one process wakes.
+/// Call this while all programs are blocked. Returns a timeout of zero if a program may be running
+/// again, so that the loop has to wait for it to block, and otherwise `None`.
 pub(crate) fn serve(testbed: &mut Testbed<'_>) -> Result<Option<Duration>> {
     let position = testbed.player().position();
     let has_served = testbed.serve()?;

@@ -78,7 +78,8 @@ impl<'a> Log<'a> {
         self.error.as_ref()
     }
 
-    /// Returns the recent events with a higher number. Events are numbered from 1.
+    /// Returns the recent events that a control client has not seen, given the number of the last
+    /// event that it has seen. Events are numbered from 1.
     pub(crate) fn events_after(&self, number: u64) -> Vec<Event> {
         let later = |event: &&Event| event.number > number;
         self.recent.iter().filter(later).cloned().collect()

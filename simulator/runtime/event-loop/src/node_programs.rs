@@ -18,8 +18,8 @@ pub struct NodeProgram {
     pub process: Option<u32>,
 }
 
-/// The programs on the nodes, and the actions that were requested for them. The loop only queues
-/// these actions, and its caller carries them out.
+/// The programs on the nodes, and the signals, starts and power cuts that were requested for them.
+/// The loop only queues these actions, and its caller carries them out.
 #[derive(Debug, Default)]
 pub struct NodePrograms {
     /// Every program on the nodes, whether it is running or not. The caller of the event loop keeps
@@ -31,8 +31,9 @@ pub struct NodePrograms {
 }
 
 impl NodePrograms {
-    /// A program that is to be killed or stopped is frozen at once, before the daemons close its
-    /// connections: a machine that loses power does not see corosync die.
+    /// Queues actions for the loop's caller. A program that is to be killed or stopped is frozen at
+    /// once, before the daemons close its connections: a machine that loses power does not see
+    /// corosync die.
     pub(crate) fn queue(&mut self, actions: Vec<(Target, ProgramAction)>) {
         for (target, action) in actions {
             if let ProgramAction::PowerOff | ProgramAction::Signal(Signal::Kill | Signal::Stop) =

@@ -13,8 +13,9 @@ use crate::error::Result;
 use crate::hardware_faults;
 use crate::testbed::Testbed;
 
-/// `commands` are the processes of checks and properties, which count like programs. A program with
-/// an unanswered request does not count as blocked.
+/// Returns whether the programs are running or blocked. `commands` are the processes of checks and
+/// properties, which count like programs. A program with an unanswered request does not count as
+/// blocked.
 pub(crate) fn poll(
     testbed: &mut Testbed<'_>,
     agenda: &Agenda,
@@ -86,6 +87,8 @@ fn report_concurrent_sender(testbed: &mut Testbed<'_>) {
     }
 }
 
+/// Passes the programs' new calls of fsync on to the scenario, because a step may be waiting for
+/// one (`on_event`).
 fn count_syncs(testbed: &mut Testbed<'_>) -> Result<()> {
     let Testbed { backend, state, .. } = testbed;
     let syncs =
@@ -96,6 +99,8 @@ fn count_syncs(testbed: &mut Testbed<'_>) -> Result<()> {
     Ok(())
 }
 
+/// Passes the stalls that have just begun on to the scenario, because a step may be waiting for
+/// one.
 pub(crate) fn count_stalls(testbed: &mut Testbed<'_>) -> Result<()> {
     let Testbed { backend, state, .. } = testbed;
     for node in state.scheduler.take_stalls() {

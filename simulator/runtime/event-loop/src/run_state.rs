@@ -20,7 +20,8 @@ pub struct RunState<'a> {
     pub player: ScenarioPlayer<'a>,
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
-    /// Whether [`Self::await_fencing`] has been called.
+    /// Whether the programs get a longer time to settle even without a split, so that one of them
+    /// can fence another node. [`Self::await_fencing`] sets this flag.
     pub is_fencing_awaited: bool,
     pub programs: NodePrograms,
     pub(crate) hardware_faults: HardwareFaults,
@@ -66,8 +67,9 @@ impl<'a> RunState<'a> {
         self.program_started_at.map(Due::At) == Some(self.player.due())
     }
 
-    /// Halts the programs on nodes that lose power, logs the nodes' new events, and updates the
-    /// clocks and disks that programs see.
+    /// Brings this state up to date after a change of the nodes. It halts the programs on nodes
+    /// that lose power, logs the nodes' new events, and updates the clocks and disks that programs
+    /// see.
     pub(crate) fn after_change(&mut self, nodes: &mut dyn Nodes) {
         self.programs.queue(nodes.take_program_actions());
         self.player.verify_if_idle(nodes);
@@ -97,8 +99,9 @@ impl<'a> RunState<'a> {
         self.update_settling();
     }
 
-    /// Programs normally get the scenario's `settle`. While they may be fencing a node, they get at
-    /// least the scenario's `within`, because fencing is commonly delayed for longer than `settle`.
+    /// Chooses the programs' time to settle, which is normally the scenario's `settle`. While they
+    /// may be fencing a node, they get at least the scenario's `within`, because fencing is
+    /// commonly delayed for longer than `settle`.
     fn update_settling(&mut self) {
         let has_programs = self.programs.processes().next().is_some();
         self.settling.time = self.scenario.settle;

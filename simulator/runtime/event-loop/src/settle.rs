@@ -20,11 +20,12 @@
 use std::ops::Range;
 use std::time::Duration;
 
-/// The least virtual time for which a run waits for a pause in the messages. The wait equals the
-/// time to settle, clamped between this value and `LONGEST_TRAFFIC`.
+/// The least virtual time for which a run waits for a pause in the messages between programs. The
+/// wait equals the time to settle, clamped between this value and `LONGEST_TRAFFIC`.
 const SHORTEST_TRAFFIC: Duration = Duration::from_millis(50);
 const LONGEST_TRAFFIC: Duration = Duration::from_secs(1);
 
+/// Tracks the virtual time that programs get to settle after the last change of the cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Settling {
     /// The virtual time that programs get to settle. It is the scenario's `settle`, or more while
@@ -51,6 +52,7 @@ impl Settling {
         }
     }
 
+    /// Records that the cluster has changed at `now`, so that the time to settle starts anew.
     pub(crate) fn changed(&mut self, now: Duration) {
         self.changed_at = now;
         self.held_for = self.held_until.saturating_sub(now);
@@ -77,7 +79,8 @@ impl Settling {
     }
 
     /// Records since when messages have been in flight without a pause. Call this while all
-    /// programs are blocked. `delayed` is the new value for `delayed_until`.
+    /// programs are blocked. `delayed` is the virtual time by which all requests that faults are
+    /// delaying will have been served.
     pub(crate) fn observe(&mut self, now: Duration, has_traffic: bool, delayed: Option<Duration>) {
         self.traffic_since = has_traffic.then(|| self.traffic_since.unwrap_or(now));
         if self.traffic_end().is_some_and(|end| now < end) {

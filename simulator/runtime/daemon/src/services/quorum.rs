@@ -58,6 +58,8 @@ impl Quorum {
         bytes: &[u8],
     ) -> Result<(), BadRequest> {
         let request = Request::decode(bytes)?;
+        // Work on a copy of the client's state, which is stored at the end. A new client uses model
+        // 0 and tracks nothing.
         let mut client = self.clients.get(&conn).copied().unwrap_or_default();
         match request {
             Request::GetQuorate => {
@@ -69,6 +71,7 @@ impl Quorum {
                 server.reply(conn, reply.as_bytes());
             }
             Request::ModelGetType { model } => {
+                // With this request, the client also chooses its model.
                 let error = if model > 1 {
                     CS_ERR_INVALID_PARAM
                 } else {
@@ -133,6 +136,8 @@ impl Quorum {
         }
     }
 
+    /// Stores votequorum's decision whether the `members` of a ring are quorate, and notifies the
+    /// clients that track changes.
     pub(crate) fn update(
         &mut self,
         server: &mut Server,

@@ -61,6 +61,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<engine::Request, BadRequest> {
     })
 }
 
+/// Returns whether a request exists only in votequorum 8.1 and later.
 pub(crate) fn requires_8_1(request: &engine::Request) -> bool {
     matches!(
         request,

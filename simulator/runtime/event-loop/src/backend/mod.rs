@@ -47,6 +47,8 @@ pub struct PendingWork {
     /// Whether the cluster's next event can change anything that a program sees. If not, the run
     /// need not wait for that event.
     pub is_event_awaited: bool,
+    /// Whether the cluster has finished changing. Messages may still be in flight, and requests
+    /// delayed.
     pub is_stable: bool,
     /// Whether a message is in flight, or a fault delays a request.
     pub has_traffic: bool,
@@ -68,7 +70,8 @@ pub trait Backend {
     /// a descriptor that the caller has registered with `Testbed::watch_fd` is readable.
     fn wait(&mut self, timeout: Option<Duration>) -> Result<bool>;
 
-    /// Real daemons ignore `pace`, and follow the wall clock.
+    /// Creates the scheduler for the programs on these nodes. Real daemons ignore the pace, and
+    /// follow the wall clock.
     fn scheduler(&self, scenario: &Scenario, pace: Pace) -> io::Result<Scheduler>;
 
     /// Starts the nodes and runs the scenario's setup. Returns when the cluster is idle.
@@ -76,6 +79,7 @@ pub trait Backend {
 
     fn pending_work(&self) -> PendingWork;
 
+    /// Lets virtual time pass on the nodes, or runs the scenario's next step.
     fn change(&mut self, run: &mut RunState<'_>, change: Change) -> Result<()>;
 
     /// Applies an operation outside the scenario's steps, as a control client asks. The inner
@@ -108,7 +112,8 @@ pub trait Backend {
     /// Returns whether a node's corosync has been started, but has yet to accept connections.
     fn is_starting(&self, node: NodeId) -> bool;
 
-    /// Returns `None` if the daemons are real.
+    /// Returns the simulated daemons, which record what programs do, or `None` if the daemons are
+    /// real.
     fn daemons(&mut self) -> Option<&mut SimDaemons> {
         None
     }

@@ -20,11 +20,13 @@ use super::{Backend, Change, PendingWork};
 use crate::error::Result;
 use crate::run_state::RunState;
 
+/// The interval at which the state of the real daemons is polled.
 const INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug)]
 pub struct Real {
-    /// This field comes first, so that the daemons end before the server removes their directory.
+    /// The real corosync daemons and their nodes. This field comes first, so that the daemons end
+    /// before the server removes their directory.
     cluster: RealCluster,
     /// An IPC server without listeners. It only provides the cluster's directory and waits for
     /// descriptors.
@@ -44,7 +46,8 @@ impl Real {
         Ok(server.map_err(DaemonError::from)?)
     }
 
-    /// The cluster's time starts now.
+    /// Creates the backend for real daemons that use the server's directory. The cluster's time
+    /// starts now.
     #[must_use]
     pub fn new(server: Server, cluster: RealCluster) -> Self {
         let created = Instant::now();
@@ -102,6 +105,7 @@ impl Real {
         Ok(())
     }
 
+    /// Runs an operation of the scenario's setup, and waits until the cluster is idle.
     fn set_up(&mut self, run: &mut RunState<'_>, operation: &Operation) -> Result<()> {
         self.operate(run, operation)?.map_err(io::Error::other)?;
         self.poll_until(run, RealCluster::is_idle)

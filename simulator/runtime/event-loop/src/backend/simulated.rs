@@ -22,7 +22,8 @@ use super::{Backend, Change, PendingWork};
 use crate::error::{DriverError, Result};
 use crate::run_state::RunState;
 
-/// The default backend.
+/// The default backend: a model of the cluster inside this process, with the daemons to which
+/// programs connect.
 #[derive(Debug)]
 pub struct Simulated(pub SimDaemons);
 
@@ -58,6 +59,8 @@ impl Simulated {
         })?;
         let now = self.0.cluster().now();
         if run.scheduler.is_in_lockstep() {
+            // Hand the new replies and events to the scheduler, which decides when each is
+            // delivered.
             for output in self.0.take_outputs() {
                 run.scheduler.hold(output.held, output.at, output.sender);
             }
@@ -84,8 +87,10 @@ impl Simulated {
         Ok(result)
     }
 
-    /// Makes the updates of `apply` after requests of programs, which may have changed the cluster.
+    /// Brings the log, the programs' clocks and disks, and the scenario's expectations up to date
+    /// after requests of programs, which may have changed the cluster.
     fn follow_programs(&mut self, run: &mut RunState<'_>) -> Result<()> {
+        // The change is empty, because only the updates around it are needed.
         self.apply(run, |_, _| ())
     }
 }

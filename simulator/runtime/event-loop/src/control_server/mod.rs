@@ -21,11 +21,14 @@ use crate::testbed::Testbed;
 use stop::{STOP, StopStage};
 use waits::{ClientWait, Polled};
 
+/// Serves a cluster's control socket, and keeps the requests that cannot be answered yet.
 #[derive(Debug)]
 pub(crate) struct ControlServer {
     socket: ControlSocket,
     /// The name of a served cluster, or `None` for the cluster of `quorate run`.
     name: Option<ClusterName>,
+    /// The requests whose reply has to wait for virtual time or for programs, by the client's
+    /// connection.
     waits: BTreeMap<ConnectionId, ClientWait>,
     stage: StopStage,
     /// The id of the process that has first asked the cluster to stop, or 0 if no client has asked.
@@ -75,6 +78,8 @@ impl ControlServer {
             .collect()
     }
 
+    /// Writes to `requested` how far virtual time has to advance so that the waiting control
+    /// clients can be answered.
     pub(crate) fn add_time_requests(&self, testbed: &Testbed<'_>, requested: &mut Agenda) {
         waits::add_time_requests(self.waits.values(), testbed, requested);
     }
@@ -83,6 +88,7 @@ impl ControlServer {
     /// returns whether there were any. Call this only while all programs are blocked.
     pub(crate) fn reply(&mut self, testbed: &Testbed<'_>, is_settled: bool) -> bool {
         let before = self.waits.len();
+        // Send each reply that is ready, and keep only the waits that have none.
         self.waits.retain(|&client, wait| {
             let reply = wait.reply_if_blocked(testbed, is_settled);
             reply
@@ -130,6 +136,7 @@ impl ControlServer {
             }
             timeouts.push(Duration::ZERO);
         }
+        // Forget the waits of clients that have disconnected.
         self.waits
             .retain(|&client, _| client == STOP || self.socket.has(client));
         if self.stage == StopStage::AwaitingBlocked && !self.waits.contains_key(&STOP) {

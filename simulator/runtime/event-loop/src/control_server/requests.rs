@@ -111,6 +111,7 @@ impl ControlServer {
                 limit: Duration::from_millis(limit_ms),
             },
         };
+        // Store the wait. The event loop replies once its condition holds or it times out.
         self.waits.insert(client, ClientWait::new(until, process));
         Ok(None)
     }
@@ -183,8 +184,9 @@ fn run_next(testbed: &mut Testbed<'_>) -> Result<Reply> {
     Ok(done(testbed, first.is_some()))
 }
 
-/// Carries out `Request::Change`. `step` is an operation in a scenario's syntax, such as
-/// `kill = 3`, and `files` contains the files that the operation names.
+/// Carries out `Request::Change`: parses `step`, an operation in a scenario's syntax such as `kill
+/// = 3`, and runs it. `files` has the contents of the files that the operation names. The reply is
+/// a refusal if the operation is invalid or impossible now.
 fn change(
     testbed: &mut Testbed<'_>,
     step: &str,
@@ -228,6 +230,8 @@ fn change(
     })
 }
 
+/// Chooses the kind of refusal for an operation that was not accepted: `State` if the operation is
+/// only impossible in the cluster's present state, and otherwise `Invalid`.
 fn kind_of(error: &ScenarioError) -> ErrorKind {
     match error {
         ScenarioError::Scenario {

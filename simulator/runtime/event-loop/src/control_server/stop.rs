@@ -13,9 +13,9 @@ use super::{ControlServer, done};
 use crate::judge;
 use crate::testbed::Testbed;
 
-/// The key in `ControlServer::waits` under which a stopping cluster waits for its programs. No
-/// connection has this id, so the stop continues even if the client that has asked for it
-/// disconnects.
+/// The key in `ControlServer::waits` under which a stopping cluster waits for its programs. The
+/// other keys are the ids of control connections. No connection has this id, so the stop continues
+/// even if the client that has asked for it disconnects.
 pub(super) const STOP: ConnectionId = 0;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,12 +30,14 @@ pub(super) enum StopStage {
     /// `has_time` is false if virtual time must stand still meanwhile, for example because it would
     /// otherwise run a step of the scenario that the test has not reached.
     Terminating { has_time: bool },
-    /// The attached programs have exited, or their time to exit is over.
+    /// The attached programs have exited, or their time to exit is over. The event loop returns,
+    /// and its caller computes the verdict.
     Over,
 }
 
 impl ControlServer {
-    /// `requester` is the id of the process that has asked for the stop.
+    /// Begins to stop the cluster, unless it is already stopping. `requester` is the id of the
+    /// process that has asked for the stop.
     pub(crate) fn begin_stop(&mut self, testbed: &mut Testbed<'_>, requester: u32) {
         if self.stage != StopStage::Serving {
             return;

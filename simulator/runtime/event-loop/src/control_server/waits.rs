@@ -37,6 +37,7 @@ const LONGEST_PASS: Duration = POLL.saturating_mul(2);
 /// clock.
 const TICK: Duration = Duration::from_millis(5);
 
+/// A control client's request that gets its reply only when a condition holds.
 #[derive(Debug)]
 pub(super) struct ClientWait {
     until: Until,
@@ -82,8 +83,8 @@ pub(super) enum Until {
 }
 
 pub(super) enum Polled {
-    /// The value is the real time after which to poll the wait again, or `None` if no timer is
-    /// needed.
+    /// The request cannot be answered yet. The value is the real time after which to poll the wait
+    /// again, or `None` if no timer is needed.
     Pending(Option<Duration>),
     Over(Reply),
 }
@@ -97,7 +98,8 @@ pub(super) fn add_time_requests<'a>(
     requested: &mut Agenda,
 ) {
     let (now, pace) = (testbed.now(), testbed.scheduler().pace());
-    // If no wait has a fixed end, the wait that asks for most time decides.
+    // The earliest fixed end wins. If no wait has a fixed end, the wait that asks for most time
+    // decides.
     let (mut limits, mut settled, mut tick, mut connected) = (Vec::new(), None, None, None);
     for wait in waits {
         match wait.until {
@@ -125,11 +127,13 @@ pub(super) fn add_time_requests<'a>(
     requested.time_request = limit.or(settled).or(tick).or(connected).unwrap_or_default();
 }
 
-/// Returns false if no process is given.
+/// Returns whether the attached program `process` is no longer running. Returns false if no process
+/// is given.
 fn has_exited(testbed: &Testbed<'_>, process: Option<u32>) -> bool {
     process.is_some_and(|process| testbed.attached.processes().all(|other| other != process))
 }
 
+/// Returns whether all attached programs have exited, or virtual time has reached `deadline`.
 fn have_stopped(testbed: &Testbed<'_>, deadline: Duration) -> bool {
     testbed.now() >= deadline || testbed.attached.processes().next().is_none()
 }

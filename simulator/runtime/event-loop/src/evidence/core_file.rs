@@ -43,8 +43,8 @@ impl CoreFile {
     }
 }
 
-/// Returns the newest core file that contains `mark` and was written since `start`, with its
-/// modification time.
+/// Searches the directory in `pattern` for core files that contain `mark` and were written since
+/// `start`. Returns the newest, with its modification time.
 fn find_newest(pattern: &str, start: SystemTime, mark: &Path) -> Option<(SystemTime, PathBuf)> {
     let path = std::path::absolute(pattern).ok()?;
     let name_pattern = path.file_name()?.to_str()?;
@@ -70,7 +70,7 @@ fn matches_pattern(name: &str, pattern: &str) -> bool {
     name.starts_with(pattern.split('%').next().unwrap_or_default())
 }
 
-/// Returns `None` if the file is missing or not a regular file.
+/// Returns when a file was last written, or `None` if it is missing or not a regular file.
 fn modification_time(file: &Path) -> Option<SystemTime> {
     let metadata = file.metadata().ok().filter(fs::Metadata::is_file)?;
     metadata.modified().ok()

@@ -69,12 +69,14 @@ struct Subject {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Severity {
     Failure,
-    /// The value is the entry of the scenario's `allow` list that turns the warning off.
+    /// The exit causes a warning, but does not fail the test. The value is the entry of the
+    /// scenario's `allow` list that turns the warning off.
     Warning(Allowed),
 }
 
 impl Subject {
-    /// Applies the table at the top of this file. Returns `None` if there is nothing to report.
+    /// Returns how the process has ended and how severe that is, by the table at the top of this
+    /// file. Returns `None` if there is nothing to report.
     fn judge(&self) -> Option<(ProgramEnd, Severity)> {
         use Collection::{Asked, Uncollected, Unseen};
         let warning = Severity::Warning(Allowed::WorkerCrash);
@@ -162,6 +164,7 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
     }
 }
 
+/// Adds a failure to the verdict for the program `name`. `text` is the message for the user.
 fn add_failure(verdict: &mut Verdict, text: String, at: Duration, name: String, end: ProgramEnd) {
     verdict.checks.push(Check {
         is_of_exit: true,
@@ -186,8 +189,9 @@ fn describe_crash(testbed: &Testbed<'_>, node: NodeId, process: u32, end: &Progr
     format!("the crash on node {node}: {core_file}\n{backtrace}")
 }
 
-/// Lists the attached programs, any other process that has reported a failure through the preload
-/// library, and the test's zombie children that had connected to corosync.
+/// Lists the processes whose exits could fail a test. These are the attached programs, any other
+/// process that has reported a failure through the preload library, and the test's zombie children
+/// that had connected to corosync.
 fn list_subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
     let lost = clients_without_corosync(testbed);
     let testbed = &*testbed;
@@ -255,6 +259,7 @@ impl Subject {
         }
     }
 
+    /// Merges a failure that the preload library has reported into what is known about the process.
     fn add(&mut self, end: &ReportedEnd) {
         self.at = end.at;
         if self.name.is_empty() {
@@ -277,7 +282,8 @@ impl Subject {
     }
 }
 
-/// `lost` lists the processes that have lost their connection to corosync.
+/// Collects what is known about the exit of an attached program. `lost` lists the processes that
+/// have lost their connection to corosync.
 fn examine_attached(testbed: &Testbed<'_>, id: u32, spawned: &Spawned, lost: &[u32]) -> Subject {
     let (note, observed) = (&spawned.note, &testbed.observed);
     // A process stays the test's child, if only as a zombie, until the test collects its status.

@@ -23,6 +23,8 @@ use crate::limits::Death;
 use crate::testbed::Testbed;
 use rustix::process::Signal;
 
+/// What a cluster has learnt about the unsupervised processes: which have connected, and which have
+/// failed.
 #[derive(Debug)]
 pub(crate) struct Observations {
     /// Whether the cluster is served. Failures of processes are recorded here only if so, because
@@ -59,8 +61,8 @@ pub(crate) struct Observations {
 #[derive(Debug)]
 pub(super) struct ObservedClient {
     pub(super) name: String,
-    /// The family is `None` for the test's own process, which is not started on a node but selects
-    /// one while it runs.
+    /// The process's family, or `None` for the test's own process, which is not started on a node
+    /// but selects one while it runs.
     pub(super) family: Option<Family>,
     pub(super) node: NodeId,
     /// Whether the process's sleeps and timeouts run in real time, because it lacks the preload
@@ -131,8 +133,8 @@ impl Observations {
             .is_some_and(|it| it.family.is_none())
     }
 
-    /// Takes `process`, which has just asked for failures or for a stop, for the test if it is also
-    /// the owner.
+    /// Recognizes the test, and fills in `test_lineage`. `process` has just asked the cluster to
+    /// report failures or to stop. It is taken for the test only if it is also the owner.
     pub(crate) fn note_requester(&mut self, process: u32) {
         if self.owner == Some(process) {
             self.test_lineage = ancestors(process);
@@ -141,9 +143,11 @@ impl Observations {
 }
 
 impl Family {
-    /// Returns `None` if the process has ended or was not started on a node.
+    /// Reads the family of a process from `/proc`. Returns `None` if the process has ended or was
+    /// not started on a node.
     pub(super) fn of(process: u32) -> Option<Self> {
         let run_dir = run_dir_of(process)?;
+        // Read the two variables that can name the process's program.
         let [attached, first] = [ATTACHED, FIRST_PROCESS]
             .map(|name| variable(process, name.to_str().unwrap_or_default()));
         let [attached, first] = [&attached, &first].map(|it| it.as_deref().map(|it| it.as_bytes()));
@@ -185,6 +189,7 @@ pub(crate) fn observe(testbed: &mut Testbed<'_>) -> Result<()> {
 }
 
 impl Testbed<'_> {
+    /// Records that a process belongs to a program with `client = true`.
     pub fn add_test_tool(&mut self, process: u32) {
         self.observed.test_tools.insert(process);
     }

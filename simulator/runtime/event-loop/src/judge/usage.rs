@@ -107,8 +107,10 @@ struct EventCounts {
     pending: usize,
 }
 
-/// Returns the first rule that a program breaks, with the virtual time if that is known.
-/// `processes` are all the program's processes, and `runs` says whether a process is still alive.
+/// Checks that a program has connected to corosync, has reconnected and subscribed again after
+/// losing its connection, and reads its events. Returns the first misuse, with the virtual time if
+/// that is known. `processes` are all the program's processes, and `runs` says whether a process is
+/// still alive.
 fn first_misuse(
     processes: &[&ClientProcess],
     runs: impl Fn(u32) -> bool,

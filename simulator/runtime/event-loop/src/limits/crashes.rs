@@ -19,6 +19,8 @@ pub(crate) struct Death {
     pub(crate) signal: i32,
 }
 
+/// The crashes that the preload library has reported, and the signals that only look like crashes,
+/// such as a SIGABRT that another process has sent on purpose.
 #[derive(Debug, Default)]
 pub(crate) struct Crashes {
     /// The crashes, each with its virtual time and the name of the process.
@@ -32,8 +34,9 @@ pub(crate) struct Crashes {
 }
 
 impl Crashes {
-    /// `parent` is the id of the process's parent, or 0 if the parent itself has reported the
-    /// crash, which means that it has waited for the process.
+    /// Records the crash of the process called `name`. `parent` is the id of its parent, or 0 if
+    /// the parent itself has reported the crash, which means that the parent has waited for the
+    /// process.
     pub(super) fn add(&mut self, death: Death, name: &str, parent: u32, at: Duration) {
         if parent == 0 {
             self.unawaited.remove(&death);
@@ -48,6 +51,7 @@ impl Crashes {
         self.deaths.entry(death).or_insert((at, name.to_owned()));
     }
 
+    /// Records that a process was sent this signal on purpose, so that its death is no crash.
     pub(super) fn excuse(&mut self, death: Death) {
         self.sent.insert(death);
     }

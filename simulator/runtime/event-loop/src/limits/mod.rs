@@ -110,7 +110,8 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    /// Also creates the files that the preload library uses, in the directory `cluster`.
+    /// Begins to record limits, and creates the files that the preload library uses in the
+    /// directory `cluster`.
     pub(crate) fn new(cluster: &Path, scenario: &Scenario, pace: Pace) -> io::Result<Self> {
         // Only the programs use these two files, so they are created and closed again.
         create_shared(&cluster.join(DEBTS))?;
@@ -126,13 +127,16 @@ impl Limits {
         })
     }
 
-    /// Returns the new lines of reports. It first flushes the hosts that programs may not reach,
-    /// and fails if that write fails.
+    /// Returns the new lines of the preload library's reports. It first writes any new hosts of
+    /// corosync.conf to the file of hosts that programs may not reach, and fails if that write
+    /// fails.
     pub(crate) fn read_reports(&mut self) -> io::Result<String> {
         self.addresses.flush()?;
         self.reports.read()
     }
 
+    /// Records `fact`, something that the preload library has seen a program on `node` do, and any
+    /// limit that the program has met by it.
     pub(crate) fn note(&mut self, node: NodeId, fact: Fact<'_>, nodes: &dyn Nodes) {
         let now = nodes.now();
         match fact {
@@ -186,6 +190,9 @@ impl Limits {
         }
     }
 
+    /// Records that a program on `node` connects or sends to the address in `socket`. The program
+    /// meets a limit if a simulated fault should have cut that traffic, or if the traffic leaves
+    /// the run.
     fn note_traffic(&mut self, node: NodeId, socket: Socket, nodes: &dyn Nodes) {
         let now = nodes.now();
         if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
@@ -198,10 +205,10 @@ impl Limits {
         }
     }
 
-    /// Looks in the new log events for a partition or a power cut that a connection of the programs
-    /// escapes. If a node has loaded a corosync.conf, its hosts are added to those that programs
-    /// may not reach. Call this before the programs of a node without power are killed, while their
-    /// sockets still exist.
+    /// Looks in the new log events for a partition or a power cut, and records a limit if programs
+    /// have a network connection of their own across it. If a node has loaded a corosync.conf, its
+    /// hosts are added to those that programs may not reach. Call this before the programs of a
+    /// node without power are killed, while their sockets still exist.
     pub(crate) fn note_events(&mut self, records: &[Record], nodes: &dyn Nodes) {
         let mut files = Vec::new();
         for record in records {
@@ -228,9 +235,9 @@ impl Limits {
         files.into_iter().for_each(|file| self.addresses.add(file));
     }
 
-    /// If a program's exit `status` stands for a signal, drops the node's crashes with that signal,
-    /// because the exit already reports them. If the program has failed after finding a port in
-    /// use, it has met `Limit::SharedPorts`.
+    /// Takes note of the exit of a program on `node`. If `status` stands for a signal, the node's
+    /// crashes with that signal are dropped, because the exit already reports them. If the program
+    /// has failed after finding a port in use, it has met `Limit::SharedPorts`.
     pub(crate) fn program_ended(&mut self, node: NodeId, status: i32) {
         // As in a shell, signal N gives the status 128 + N. A lower status matches no crash.
         self.crashes.forget(node, status - 128);
@@ -243,8 +250,8 @@ impl Limits {
         }
     }
 
-    /// `occasion` tells the user what the program did, as in `node 1 found port 7001 in use`. Only
-    /// the first occasion of each limit is kept.
+    /// Records that a program has met a limit. `occasion` tells the user what the program did, as
+    /// in `node 1 found port 7001 in use`. Only the first occasion of each limit is kept.
     fn meet(&mut self, limit: Limit, at: Duration, occasion: String) {
         self.met.entry(limit).or_insert((at, occasion));
     }

@@ -21,6 +21,7 @@ use super::kernel_sockets;
 /// number is limited, because each check reads the kernel's tables of sockets.
 const MAX_LOOKUPS: usize = 32;
 
+/// Tracks which node's programs listen at which ports, and which nodes own the sending sockets.
 #[derive(Debug, Default)]
 pub(super) struct ProgramNetwork {
     cluster: PathBuf,

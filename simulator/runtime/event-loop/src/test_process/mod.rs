@@ -34,6 +34,7 @@ const LONGEST_LOCK_WAIT: Duration = Duration::from_secs(600);
 /// that could deadlock, because the thread may be in a callback that waits for the test.
 const BUSY_LIMIT: Duration = Duration::from_secs(2);
 
+/// Tracks the tests that call libncssdk in their own process.
 #[derive(Debug, Default)]
 pub(crate) struct TestProcesses {
     /// Every process that has connected to a node, by process id. The value is `Some` for a test,
@@ -52,7 +53,8 @@ struct TestProcess {
     work: Work,
 }
 
-/// What libncssdk has reported to be under way in one process.
+/// What libncssdk has reported to be under way in one process. This decides whether virtual time
+/// has to wait or to advance.
 #[derive(Debug, Default)]
 struct Work {
     /// The threads that are inside a call of libncssdk, each with the virtual time at which the
@@ -119,6 +121,8 @@ fn is_alive(process: u32) -> bool {
     std::fs::read_link(format!("/proc/{process}/exe")).is_ok()
 }
 
+/// Returns whether a living process is a test, as opposed to a program under test. A program is
+/// started with a node's directory below `cluster` in its environment.
 fn is_test(process: u32, cluster: &Path) -> bool {
     is_alive(process) && run_dir_of(process).is_none_or(|run_dir| !run_dir.starts_with(cluster))
 }

@@ -19,7 +19,7 @@ use rustix::fs::OFlags;
 
 use super::is_test;
 
-/// The real time between two checks.
+/// The real time between two checks for hangs.
 const INTERVAL: Duration = Duration::from_secs(2);
 
 /// The environment variable with the number of the descriptor that leads to the test's real
@@ -29,16 +29,18 @@ const TEST_STDERR: &str = "QUORATE_TEST_STDERR";
 /// A thread that waits in a client library has one of these words in its `/proc/PID/wchan`.
 const LIBRARY_WAITS: [&str; 3] = ["futex", "poll", "unix_stream"];
 
-/// A process that a check has found waiting in a client library, with the likely reason. It is
+/// A process that the watchdog has found waiting in a client library, with the likely reason. It is
 /// reported as a hang if the next check finds the same wait again.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Clone)]
 struct PossibleHang {
     process: u32,
-    /// The virtual time at which the call began, or the present virtual time if that is unknown.
+    /// The virtual time at which the process entered the library call in which it waits, or the
+    /// present virtual time if that is unknown.
     since: Duration,
     message: String,
 }
 
+/// Checks periodically whether a test is stuck in a call of a client library.
 #[derive(Debug)]
 pub(crate) struct Watchdog {
     checked_at: Instant,
@@ -74,6 +76,7 @@ impl Watchdog {
         if hangs.is_empty() && is_time_stopped {
             hangs = hangs_in_client_library(daemons);
         }
+        // Report each wait that two checks in a row have found, but only once.
         let lasting = &hangs & &self.hangs;
         for hang in lasting.difference(&self.reported) {
             report(hang);
@@ -177,6 +180,7 @@ fn is_paused(cluster: &dyn Nodes, node: NodeId) -> bool {
     cluster.daemon_state(node) == Some(DaemonState::Paused)
 }
 
+/// Writes the explanation of a hang to the standard error of the process that hangs.
 fn report(hang: &PossibleHang) {
     let line = format!("quorate: {}\n", hang.message);
     // Errors are ignored below, because there is no other way to reach the user.

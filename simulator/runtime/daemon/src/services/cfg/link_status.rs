@@ -88,8 +88,8 @@ impl CfgContext<'_> {
         Ok(RingStatusReply::message(&links.collect::<Vec<_>>()))
     }
 
-    /// Returns the reply that describes the links from the local node to `node`. `version` is the
-    /// version of the structure that the client asks for.
+    /// Returns the reply to `corosync_cfg_node_status_get`, which describes the links from the
+    /// local node to `node`. `version` is the version of the structure that the client asks for.
     pub(super) fn node_status(&self, node: u32, version: u32) -> Vec<u8> {
         let mut status = NodeStatus::of(node);
         match self.config().node(NodeId(node)) {
@@ -134,7 +134,8 @@ impl CfgContext<'_> {
         Some(links)
     }
 
-    /// Fills in each link that both the local node and the queried node `entry` have.
+    /// Fills in the status of the node `entry` for the transport knet, with each link that both the
+    /// local node and `entry` have.
     fn fill_knet(&self, status: &mut NodeStatus, entry: &NodeConfig) {
         let Some(own) = self.config().node(self.local) else {
             return;
@@ -205,6 +206,7 @@ impl CfgContext<'_> {
     }
 }
 
+/// Returns the family of an IP address, and its bytes as a reply of cfg holds them.
 fn to_bytes(address: IpAddr) -> (u32, Address) {
     match address {
         IpAddr::V4(four) => {

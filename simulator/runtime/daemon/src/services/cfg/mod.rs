@@ -27,6 +27,8 @@ use crate::services::cmap::map::Map;
 /// `cfg.shutdown_timeout` is set.
 const SHUTDOWN_TIMEOUT: u32 = 5000;
 
+/// The parts of the node and the cluster that the cfg service borrows while it handles a request or
+/// a timer.
 pub(crate) struct CfgContext<'a> {
     pub(crate) server: &'a mut Server,
     pub(crate) cluster: &'a mut dyn Totem,
@@ -39,6 +41,7 @@ pub(crate) struct CfgContext<'a> {
     pub(crate) file: Option<&'a Path>,
 }
 
+/// The state of one node's cfg service: the shutdown and the reloads that clients wait for.
 #[derive(Debug, Default)]
 pub(crate) struct Cfg {
     shutdown: Shutdown<ConnId>,
@@ -169,12 +172,13 @@ impl Cfg {
 }
 
 impl CfgContext<'_> {
-    /// Always returns `Ok`, so that a request's handler can return the result.
+    /// Sends a reply. Always returns `Ok`, so that a request's handler can return the result.
     fn reply(&mut self, conn: ConnId, message: impl Into<Vec<u8>>) -> Result<(), BadRequest> {
         self.server.reply(conn, message);
         Ok(())
     }
 
+    /// Handles `corosync_cfg_kill_node`: tells a member of the ring to stop its corosync.
     fn kill(&mut self, node: u32, reason: &[u8]) -> CsError {
         let key = format!("runtime.members.{node}.status");
         if self.map.get(key.as_bytes()) != Some(&Value::from("joined")) {

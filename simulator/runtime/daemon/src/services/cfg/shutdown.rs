@@ -47,6 +47,7 @@ struct Voter {
     has_requested: bool,
 }
 
+/// A pending request to shut the node down, with the count of the votes so far.
 #[derive(Clone, Copy, Debug)]
 struct ShutdownRequest<K> {
     requester: K,
@@ -59,6 +60,7 @@ struct ShutdownRequest<K> {
     stopping: bool,
 }
 
+/// The vote on the shutdown of one node. `K` identifies a client's connection.
 #[derive(Debug)]
 pub(super) struct Shutdown<K> {
     clients: BTreeMap<K, Voter>,
@@ -124,6 +126,7 @@ impl<K: Copy + Ord> Shutdown<K> {
         self.conclude()
     }
 
+    /// Forgets a client that has disconnected, after treating it as `untrack` does.
     pub(super) fn remove(&mut self, key: K) -> Vec<Effect<K>> {
         let effects = self.untrack(key);
         self.clients.remove(&key);
@@ -141,6 +144,7 @@ impl<K: Copy + Ord> Shutdown<K> {
             return vec![reply(CS_ERR_EXIST)];
         }
         self.clients.entry(key).or_default().has_requested = true;
+        // Ask each other tracking client, and forget its vote on an earlier request.
         let mut effects = Vec::new();
         for (other, client) in &mut self.clients {
             if client.tracking && *other != key {
@@ -168,8 +172,9 @@ impl<K: Copy + Ord> Shutdown<K> {
         effects
     }
 
-    /// Handles `corosync_cfg_replyto_shutdown`. Repeated votes count as well, as do those of
-    /// clients that do not track cfg.
+    /// Handles `corosync_cfg_replyto_shutdown`. Returns the result of the call, and the effects if
+    /// this vote was the last. Repeated votes count as well, as do those of clients that do not
+    /// track cfg.
     pub(super) fn replyto_shutdown(&mut self, key: K, yes: bool) -> (CsError, Vec<Effect<K>>) {
         let Some(request) = &mut self.request else {
             return (CS_ERR_ACCESS, Vec::new());
@@ -184,6 +189,7 @@ impl<K: Copy + Ord> Shutdown<K> {
         (CS_OK, self.conclude())
     }
 
+    /// Ends the vote because its time is up, and counts the missing votes as no.
     pub(super) fn on_timeout(&mut self) -> Vec<Effect<K>> {
         let Some(request) = &mut self.request else {
             return Vec::new();

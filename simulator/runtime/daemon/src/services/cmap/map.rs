@@ -7,6 +7,8 @@ use quorate_conf::Value;
 use quorate_ipc::server::{ConnId, Server};
 use quorate_proto::cmap::{Event, Value as Encoded, track, value_type};
 
+/// A client's subscription, made with `cmap_track_add`, to the changes of a key or of all keys with
+/// a prefix.
 #[derive(Clone, Debug)]
 pub(crate) struct Tracker {
     pub(crate) conn: ConnId,
@@ -27,6 +29,7 @@ impl Tracker {
     }
 }
 
+/// The keys and values of one of a node's two cmap maps, with the trackers that watch them.
 #[derive(Debug, Default)]
 pub(crate) struct Map {
     values: BTreeMap<Vec<u8>, Value>,
@@ -92,6 +95,7 @@ impl Map {
         if self.values.get(name) == value.as_ref() {
             return;
         }
+        // Store the change, and encode both values as events carry them. `None` is a missing key.
         let new = value.as_ref().map(Value::encode);
         let old = match value {
             Some(value) => self.values.insert(name.to_vec(), value),

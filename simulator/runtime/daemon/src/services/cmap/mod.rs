@@ -7,7 +7,8 @@
 //! store a client's change of such a key, but returns a [`KeyChange`]. The model applies that
 //! change, and reports the key's new value back to the map.
 //!
-//! A tracker's *cookie* is the client's own number for it, and its *handle* is the daemon's.
+//! A *tracker* is a client's subscription to the changes of a key, or of all keys with a prefix.
+//! Its *cookie* is the client's own number for it, and its *handle* is the daemon's.
 
 pub(crate) mod map;
 pub(crate) mod runtime_keys;
@@ -58,7 +59,8 @@ struct CmapClient {
     trackers: usize,
 }
 
-/// As in corosync, an iterator reads the current map, not a snapshot.
+/// A client's iteration over the keys with a prefix. As in corosync, it reads the current map, not
+/// a snapshot.
 #[derive(Debug)]
 struct KeyIterator {
     prefix: Vec<u8>,
@@ -66,8 +68,8 @@ struct KeyIterator {
     last: Option<Vec<u8>>,
 }
 
-/// A client's request to set or delete a key that the model uses. The model must apply the change
-/// before the client gets its reply.
+/// A client's request to set or delete a key that the model uses, such as `quorum.*`. The model
+/// must apply the change before the client gets its reply.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct KeyChange {
     pub(crate) key: String,
@@ -169,6 +171,7 @@ impl Cmap {
                 return Ok(self.change(server, conn, name, result.map(Some), reply_id::SET));
             }
             Request::Delete { name } => {
+                // `Ok(None)` tells `change` to delete the key.
                 let exists = self.map.get(name).map(|_| None).ok_or(CS_ERR_NOT_EXIST);
                 let result = check_writable(name).and(exists);
                 return Ok(self.change(server, conn, name, result, reply_id::DELETE));
@@ -222,6 +225,7 @@ impl Cmap {
                 server.reply(conn, handle_reply(reply_id::TRACK_ADD, handle));
             }
             Request::TrackDelete { handle } => {
+                // A client can delete only its own trackers.
                 let tracker = self.map_of(conn).trackers.get(&handle);
                 let own = tracker.filter(|tracker| tracker.conn == conn);
                 let cookie = own.map(|tracker| tracker.cookie).ok_or(CS_ERR_BAD_HANDLE);
@@ -321,9 +325,9 @@ impl Cmap {
         }))
     }
 
-    /// Stores a value in the main map, and sends the reply. `value` is `Ok(None)` to delete the
-    /// key, or an error to reply with. If the model uses the key, returns the change instead, and
-    /// leaves the reply to the caller.
+    /// Completes a request that writes a key of the main map: stores the value, and sends the
+    /// reply. `value` is the new value, `Ok(None)` to delete the key, or an error to reply with. If
+    /// the model uses the key, returns the change instead, and leaves the reply to the caller.
     fn change(
         &mut self,
         server: &mut Server,
@@ -400,8 +404,8 @@ fn error_code(result: Result<(), CsError>) -> CsError {
     result.err().unwrap_or(CS_OK)
 }
 
-/// Only `cmap_set` needs this check, because other requests simply do not find a key with an
-/// invalid name.
+/// Checks the length and the characters of a key's name. Only `cmap_set` needs this check, because
+/// other requests simply do not find a key with an invalid name.
 fn check_name(name: &[u8]) -> Result<(), CsError> {
     let allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b"._-/:".contains(byte);
     if !(3..=KEY_MAX).contains(&name.len()) || !name.iter().all(allowed) {
@@ -418,6 +422,7 @@ fn check_writable(name: &[u8]) -> Result<(), CsError> {
     Ok(())
 }
 
+/// Decodes the value of a `cmap_set`, after checking that its length suits its type `kind`.
 fn checked_value(kind: u8, bytes: &[u8]) -> Result<Value, CsError> {
     // This limit was observed on corosync 3.1.7. An event with two longer values could exceed the
     // size of a message.

@@ -23,6 +23,7 @@ const SERVICES: [(&str, usize); 8] = [
     ("wd", 0),
 ];
 
+/// Returns the keys that the corosync of node `local` sets in cmap when it starts.
 pub(crate) fn at_start(config: &ClusterConfig, compat: Compat, local: NodeId) -> Vec<KeyValue> {
     let mut keys = services(config.has_votequorum(), compat);
     keys.extend(config.runtime_keys());

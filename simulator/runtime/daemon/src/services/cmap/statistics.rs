@@ -181,6 +181,8 @@ fn set(keys: &mut Statistics, name: String, value: Value) {
     keys.insert(name.into_bytes(), value);
 }
 
+/// Adds the key `PREFIX.NAME` to `keys` for each name in `names`. Its value is 0, in the numeric
+/// type of the name's group.
 fn add_zeros(keys: &mut Statistics, prefix: &str, names: &[KeyGroup]) {
     for (kind, names) in names {
         let size = fixed_size(*kind).unwrap_or(8);
@@ -200,8 +202,8 @@ pub(crate) struct TotemStatistics {
     /// The number of messages by which the ring's representative has looked for other rings to
     /// merge with.
     pub(crate) merges: u64,
-    /// Only the representative sends the messages counted in `merges`; all members count them as
-    /// received.
+    /// Whether this node is its ring's representative, the node named in the ring id. Only that
+    /// node sends the messages counted in `merges`; all members count them as received.
     pub(crate) is_representative: bool,
 }
 
@@ -253,7 +255,8 @@ pub(crate) fn add_link(keys: &mut Statistics, link: &KnetLink) {
     }
 }
 
-/// `name` is the name of the client's program.
+/// Adds the keys that describe one connection of a client. `name` is the name of the client's
+/// program.
 pub(crate) fn add_connection(keys: &mut Statistics, connection: &Connection, name: Value) {
     let prefix = connection_prefix(connection);
     add_zeros(keys, &prefix, &CONNECTION);
@@ -302,7 +305,8 @@ pub(crate) struct Cleared {
     requested: Vec<&'static str>,
     /// The value that each cleared counter had when it was last cleared, by key.
     counts: BTreeMap<Vec<u8>, u64>,
-    /// How many of the oldest pauses a client has cleared from `stats.schedmiss`.
+    /// How many of the oldest pauses of the node's corosync a client has cleared from
+    /// `stats.schedmiss`.
     misses: usize,
 }
 
@@ -324,9 +328,9 @@ impl Cleared {
         found.is_some()
     }
 
-    /// Returns how many of the oldest pauses to leave out of `stats.schedmiss.*`. `all` is the
-    /// number of pauses so far. If a request to clear the list is pending, all of them are left out
-    /// from now on.
+    /// Returns how many of the oldest pauses to leave out of `stats.schedmiss.*`, because a client
+    /// has cleared them. `all` is the number of pauses so far. If a request to clear the list is
+    /// pending, all of them are left out from now on.
     pub(crate) fn clear_misses(&mut self, all: usize) -> usize {
         let mut requested = self.requested.iter();
         if requested.any(|prefix| "stats.schedmiss.".starts_with(prefix)) {
