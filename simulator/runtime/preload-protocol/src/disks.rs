@@ -102,6 +102,7 @@ pub enum DiskAction {
     WillSyncMapping(AddressRange),
 }
 
+/// A message in which the preload library tells the simulator about a program's use of files.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DiskRequest {
     pub node: u32,
@@ -138,10 +139,10 @@ struct WireRequest {
     opcode: Opcode,
     #[cfg(target_endian = "little")]
     node: u32,
-    /// A [`FileId`] or an [`AddressRange`].
+    /// What the action applies to: a [`FileId`] or an [`AddressRange`].
     subject: [u64; 2],
-    /// Depending on the opcode: the start and end offset, the old and new length, or the virtual
-    /// time at which a sync ends.
+    /// The action's arguments, depending on the opcode: the start and end offset, the old and new
+    /// length, or the virtual time at which a sync ends.
     operands: [u64; 2],
 }
 
@@ -174,7 +175,7 @@ impl DiskRequest {
         })
     }
 
-    /// Returns `None` if the message has the wrong size or an unknown opcode.
+    /// Decodes a message. Returns `None` if it has the wrong size or an unknown opcode.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         use {Change::*, DiskAction::*, FileUse::*, HiddenSyncs::*};

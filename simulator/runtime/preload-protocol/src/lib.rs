@@ -46,7 +46,7 @@ pub const BROKER: &[u8] = b"broker";
 /// The deadline of a wait without a timeout, and of a timer that is not running.
 pub const NEVER: u64 = u64::MAX;
 
-/// The value of [`ClockPage::turn`] without a seeded schedule.
+/// The value of [`ClockPage::turn`] without a seeded schedule, when threads run concurrently.
 pub const NO_TURNS: u64 = 0;
 
 /// The value of [`ClockPage::turn`] with which every running thread may continue without asking for
@@ -79,8 +79,8 @@ pub struct ClockPage {
 }
 
 impl ClockPage {
-    /// Returns a node's entry of `machines`. If the node has no entry, returns the first unused
-    /// entry, or `None` if all are used.
+    /// Returns the entry of `machines` with a node's clock skew and disk error. If the node has no
+    /// entry, returns the first unused entry, or `None` if all are used.
     #[must_use]
     pub fn machine(&self, node: u32) -> Option<&NodePage> {
         let mut all = self.machines.iter();
@@ -88,10 +88,11 @@ impl ClockPage {
     }
 }
 
+/// The part of the [`ClockPage`] with the clock skew and the disk error of one node.
 #[derive(Debug)]
 #[repr(C)]
 pub struct NodePage {
-    /// In an unused entry, this field and all others are 0.
+    /// The node's id. In an unused entry, this field and all others are 0.
     pub node: AtomicU32,
     /// The `errno` with which calls on the node's disk fail until `error_end`.
     pub error: AtomicI32,

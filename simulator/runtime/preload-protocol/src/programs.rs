@@ -1,7 +1,8 @@
 //! The file names and environment variables that the `quorate` command and the preload library
 //! share, and the test of whether the library can be loaded into a program.
 
-/// The directory of a cluster from `quorate serve` has a link of this name to the preload library.
+/// The file name of the preload library. The directory of a cluster from `quorate serve` has a link
+/// of this name to the library.
 pub const LIBRARY: &str = "libquorate_preload.so";
 
 /// A way to write the end of the preload library's path in `LD_PRELOAD`. The extra `/./` tells the
@@ -191,7 +192,7 @@ impl Obstacle {
         entries.filter_map(|(byte, path)| Some((Self::from_byte(*byte)?, path)))
     }
 
-    /// Returns a clause for a message.
+    /// Returns the obstacle as a clause for a message.
     #[must_use]
     pub const fn reason(self) -> &'static str {
         match self {

@@ -49,8 +49,8 @@ pub struct Report<'a> {
     pub fact: Fact<'a>,
 }
 
-/// The strings of a fact must not contain spaces, which separate the fields of a report, except for
-/// a sanitizer's line.
+/// An event that the preload library has seen in a process. Its strings must not contain spaces,
+/// which separate the fields of a report, except for a sanitizer's line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fact<'a> {
     /// The process listens for TCP connections or UDP datagrams at this local address.
@@ -111,7 +111,8 @@ pub struct Ending<'a> {
     pub cause: Cause<'a>,
 }
 
-/// The variants' names appear in the lines of [`REPORTS`].
+/// How a process is related to the program that Quorate has started. The variants' names appear in
+/// the lines of [`REPORTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessRole {
     /// Quorate has started this process directly.
@@ -178,6 +179,8 @@ impl fmt::Display for Ending<'_> {
     }
 }
 
+/// A program's TCP or UDP socket, as described to the cluster when the program listens, connects,
+/// sends, or fails to bind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Socket {
     pub protocol: Protocol,
@@ -197,7 +200,7 @@ pub enum Protocol {
 impl Protocol {
     pub const ALL: [Self; 2] = [Self::Tcp, Self::Udp];
 
-    /// The name is also that of the protocol's table in `/proc/net`.
+    /// Returns `tcp` or `udp`, which is also the name of the protocol's table in `/proc/net`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -211,6 +214,7 @@ impl<'a> Report<'a> {
     /// Parses a line of [`REPORTS`] without its newline.
     #[must_use]
     pub fn parse(line: &'a str) -> Option<Self> {
+        // Split off the node, the kind of event and up to four details. Missing words are empty.
         let mut words = line.split(' ');
         let [node, kind, first, second, third, fourth] =
             core::array::from_fn(|_| words.next().unwrap_or(""));

@@ -23,12 +23,14 @@ pub enum TimerId {
     Descriptor(u32),
 }
 
+/// The signal that a POSIX timer sends to its process when it expires.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Notification {
-    /// This is 0 if the timer sends no signal.
+    /// The number of the signal, or 0 if the timer sends none.
     pub signal: u32,
     /// The id of the receiving thread in its own PID namespace, or 0 for any thread.
     pub thread: u32,
+    /// The signal's `si_value`.
     pub value: u64,
 }
 
@@ -41,7 +43,8 @@ pub struct Notification {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, FromBytes)]
 #[repr(C)]
 pub struct Expiry {
-    /// The virtual time at which the timer first expires, or [`NEVER`](crate::NEVER) to stop it.
+    /// The virtual time at which the timer first expires, or [`NEVER`](crate::NEVER) to stop it. A
+    /// timer on `CLOCK_REALTIME` uses `date_deadline` instead.
     pub deadline: u64,
     /// The virtual time at which the timer first expires if it is on `CLOCK_REALTIME`.
     pub date_deadline: u64,
@@ -60,13 +63,13 @@ pub struct Expiry {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TimerAction {
-    /// For a timerfd, the program gets the socket that has carried this request as its descriptor.
-    /// When the timer expires, the simulator sends on that socket the `u64` that a read of a
-    /// timerfd returns.
+    /// Creates a timer in the simulator. For a timerfd, the program gets the socket that has
+    /// carried this request as its descriptor. When the timer expires, the simulator sends on that
+    /// socket the `u64` that a read of a timerfd returns.
     Create {
         /// Whether the timer's absolute times are times of `CLOCK_REALTIME`.
         is_date: bool,
-        /// A timerfd does not use this field.
+        /// The signal that the timer sends. A timerfd does not use this field.
         notification: Notification,
     },
     /// Starts or stops the timer. The reply has the timer's previous state.
@@ -182,8 +185,8 @@ impl TimerRequest {
         })
     }
 
-    /// Returns `None` if the message has the wrong size, an unknown kind of timer or an unknown
-    /// opcode.
+    /// Decodes a message. Returns `None` if it has the wrong size, an unknown kind of timer or an
+    /// unknown opcode.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let wire = WireRequest::try_read_from_bytes(bytes).ok()?;

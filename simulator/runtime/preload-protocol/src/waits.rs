@@ -19,8 +19,8 @@
 
 use zerocopy::{FromBytes, IntoBytes, TryFromBytes};
 
-/// With the kinds up to [`Self::Stall`], the thread says that it is about to block, and what can
-/// wake it. The later kinds only report an event.
+/// The type of a [`WaitRequest`]. With the kinds up to [`Self::Stall`], the thread says that it is
+/// about to block, and what can wake it. The later kinds only report an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
 #[repr(u8)]
 pub enum WaitKind {
@@ -51,11 +51,12 @@ pub enum WaitKind {
     /// The thread has reached the [call](WaitReply::stall_point) at which the simulator wants it to
     /// stall.
     Stall = 7,
-    /// The kernel has woken the thread from the wait `number`, and the thread asks for the reply.
-    /// If the simulator has already replied to that wait, it repeats the reply at once.
+    /// The kernel has woken the thread from the wait `number`, for example because data has
+    /// arrived, and the thread asks for the reply. If the simulator has already replied to that
+    /// wait, it repeats the reply at once.
     Woken = 8,
-    /// The thread has stopped waiting, and continues without a reply. This kind is used only
-    /// without a seeded schedule.
+    /// The thread has stopped waiting before the simulator's reply, for example because data has
+    /// arrived, and continues without that reply. This kind is used only without a seeded schedule.
     Left = 9,
     /// Asks the simulator to wake a blocked thread, for example because a mutex was unlocked.
     /// Another thread of the process sends this on the blocked thread's own socket to the
@@ -82,7 +83,7 @@ pub enum WaitKind {
 pub struct FunctionName([u8; 30]);
 
 impl FunctionName {
-    /// Truncates a name that is too long.
+    /// Copies a function's name, and truncates it if it is too long.
     #[must_use]
     pub fn new(name: &str) -> Self {
         let mut call = Self([0; 30]);
@@ -91,7 +92,7 @@ impl FunctionName {
         call
     }
 
-    /// Returns an empty string if the received bytes are not UTF-8.
+    /// Returns the function's name, or an empty string if the received bytes are not UTF-8.
     #[must_use]
     pub fn name(&self) -> &str {
         let name = core::str::from_utf8(&self.0).unwrap_or_default();
@@ -99,7 +100,8 @@ impl FunctionName {
     }
 }
 
-/// This struct is also the layout of the message.
+/// A message in which a thread tells the simulator that it is about to block, and until when, or
+/// reports an event. This struct is also the layout of the message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
 #[repr(C)]
 pub struct WaitRequest {
@@ -128,7 +130,8 @@ impl WaitRequest {
         zerocopy::transmute!(*self)
     }
 
-    /// Returns `None` if the message has the wrong size, an unknown kind or an invalid flag.
+    /// Decodes a message. Returns `None` if it has the wrong size, an unknown kind or an invalid
+    /// flag.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         Self::try_read_from_bytes(bytes).ok()
@@ -143,6 +146,7 @@ const _: () =
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, IntoBytes, FromBytes)]
 #[repr(C)]
 pub struct WaitReply {
+    /// The serial number of the wait that ends, from the thread's request.
     pub number: u64,
     /// The serial number of the turn that begins. The turn is over when
     /// [`turn`](crate::ClockPage::turn) in the clock page moves on to another number.
@@ -163,7 +167,7 @@ impl WaitReply {
         zerocopy::transmute!(*self)
     }
 
-    /// Ignores any bytes after the message. Returns `None` if the message is too short.
+    /// Decodes a message, and ignores any bytes after it. Returns `None` if it is too short.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (reply, _) = Self::read_from_prefix(bytes).ok()?;
@@ -171,8 +175,8 @@ impl WaitReply {
     }
 }
 
-/// The shortest period of [slices](WaitKind::Sliced). For a shorter timeout the kernel would
-/// reprogram the processor's timer, which takes longer than a reply of corosync.
+/// The shortest period of [slices](WaitKind::Sliced), in real nanoseconds. For a shorter timeout
+/// the kernel would reprogram the processor's timer, which takes longer than a reply of corosync.
 const SLICE_NS: u64 = 4_000_000;
 
 pub const LONGEST_SLICE_NS: u64 = 16 * SLICE_NS;

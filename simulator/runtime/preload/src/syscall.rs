@@ -34,9 +34,10 @@ macro_rules! call {
     };
 }
 
-/// The C library's `syscall` is variadic. This declaration has all six arguments that a system call
-/// can have. Callers may pass fewer, because the ABI puts the first seven integers in the same
-/// places whatever their number is.
+/// Replaces the C library's variadic `syscall`.
+///
+/// The declaration has all six arguments that a system call can have. Callers may pass fewer,
+/// because the ABI puts the first seven integers in the same places whatever their number is.
 ///
 /// # Safety
 ///
@@ -164,6 +165,7 @@ unsafe fn posix_timer_call(
     }
 }
 
+/// Handles the system calls that close or replace descriptors.
 fn descriptor_call(
     number: c_long,
     [a, b, c, ..]: [usize; 6],

@@ -77,7 +77,8 @@ pub fn is_private(run_dir: &Path) -> bool {
     run_dir.join(NAMESPACES).exists()
 }
 
-/// Returns `None` unless the node is private.
+/// Opens the namespaces that a program must enter to run on this node. Returns `None` unless the
+/// node is private.
 pub fn open_namespaces(run_dir: &Path) -> anyhow::Result<Option<OpenNamespaces>> {
     match fs::read_to_string(run_dir.join(NAMESPACES)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -38,6 +38,7 @@ pub(crate) const DEBUGGER_SOCKET: &str = "debug";
 pub(crate) struct NodeEnvironments {
     /// The directory that contains the shared directory and the directory of each node.
     files: PathBuf,
+    /// Writes each node's `QUORATE_PHASE_FILE`.
     pub(crate) phases: PhaseFiles,
     /// Whether each node's programs see the node's name as their host name. That is so with a
     /// seeded schedule.
@@ -58,6 +59,7 @@ pub(crate) struct NodeEnvironments {
     pub(crate) debugged: Option<NodeId>,
 }
 
+/// Describes a process that is to be started on a node.
 #[derive(Debug)]
 pub(crate) struct Start<'a> {
     pub(crate) node: NodeId,
@@ -71,11 +73,11 @@ pub(crate) struct Start<'a> {
     /// is to be reused.
     pub(crate) repeat: Option<OwnedFd>,
     pub(crate) role: Role,
-    /// `NodeEnvironments::spawn` fills in the launcher's options that depend on the node and the
-    /// run.
+    /// The options for the process's launcher. `NodeEnvironments::spawn` fills in those that depend
+    /// on the node and the run.
     pub(crate) options: Options,
     /// A number that differs between the programs of a node, such as the program's index. It is
-    /// mixed into the process's random seed.
+    /// mixed into the process's random seed, so that each program gets its own random numbers.
     pub(crate) program_key: u64,
     /// A number that differs between the starts of one program, such as the count of its earlier
     /// starts. It is mixed into the seed too.
@@ -93,6 +95,7 @@ impl Start<'_> {
     }
 }
 
+/// The purpose of a process in a run, which decides how it is launched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     /// A program of the command line, or the scenario's `[main]`. It inherits the standard input of
@@ -106,8 +109,9 @@ pub(crate) enum Role {
 
 impl NodeEnvironments {
     /// Creates the directory for the nodes' files, and a disk for each private node. The files go
-    /// to `keep` if that is given. Otherwise they go to the directory `cluster`, and are removed
-    /// with it. `corosync` is the daemon for `--real`.
+    /// to `keep`, the directory of `--keep`, if that is given. Otherwise they go to the directory
+    /// `cluster`, and are removed with it. `corosync` is the daemon for `--real`; if it is given,
+    /// every node is private.
     pub(crate) fn new(
         scenario: &Scenario,
         cluster: &Path,
@@ -215,7 +219,7 @@ impl NodeEnvironments {
     }
 
     /// Tells the scheduler that a process is about to start, and returns the environment variables
-    /// of the process.
+    /// of the process: those of its node, its own, and the seed of its random numbers.
     fn announce(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -254,6 +258,7 @@ impl NodeEnvironments {
         })
     }
 
+    /// Starts a process on a node, under a launcher.
     pub(crate) fn spawn(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -309,7 +314,8 @@ impl NodeEnvironments {
         self.with_machine(node, Machine::take_reset)
     }
 
-    /// Returns the default value if the node is not private.
+    /// Applies `action` to the disk and the namespaces of a node. Returns the default value if the
+    /// node is not private.
     fn with_machine<T: Default>(
         &self,
         node: NodeId,
@@ -338,7 +344,9 @@ impl NodeEnvironments {
         Ok(())
     }
 
-    /// The first call for a node also creates its directory and its syslog socket.
+    /// Returns the environment variables that connect a program to `node`, such as
+    /// `QUORATE_RUN_DIR`. The first call for a node also creates its directory and its syslog
+    /// socket.
     fn variables(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<&Vec<Variable>> {
         self.capture_syslog(testbed, node)?;
         let directory = self.node_dir(node);
@@ -400,6 +408,7 @@ fn host_name(config: &ClusterConfig, node: NodeId) -> String {
     config.map_or_else(|| format!("node{node}"), |config| config.name.clone())
 }
 
+/// Returns a function that puts the node's id before an error message.
 fn name_node(node: NodeId) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("node {node}: {error}"))
 }

@@ -19,6 +19,7 @@ use quorate_spawn::confinement;
 
 use crate::output::Console;
 
+/// The cluster's list of programs into which the preload library could not be loaded.
 #[derive(Debug)]
 pub struct NotPreloaded {
     file: PathBuf,
@@ -28,7 +29,8 @@ pub struct NotPreloaded {
 }
 
 impl NotPreloaded {
-    /// Only entries that are added after this call are reported.
+    /// Refers to the list in the directory `cluster`. Only entries that are added after this call
+    /// are reported.
     pub fn from_now(cluster: &Path) -> Self {
         let file = cluster.join(NOT_PRELOADED);
         let start = file.metadata().map_or(0, |meta| meta.len() as usize);

@@ -57,6 +57,8 @@ pub enum Mode {
     Labelled,
 }
 
+/// Reads the output of all programs from pipes, passes it on as the `Mode` says, and keeps the end
+/// for reports.
 #[derive(Debug)]
 pub(crate) struct ProgramOutput {
     mode: Mode,
@@ -103,8 +105,8 @@ impl ProgramOutput {
         (node, name): (NodeId, &str),
         testbed: &Testbed<'_>,
     ) -> io::Result<Option<[OwnedFd; 2]>> {
-        // Only the reading end is non-blocking, so that a full pipe blocks the program but an empty
-        // one never blocks the event loop.
+        // Creates a pipe and returns its writing end. Only the reading end is non-blocking, so that
+        // a full pipe blocks the program but an empty one never blocks the event loop.
         let mut pipe = |stream| {
             let (reader, writer) = pipe2(OFlag::O_CLOEXEC)?;
             fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
@@ -128,6 +130,7 @@ impl ProgramOutput {
         } else {
             pipe(Stream::Error)?
         };
+        // A restarted program keeps the output of its earlier starts.
         self.programs.entry(program).or_insert_with(|| Printed {
             node,
             name: name.to_owned(),
@@ -137,8 +140,8 @@ impl ProgramOutput {
         Ok(Some([output, error]))
     }
 
-    /// Passes on what programs have written to their pipes. Call this before printing anything
-    /// else, so that the order is the same as without pipes.
+    /// Passes on what programs have written to their pipes, in the modes `Forwarded` and `Logged`.
+    /// Call this before printing anything else, so that the order is the same as without pipes.
     pub(crate) fn forward(&mut self) {
         if matches!(self.mode, Mode::Forwarded | Mode::Logged) {
             self.read();
@@ -234,7 +237,9 @@ impl ProgramOutput {
 }
 
 impl Pipe {
-    /// Fails if the program has closed the pipe, or if the reader of quorate's own output has gone.
+    /// Stores what the program has written to this pipe in `printed`, and forwards it unless `mode`
+    /// is `Labelled`. Fails if the program has closed the pipe, or if the reader of quorate's own
+    /// output has gone.
     fn read(&mut self, printed: &mut Printed, mode: Mode, console: &dyn Console) -> io::Result<()> {
         let mut buffer = [0; 8192];
         while printed.unlabelled.len() <= MAX_UNLABELLED {

@@ -23,7 +23,8 @@ pub(crate) struct PhaseFiles {
 }
 
 impl PhaseFiles {
-    /// `name` is `steps`, `progress` or `eventually`.
+    /// Records that the run has reached the phase `name`, which is `steps`, `progress` or
+    /// `eventually`, and writes that to the file of each node.
     pub(crate) fn begin(&mut self, testbed: &Testbed<'_>, name: &'static str) -> io::Result<()> {
         let since = testbed
             .date()
@@ -53,6 +54,7 @@ impl PhaseFiles {
         };
         for (&node, written) in &mut self.written {
             let since = since.saturating_add(testbed.state.skew(node)).max(0);
+            // Remember the new content, and write the file only if the old content differs.
             if std::mem::replace(written, (name, since)) != (name, since) {
                 let new = testbed.directory().join("phase.new");
                 std::fs::write(

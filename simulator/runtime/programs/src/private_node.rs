@@ -27,6 +27,7 @@ pub(crate) fn machine(
 ) -> io::Result<Machine> {
     let command = std::env::current_exe()?;
     let quoted = shlex::bytes::try_quote(command.as_os_str().as_bytes()).unwrap_or_default();
+    // The fence agent is a script that calls `quorate fence`.
     let agent = [b"#!/bin/sh\nexec ", &*quoted, b" fence \"$@\"\n"].concat();
     let mut disk = Disk::new(directory, &private.paths)?;
     disk.add_accounts(&private.users)?;

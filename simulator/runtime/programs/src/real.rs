@@ -18,7 +18,8 @@ pub fn is_real(run_dir: &Path) -> bool {
     run_dir.with_file_name(MARK).exists()
 }
 
-/// Does nothing on a simulated node.
+/// Changes the environment variables of a program on a real node, so that the program connects to
+/// the corosync in its namespaces. Does nothing on a simulated node.
 pub fn adapt(variables: &mut Vec<Variable>, run_dir: &Path) {
     if is_real(run_dir) {
         variables.retain(|(name, _)| *name != RUN_DIR);

@@ -11,7 +11,7 @@ pub(crate) fn close(fd: c_int) {
     keeping_errno(|| unsafe { direct!(SYS_close(fd)) });
 }
 
-/// Returns all zeros if the descriptor is closed.
+/// Returns what `fstat` says about a descriptor, or all zeros if the descriptor is closed.
 pub(crate) fn status(fd: c_int) -> libc::stat {
     // SAFETY: all zeros is a valid `stat`, and the struct has the kernel's layout on all 64-bit
     // CPUs.

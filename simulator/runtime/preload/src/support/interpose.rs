@@ -66,11 +66,13 @@ thread_local! {
     static IS_FINDING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Returns the address of the original function `name`. Returns null for a recursive lookup, which
-/// happens if `dlsym` calls an allocator that calls an interposed function.
+/// Returns the address of the original function `name`, which `cache` keeps after the first lookup.
+/// Returns null for a recursive lookup, which happens if `dlsym` calls an allocator that calls an
+/// interposed function.
 #[inline]
 pub(crate) fn find_cached(name: &CStr, cache: &AtomicPtr<c_void>) -> *mut c_void {
     let mut address = cache.load(Ordering::Relaxed);
+    // `replace` sets the flag, and returns whether a lookup was already in progress.
     if address.is_null() && !IS_FINDING.replace(true) {
         address = find(name);
         cache.store(address, Ordering::Relaxed);

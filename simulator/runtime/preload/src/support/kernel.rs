@@ -33,7 +33,8 @@ macro_rules! direct {
 }
 pub(crate) use direct;
 
-/// Unlike the interposed `sched_yield`, this does not involve the simulator.
+/// Lets the kernel run another thread. Unlike the interposed `sched_yield`, this does not involve
+/// the simulator.
 pub(crate) fn yield_processor() {
     // SAFETY: `sched_yield` takes no pointers.
     unsafe { kernel(libc::SYS_sched_yield, [0; 6]) };

@@ -4,12 +4,13 @@ use std::ffi::c_void;
 
 use crate::support::cleanup::with_cleanup;
 
-/// The size up to which `with_words` puts a temporary buffer on the stack. That is enough for 256
-/// `pollfd` structures, or for a typical environment. A larger buffer comes from `mmap`, and leaks
-/// in the parent if the child of a `vfork` executes a program.
+/// The size, in 64-bit words, up to which `with_words` puts a temporary buffer on the stack. That
+/// is enough for 256 `pollfd` structures, or for a typical environment. A larger buffer comes from
+/// `mmap`, and leaks in the parent if the child of a `vfork` executes a program.
 const WORDS: usize = 256;
 
-/// The argument of the cleanup handler `unmap`. `len` is in bytes.
+/// A temporary buffer from `mmap`, as the argument of the cleanup handler `unmap`. `len` is in
+/// bytes.
 #[repr(C)]
 struct Mapping {
     address: *mut c_void,

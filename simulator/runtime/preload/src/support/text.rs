@@ -3,12 +3,12 @@
 use std::ffi::CStr;
 use std::fmt;
 
-/// This many bytes are enough for a line with a host name.
+/// The size of a [`Text`] in bytes, which is enough for a line with a host name.
 const CAPACITY: usize = 320;
 
 /// A formatted, NUL-terminated string on the stack. Text that does not fit is cut off.
 pub(crate) struct Text {
-    /// The last byte is always NUL.
+    /// The text. The last byte is always NUL.
     bytes: [u8; CAPACITY],
     len: usize,
 }

@@ -28,7 +28,8 @@ use crate::time::cpu_time;
 /// processor.
 const CALLS: u32 = 2000;
 
-/// The lower limit that replaces [`CALLS`] once yielding has failed to end the spinning.
+/// The number of clock readings and polls between two forced sleeps. This lower limit replaces
+/// [`CALLS`] once yielding has failed to end the spinning.
 const CALLS_WHILE_WAITING: u32 = 100;
 
 /// How often an event loop may call `epoll_wait` with timeout 0 and get no event, at one virtual
@@ -38,6 +39,7 @@ const EMPTY_ROUNDS: u32 = 200;
 /// How often a spinning process is made to yield, before it is made to sleep.
 const YIELDS: u32 = 20;
 
+/// The virtual time for which a busy-waiting thread is put to sleep.
 const SLEEP_NS: u64 = 1_000_000;
 
 /// The real-time limit of a forced sleep, which might otherwise never end, because a test may have
@@ -45,7 +47,8 @@ const SLEEP_NS: u64 = 1_000_000;
 /// number of calls would then depend on real time.
 const LIMIT_NS: u64 = 10_000_000;
 
-/// The virtual time to which the two counts below belong.
+/// The virtual time at which the program last read a clock or polled. The two counts below belong
+/// to this time.
 static TIME: AtomicU64 = AtomicU64::new(0);
 /// The number of clock readings and polls since virtual time last changed, or since the last yield
 /// or sleep.
@@ -66,6 +69,7 @@ pub(crate) fn count(clock: Clock) {
         0..YIELDS => CALLS,
         _ => CALLS_WHILE_WAITING,
     };
+    // After each batch of calls, yield, or sleep once yielding has not helped.
     if CALLED.fetch_add(1, Ordering::Relaxed) >= calls {
         CALLED.store(0, Ordering::Relaxed);
         let reason = errno();
@@ -79,8 +83,9 @@ pub(crate) fn count(clock: Clock) {
     }
 }
 
-/// Call this after each `epoll_wait` with timeout 0 that has found no event. After too many such
-/// calls at one virtual time, the thread sleeps. Leaves `errno` unchanged.
+/// Breaks up an event loop that spins on `epoll_wait` with timeout 0. Call this after each such
+/// call that has found no event. After too many at one virtual time, the thread sleeps. Leaves
+/// `errno` unchanged.
 ///
 /// libqb's loop spins in this way through the last fraction of a millisecond before each timer. The
 /// sleep applies only with a seeded schedule. No other process can reply while this thread runs, so

@@ -22,7 +22,7 @@ use crate::time::clock_gettime::clock_gettime;
 
 const SECOND: u64 = 1_000_000_000;
 
-/// This is null before the first lookup.
+/// The mapped clock page. The pointer is null before the first lookup.
 static CURRENT: AtomicPtr<ClockPage> = AtomicPtr::new(std::ptr::null_mut());
 
 /// The value of [`CURRENT`] once the lookup has found that this process runs in real time.
@@ -64,6 +64,7 @@ impl Epoch {
     }
 }
 
+/// The virtual clock of the simulated cluster.
 #[derive(Clone, Copy)]
 pub(crate) struct Clock(&'static ClockPage);
 
@@ -182,6 +183,8 @@ impl Clock {
         timespec_of(microseconds.saturating_mul(1000))
     }
 
+    /// Records that the simulation has ended, so that the clock continues at the speed of real
+    /// time.
     pub(crate) fn end_simulation(self) {
         let start = kernel_now(libc::CLOCK_MONOTONIC).saturating_sub(self.now());
         // If another thread was faster, that thread's value is just as good.
@@ -213,8 +216,9 @@ pub(crate) fn forever() -> Option<u64> {
     turns::are_enabled().then_some(NEVER)
 }
 
-/// Maps the clock page, and caches the result in [`CURRENT`]. If several threads call this at once,
-/// all use the mapping of the first thread.
+/// Maps the clock page, and caches the result in [`CURRENT`]. Returns `NO_PAGE` if this process
+/// runs in real time. If several threads call this at once, all use the mapping of the first
+/// thread.
 fn look_up() -> *const ClockPage {
     let found = match environment::run_dir() {
         Some(dir) if !environment::is_only_connecting() => map(dir),
@@ -234,8 +238,8 @@ fn look_up() -> *const ClockPage {
     }
 }
 
-/// `dir` is the directory of one of the cluster's nodes. Returns null if the page's file cannot be
-/// opened or mapped.
+/// Maps the clock page read-only. `dir` is the directory of one of the cluster's nodes. Returns
+/// null if the page's file cannot be opened or mapped.
 fn map(dir: &CStr) -> *mut ClockPage {
     let file = node_socket::open_in_cluster(dir, PAGE, libc::O_RDONLY);
     if file < 0 {
@@ -277,7 +281,8 @@ pub(crate) fn nanoseconds(time: &timespec) -> Option<u64> {
     (rest < SECOND).then(|| seconds.saturating_mul(SECOND).saturating_add(rest))
 }
 
-/// Returns `None` if the pointer is null or the value is invalid.
+/// Reads a program's `timespec` as nanoseconds. Returns `None` if the pointer is null or the value
+/// is invalid.
 ///
 /// # Safety
 ///

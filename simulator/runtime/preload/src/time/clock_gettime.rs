@@ -17,8 +17,8 @@ const TICK: u64 = 10_000_000;
 /// The value of `base` for which `timespec_get` reads `CLOCK_REALTIME`.
 const TIME_UTC: c_int = 1;
 
-/// Returns `None` if the process runs in real time. May yield or sleep first if the program reads
-/// the clock in a tight loop.
+/// Returns the simulated date or monotonic time, or `None` if the process runs in real time. May
+/// yield or sleep first if the program reads the clock in a tight loop.
 pub(crate) fn read(epoch: Epoch) -> Option<timespec> {
     let clock = Clock::regained()?;
     busy_wait::count(clock);

@@ -16,12 +16,13 @@ use crate::support::kernel::direct;
 use crate::time::busy_wait;
 use crate::time::clock::{timespec_of, timeval_of};
 
+/// The simulated CPU time that one reading of a CPU clock costs.
 const READING_NS: u64 = 1_000;
 /// The CPU time that every child process appears to have used. It is one clock tick, the least that
 /// `times` can show.
 const CHILD_NS: u64 = 10_000_000;
 
-/// This and the other CPU times are in nanoseconds.
+/// The CPU time of this process. All CPU times are in nanoseconds.
 static PROCESS: AtomicU64 = AtomicU64::new(0);
 /// The CPU time of the children that this process has waited for.
 static CHILDREN: AtomicU64 = AtomicU64::new(0);
@@ -53,7 +54,7 @@ impl Owner {
         }
     }
 
-    /// Returns `None` without a seeded schedule.
+    /// Returns the simulated CPU time in nanoseconds, or `None` without a seeded schedule.
     pub(crate) fn read(self) -> Option<u64> {
         busy_wait::count(turns::regain()?);
         add(READING_NS);
@@ -74,7 +75,7 @@ pub(crate) fn begin_turn(microseconds: u32) {
     add(u64::from(microseconds) * 1000);
 }
 
-/// Call this in the child of a `fork`.
+/// Resets all CPU times to 0, in the child of a `fork`.
 pub(crate) fn restart() {
     THREAD.set(0);
     PROCESS.store(0, Relaxed);

@@ -46,7 +46,8 @@ fn create_marker_timer() -> Option<()> {
         // virtual clock, and may be one if the process cannot enter the node's directory.
         let is_cut_off =
             libc::access(run_dir()?.as_ptr(), libc::X_OK) != 0 || Clock::current().is_some();
-        // A forked child has another id, and creates a timer of its own.
+        // `swap` records this process, so that it creates only one timer. A forked child has
+        // another id, and creates its own.
         if is_cut_off && PROCESS.swap(libc::getpid(), Ordering::Relaxed) != libc::getpid() {
             let mut event: libc::sigevent = std::mem::zeroed();
             event.sigev_notify = libc::SIGEV_NONE;

@@ -57,7 +57,7 @@ pub(crate) fn watch(signal: c_int) {
     }
 }
 
-/// The overrun count is limited to `c_int::MAX`, as in the kernel.
+/// Returns the overrun count in `reply`, limited to `c_int::MAX` as in the kernel.
 pub(crate) fn count(reply: TimerReply) -> c_int {
     c_int::try_from(reply.overrun).unwrap_or(c_int::MAX)
 }
@@ -69,7 +69,8 @@ fn received(signal: c_int, code: c_int, timer: u32) -> Option<c_int> {
     request(TimerId::Posix(timer), TimerAction::Received).map(count)
 }
 
-/// Returns `signal`, which may be -1 after a failed call.
+/// Fills in the overrun count in the `info` of a received signal, if the signal is from a periodic
+/// timer. Returns `signal`, which may be -1 after a failed call.
 ///
 /// # Safety
 ///

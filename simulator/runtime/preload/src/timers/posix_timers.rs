@@ -25,7 +25,8 @@ fn own_process() -> libc::pid_t {
     unsafe { libc::getpid() }
 }
 
-/// The C library's `timer_t` is the kernel's id, or an address.
+/// Returns the simulator's id for a timer. The C library's `timer_t` is the kernel's id, or an
+/// address.
 fn timer(id: timer_t) -> TimerId {
     TimerId::Posix(id.addr() as u32)
 }

@@ -77,7 +77,8 @@ pub(crate) fn exchange<const N: usize>(socket: c_int, request: &[u8]) -> Option<
     }
 }
 
-/// Returns `None` in real time, and if the simulator does not know the timer.
+/// Asks the simulator to act on a timer, and returns the reply. Returns `None` in real time, and if
+/// the simulator does not know the timer.
 pub(crate) fn request(timer: TimerId, action: TimerAction) -> Option<TimerReply> {
     let clock = Clock::regained()?;
     atomically(|| {
@@ -99,7 +100,8 @@ pub(crate) struct Setting {
 }
 
 impl Setting {
-    /// Returns `None` if the pointer is null, or if the kernel would reject the value.
+    /// Converts the `itimerspec` with which a program sets a timer to nanoseconds. Returns `None`
+    /// if the pointer is null, or if the kernel would reject the value.
     ///
     /// # Safety
     ///

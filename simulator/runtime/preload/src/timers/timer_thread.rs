@@ -95,6 +95,7 @@ fn start() -> Option<()> {
     (error == 0).then_some(())
 }
 
+/// The main loop of the relay thread.
 extern "C" fn relay(_: *mut c_void) -> *mut c_void {
     let signals = 1_u64 << (SIGNAL - 1);
     let (set, size) = (&raw const signals, size_of::<u64>());
@@ -119,8 +120,9 @@ extern "C" fn relay(_: *mut c_void) -> *mut c_void {
     }
 }
 
-/// Fires the kernel's timer at once. Spins until the timer has fired, because virtual time may
-/// advance as soon as this thread blocks.
+/// Fires the kernel's timer at once, by setting it to 1 ns, so that the C library runs the
+/// program's function. Spins until the timer has fired, because virtual time may advance as soon as
+/// this thread blocks.
 ///
 /// # Safety
 ///

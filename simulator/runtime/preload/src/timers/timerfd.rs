@@ -25,7 +25,7 @@ fn id(socket: c_int) -> TimerId {
     TimerId::Descriptor(inode(socket))
 }
 
-/// Returns `None` if `fd` is no simulated timerfd.
+/// Returns the simulator's id for the timer behind `fd`, or `None` if `fd` is no simulated timerfd.
 fn timer(fd: c_int) -> Option<TimerId> {
     Clock::current()?;
     (option(fd, libc::SO_RCVLOWAT, 0) == MARK).then(|| id(fd))
@@ -60,6 +60,7 @@ interpose! {
         let create = TimerAction::Create { is_date: epoch == Epoch::Unix, notification: Notification::default() };
         // The connection that creates the timer stays open, and becomes the program's descriptor.
         let (socket, _) = atomically(|| open(clock, |socket| TimerRequest(id(socket), create)))?;
+        // Mark the socket as a timerfd, and give it the flags that the program has asked for.
         let mark = MARK;
         // SAFETY: the only pointer is to `mark`, which has `MARK_LEN` bytes.
         unsafe {

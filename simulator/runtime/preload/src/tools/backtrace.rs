@@ -54,6 +54,7 @@ unsafe extern "C" {
 #[unsafe(link_section = ".init_array")]
 static START: extern "C" fn() = start;
 
+/// Runs when the library is loaded, and installs the crash handler if backtraces are wanted.
 extern "C" fn start() {
     let is_wanted = variable(BACKTRACE).is_some() || exits::is_unsupervised();
     if !is_wanted || variable(DEBUG_SOCKET).is_some() {
@@ -70,8 +71,8 @@ extern "C" fn start() {
     }
 }
 
-/// The interposed `sigaction` and `signal` recognize the crash handler by this address, and show
-/// `SIG_DFL` to the program instead.
+/// Returns the address of the crash handler. The interposed `sigaction` and `signal` recognize the
+/// handler by it, and show `SIG_DFL` to the program instead.
 pub(crate) fn handler() -> sighandler_t {
     on_crash as unsafe extern "C" fn(_, _, _) as sighandler_t
 }
@@ -93,7 +94,8 @@ fn watch(number: c_int) {
     }
 }
 
-/// While the handler runs, all signals but SIGSEGV are blocked.
+/// Gives the kernel a handler for a signal. While the handler runs, all signals but SIGSEGV are
+/// blocked.
 fn install(number: c_int, handler: sighandler_t) {
     // SAFETY: all zeros is a valid `sigaction`, and the handler is `SIG_DFL` or has the three
     // parameters that `SA_SIGINFO` requires.
@@ -107,6 +109,8 @@ fn install(number: c_int, handler: sighandler_t) {
     }
 }
 
+/// The crash handler: reports the crash, writes the backtrace, and raises the signal again with its
+/// default action.
 unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut c_void) {
     let first = CRASH.replace(number);
     // SAFETY: the kernel passes a valid `info` and `context`, and the only other pointer is to the
@@ -144,8 +148,8 @@ unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut
     }
 }
 
-/// After a call through an invalid pointer the unwinder can only begin at the caller, so the saved
-/// registers are changed for the duration of the walk.
+/// Writes the backtrace of a crash. After a call through an invalid pointer the unwinder can only
+/// begin at the caller, so the saved registers are changed for the duration of the walk.
 ///
 /// # Safety
 ///
@@ -173,6 +177,7 @@ unsafe fn write_from_caller(_: &siginfo_t, _: *mut c_void) {
     write();
 }
 
+/// The state of the walk over the stack frames of a crashed thread.
 struct Walk {
     file: c_int,
     /// The number of frames that have been written.
@@ -180,6 +185,7 @@ struct Walk {
     address: u64,
 }
 
+/// Writes the calling thread's backtrace to the backtrace file.
 fn write() {
     let Some(file) = open_file() else {
         return;
@@ -193,7 +199,7 @@ fn write() {
     unsafe { _Unwind_Backtrace(visit_frame, (&raw mut walk).cast()) };
 }
 
-/// Returns `None` if nobody would read the backtrace.
+/// Opens the file for this process's backtrace. Returns `None` if nobody would read the backtrace.
 fn open_file() -> Option<c_int> {
     let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND | libc::O_CLOEXEC;
     if let Some(path) = variable(BACKTRACE) {
@@ -211,6 +217,8 @@ fn open_file() -> Option<c_int> {
     Some(open_in_cluster(any_run_dir()?, name.as_str(), flags))
 }
 
+/// Writes one frame of the backtrace, as a callback of the unwinder. Skips the frames of the crash
+/// handler itself.
 extern "C" fn visit_frame(context: *mut c_void, walk: *mut c_void) -> c_int {
     const CONTINUE: c_int = 0;
     const STOP: c_int = 4;

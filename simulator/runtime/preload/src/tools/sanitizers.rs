@@ -22,7 +22,8 @@ use crate::support::text::Text;
 /// The most characters of a sanitizer's summary that fit into a report to the cluster.
 const LONGEST_LINE: usize = 180;
 
-/// Without this option, AddressSanitizer refuses to start unless it is the first library.
+/// Returns default options for AddressSanitizer, which otherwise refuses to start unless it is the
+/// first library.
 #[unsafe(no_mangle)]
 extern "C" fn __asan_default_options() -> *const c_char {
     c"verify_asan_link_order=0".as_ptr()
@@ -43,7 +44,8 @@ extern "C" fn __asan_on_error() {
     }
 }
 
-/// A sanitizer calls this hook at the end of a report, to print the summary line.
+/// Records the summary line of a sanitizer's report, and then lets the sanitizer print it. A
+/// sanitizer calls this hook at the end of a report.
 ///
 /// # Safety
 ///
@@ -62,13 +64,14 @@ unsafe extern "C" fn __sanitizer_report_error_summary(summary: *const c_char) {
     }
 }
 
-/// UndefinedBehaviorSanitizer prints no summary line by default.
+/// Records a report of UndefinedBehaviorSanitizer, which prints no summary line by default.
 #[unsafe(no_mangle)]
 extern "C" fn __ubsan_on_report() {
     record(c"UndefinedBehaviorSanitizer: runtime error");
 }
 
-/// Returns null if the process has no sanitizer.
+/// Returns the address of `__sanitizer_set_death_callback`, or null if the process has no
+/// sanitizer.
 pub(super) fn find_death_callback_setter() -> *mut c_void {
     let name = c"__sanitizer_set_death_callback";
     // SAFETY: `name` is a NUL-terminated string.
@@ -100,8 +103,9 @@ extern "C" fn watch_death() {
     }
 }
 
-/// This makes direct system calls, because a sanitizer intercepts the C library's functions, and
-/// holds its locks during a report.
+/// Appends a line to the sanitizer log, or else reports the line to the cluster. This makes direct
+/// system calls, because a sanitizer intercepts the C library's functions, and holds its locks
+/// during a report.
 fn record(line: &CStr) {
     let Some(path) = variable(SANITIZER_LOG) else {
         let line = line.to_str().unwrap_or_default().trim_end();

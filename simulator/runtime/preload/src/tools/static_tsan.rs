@@ -26,8 +26,8 @@ type Replacements = [(Option<usize>, usize); 4];
 #[unsafe(link_section = ".init_array")]
 static REDIRECT: extern "C" fn() = redirect;
 
-/// Acts only in virtual time, and only if another definition of `pthread_cond_wait` precedes this
-/// library's.
+/// Overwrites the runtime's addresses when this library is loaded. Acts only in virtual time, and
+/// only if another definition of `pthread_cond_wait` precedes this library's.
 extern "C" fn redirect() {
     // SAFETY: the name is a NUL-terminated string.
     let first = unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"pthread_cond_wait".as_ptr()) };

@@ -17,8 +17,9 @@ use crate::time::clock::{Clock, timespec_of};
 
 const _: () = assert!(size_of::<pollfd>() == size_of::<u64>());
 
-/// Acts on a [`hint`] from Quorate's client libraries, and returns the result for their call of
-/// `poll`. Returns `None` for an ordinary `poll`.
+/// Acts on a [`hint`], which Quorate's client libraries send by calling `poll` with no descriptors
+/// and a magic address as `fds`. Returns the result for that call, or `None` for an ordinary
+/// `poll`.
 fn follow_hint(fds: *mut pollfd, timeout: c_int) -> Option<c_int> {
     match fds.addr() {
         // A dispatch lingers after `finalize`. A test cannot know that it would have to advance
@@ -76,13 +77,14 @@ unsafe fn poll_for(
 ) -> c_int {
     // SAFETY: the caller passes null or a valid signal mask.
     let wait = unsafe { poll_wait(clock, "poll", timeout, mask) };
-    // With `list`, the simulator can watch the descriptors in the thread's place.
+    // The wait alternates between `attempt`, which polls without blocking, and `block`. `list`
+    // names the descriptors, so that the simulator can watch them in the thread's place.
     let attempt = || {
         // SAFETY: the caller passes `count` initialized entries, as poll(2) requires.
         Some(unsafe { kernel_poll_raw(fds, count, Some(timespec_of(0)), wait.mask) })
             .filter(|ready| *ready != 0)
     };
-    // The simulator's socket does not count as one of the program's ready descriptors.
+    // Poll a copy with the simulator's socket appended, and do not count that socket as ready.
     let block = |socket, timeout| {
         // SAFETY: the copy has room for `count + 1` entries. `fds` has `count` entries, which the
         // kernel has just accepted in the attempt.

@@ -157,6 +157,7 @@ interpose! {
         set: c_int, operations: *mut sembuf, count: size_t, timeout: *const timespec
     ) -> c_int {
         let original = semtimedop::original()?;
+        // In real time, leave the call to the original.
         Clock::current()?;
         let has_nowait_flag = |index: usize| {
             // SAFETY: the program passes `count` operations, and `index` is less than `count`.
@@ -164,7 +165,7 @@ interpose! {
             c_int::from(flags) & libc::IPC_NOWAIT != 0
         };
         // An operation with `IPC_NOWAIT` fails with the same error as a timeout, so leave it to the
-        // original.
+        // original too.
         if (0..count).any(has_nowait_flag) {
             return None;
         }

@@ -125,6 +125,7 @@ fn descriptor_limit(count: c_int) -> Option<usize> {
     Some(highest.map_or(libc::FD_SETSIZE, |fd| fd + 1))
 }
 
+/// Returns the size of the process's descriptor table, from `/proc`.
 fn table_size() -> Option<usize> {
     let path = c"/proc/self/status";
     let mut text = [0_u8; 512];
@@ -193,7 +194,8 @@ unsafe fn select_for(
     // SAFETY: the caller passes null or a valid signal mask.
     let wait = unsafe { poll_wait(clock, "select", timeout, mask) };
     let mut has_waited = false;
-    // The program's sets change only when the call is over, because later attempts need them.
+    // The wait alternates between `attempt`, which selects without blocking, and `block`. The
+    // program's sets change only when the call is over, because later attempts need them.
     let attempt = || {
         // SAFETY: the caller passes valid sets, and `copy` has `sets.words` words for each of them.
         let ready = scratch::with_words(3 * sets.words, |copy| unsafe {
@@ -213,7 +215,8 @@ unsafe fn select_for(
         ready.unwrap_or_else(|| Some(fail(libc::ENOMEM)))
     };
     let block = |socket: c_int, timeout| {
-        // Without a socket, `socket` is -1, so the bit is 0 and changes nothing.
+        // Add the simulator's socket, if there is one, to the copy of the set for reading.
+        // Without a socket, which is then -1, the bit is 0 and changes nothing.
         let (at, bit) = usize::try_from(socket).map_or((0, 0), |at| (at, 1_u64 << (at % BITS)));
         let highest = count.max(at + 1);
         let words = highest.div_ceil(BITS);

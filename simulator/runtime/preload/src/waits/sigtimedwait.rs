@@ -23,6 +23,7 @@ interpose! {
     fn sigtimedwait(set: *const sigset_t, info: *mut siginfo_t, timeout: *const timespec) -> c_int {
         let clock = Clock::regained()?;
         let original = sigtimedwait::original()?;
+        // This calls the original, and adds the overrun count to a timer's signal.
         // SAFETY: `set` and `info` are the program's arguments for `sigtimedwait`, and `timeout` is
         // null or a local value.
         let take_signal = |timeout: *const timespec| unsafe {

@@ -14,8 +14,9 @@ pub(crate) fn sleep_until(clock: Clock, deadline: u64) -> c_int {
     sleep_in(Wait::new(clock, WaitKind::Parked, "sleep", deadline))
 }
 
-/// After many calls whose deadline has already passed, the thread yields or sleeps anyway, so that
-/// such a loop lets virtual time pass.
+/// Sleeps until the virtual deadline of `wait` and returns 0, or returns `EINTR` after a signal
+/// handler. After many calls whose deadline has already passed, the thread yields or sleeps anyway,
+/// so that such a loop lets virtual time pass.
 fn sleep_in(wait: Wait<'_>) -> c_int {
     if wait.clock.now() >= wait.deadline {
         busy_wait::count(wait.clock);

@@ -33,15 +33,15 @@ pub struct Debugging {
     pub node: NodeId,
     /// Selects the process to debug, by the name of its program or of its executable.
     pub name: Option<String>,
-    /// The debugger attaches just before virtual time reaches this value.
+    /// The moment to debug: the debugger attaches just before virtual time reaches this value.
     pub at: Duration,
     /// The debugger and its arguments.
     pub command: Vec<String>,
 }
 
 impl Debugging {
-    /// Fails if none of `programs` runs on the chosen node, or if the debugger's executable is not
-    /// found.
+    /// Checks the values of `--debug` and `--debugger`. Fails if none of `programs` runs on the
+    /// chosen node, or if the debugger's executable is not found.
     pub fn validate(&self, programs: &[Spec]) -> anyhow::Result<()> {
         if !programs.iter().any(|spec| spec.node == self.node) {
             bail!("--debug: node {} has no program", self.node);
@@ -58,8 +58,8 @@ impl Debugging {
     }
 
     /// Returns the first process that matches `--debug` and passes `is_eligible`, with parents
-    /// before their children. A name in `--debug` is tried as the name of a program, and then as
-    /// the name of an executable.
+    /// before their children. `is_eligible` gets a program and the id of one of its processes. A
+    /// name in `--debug` is tried as the name of a program, and then as the name of an executable.
     fn choose(
         &self,
         programs: &Supervisor<'_>,
@@ -81,7 +81,7 @@ impl Debugging {
                 None => fs::read_link(format!("/proc/{id}/exe"))
                     .is_ok_and(|file| self.name.iter().any(|name| file.ends_with(name))),
             };
-            // The launcher comes first in the list.
+            // List the program's processes without the launcher, which comes first.
             let launcher = program.process()?;
             let mut processes = with_descendants([launcher]).into_iter().skip(1);
             processes.find(|&id| is_eligible(program, id) && is_alive(id) && is_wanted(id))
@@ -89,8 +89,9 @@ impl Debugging {
     }
 }
 
-/// Returns false for a shell or a tool that only prepares the real program. A system tool or
-/// `quorate` itself qualifies only if it has loaded a client library of corosync.
+/// Returns whether `--debug` should consider this process, rather than skip it as a shell or a tool
+/// that only prepares the real program. A system tool or `quorate` itself qualifies only if it has
+/// loaded a client library of corosync.
 fn is_worth_debugging(process: u32) -> bool {
     let Ok(file) = fs::read_link(format!("/proc/{process}/exe")) else {
         return false;
@@ -110,8 +111,9 @@ fn is_alive(process: u32) -> bool {
 enum AttachState {
     /// The virtual time at which the debugger attaches has not come.
     Early,
-    /// The time of `--debug` has just come. Unlike in `Seeking`, which follows, a running process
-    /// qualifies even if it has not connected to corosync.
+    /// The time of `--debug` has just come, and the run looks for a running process to attach the
+    /// debugger to. Unlike in `Seeking`, which follows, a process qualifies even if it has not
+    /// connected to corosync.
     Due,
     /// The debugger will take the next suitable process that starts or connects to corosync.
     Seeking,
@@ -121,6 +123,7 @@ enum AttachState {
         process: u32,
         _connection: Option<UnixStream>,
     },
+    /// The debugger is tracing the process with this id.
     Attached(u32),
     /// The run is over, and its result is held back until the user ends the debugger.
     Over,
@@ -137,6 +140,7 @@ pub(crate) struct Debugger<'a> {
     listener: UnixListener,
     session: Option<Session>,
     state: AttachState,
+    /// The processes to which the debugger has already attached.
     traced: BTreeSet<u32>,
 }
 
@@ -316,6 +320,7 @@ impl<'a> Debugger<'a> {
         Ok(())
     }
 
+    /// Ends the debugger, and lets the programs run without one.
     pub(crate) fn end(&mut self) {
         self.session = None;
         self.state = AttachState::Exited;

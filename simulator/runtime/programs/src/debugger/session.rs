@@ -19,7 +19,7 @@ const PLACEHOLDER: &str = "{}";
 /// The time that the debugger gets from SIGTERM to SIGKILL.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Dropping this value ends the debugger.
+/// A running debugger. Dropping this value ends the debugger.
 #[derive(Debug)]
 pub(super) struct Session {
     child: Child,
@@ -29,7 +29,8 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// The scripts for gdb are written to `directory`.
+    /// Starts a debugger that attaches to a process. The scripts for gdb are written to
+    /// `directory`.
     pub(super) fn start(command: &[String], process: u32, directory: &Path) -> io::Result<Self> {
         let id = process.to_string();
         let mut words = Vec::from_iter(

@@ -63,8 +63,8 @@ pub(crate) const END: Signal = Signal::SIGURG;
 /// The path of the running `quorate` executable, which works even if its file has been replaced.
 pub const SELF: &str = "/proc/self/exe";
 
-/// The parent of a launcher on a private node is outside the node's PID namespace, so getppid(2)
-/// returns 0.
+/// The parent process id that a launcher on a private node expects. Its parent is outside the
+/// node's PID namespace, so getppid(2) returns 0.
 const PARENT_OF_PRIVATE_NODE: u32 = 0;
 
 /// The name of the hidden subcommand that starts every program.
@@ -297,6 +297,8 @@ fn run(
     };
     let first_process = program.as_raw() as u32;
     let signal_fd = SignalFd::new(&signals)?;
+    // Each pass below reaps the children that have exited, terminates the remaining children if the
+    // program is ending, and then waits for a signal.
     let mut first_code = None;
     let mut is_ending = false;
     let mut is_interrupted = false;
@@ -424,6 +426,7 @@ struct Remaining {
     terminated: Option<Vec<u32>>,
     /// The seconds to which `terminate` has set the alarm for SIGKILL.
     seconds: u32,
+    /// Whether the launcher has sent SIGKILL to the processes.
     killed: bool,
 }
 
@@ -452,6 +455,7 @@ impl Remaining {
         }
     }
 
+    /// Sends SIGKILL to all descendants of the launcher.
     fn kill(&mut self) {
         if !self.killed {
             self.killed = true;

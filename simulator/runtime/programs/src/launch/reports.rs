@@ -12,7 +12,8 @@ use std::path::Path;
 use nix::fcntl::OFlag;
 use nix::sys::stat::Mode;
 
-/// Process ids are those of the launcher's PID namespace.
+/// What a launcher tells the supervisor about one of its children. Process ids are those of the
+/// launcher's PID namespace.
 #[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum Report {
     /// The program's first process has ended with this status.
@@ -43,8 +44,8 @@ impl Pipe {
         options.open(path).map(Self)
     }
 
-    /// `program` is the program's index. The line is written in one call, so that the lines of
-    /// several launchers do not mix.
+    /// Writes a report about the program with this index. The line is written in one call, so that
+    /// the lines of several launchers do not mix.
     pub(super) fn send(&self, program: usize, report: Report) -> io::Result<()> {
         let line = serde_json::to_string(&(program, report))? + "\n";
         (&self.0).write_all(line.as_bytes())

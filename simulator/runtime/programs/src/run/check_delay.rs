@@ -17,7 +17,8 @@ pub(super) struct CheckDelay {
 }
 
 impl CheckDelay {
-    /// Returns the virtual time at which to ask again, or `None` if the command can start now.
+    /// Decides whether the command of a check has to wait for runnable threads. Returns the virtual
+    /// time at which to ask again, or `None` if the command can start now.
     pub(super) fn postpone(&mut self, testbed: &mut Testbed<'_>) -> Option<Duration> {
         let now = testbed.now();
         let due = *self.due_since.get_or_insert(now);

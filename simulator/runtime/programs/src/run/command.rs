@@ -38,6 +38,7 @@ fn shell_words(command: &str) -> [OsString; 3] {
     ["sh", "-c", command].map(Into::into)
 }
 
+/// Describes the start of the command line `words` on `node` as a check or a property.
 fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> Start<'a> {
     Start {
         options: launch::Options::default(),
@@ -58,6 +59,7 @@ fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> S
 pub(super) struct RunningCommand {
     node: NodeId,
     command: String,
+    /// How many times the command has been started again because its node has lost power.
     repetitions: u32,
     child: Child,
     output: File,
@@ -77,8 +79,9 @@ impl RunningCommand {
         Self::launch(environments, testbed, node, command, None)
     }
 
-    /// Starts a command under a launcher that stays alive to [run later commands](Self::reuse).
-    /// Call [`Self::receive`] whenever the event loop reports a readable descriptor.
+    /// Starts a command under a launcher that stays alive to [run later commands](Self::reuse). The
+    /// launcher sends the exit status on a socket, so call [`Self::receive`] whenever the event
+    /// loop reports a readable descriptor.
     pub(super) fn start_repeatable(
         environments: &mut NodeEnvironments,
         testbed: &mut Testbed<'_>,
@@ -165,8 +168,8 @@ impl RunningCommand {
         self.status.is_none().then(|| self.child.id())
     }
 
-    /// Returns `None` until the command has ended. A command that a power cut has killed is started
-    /// again, up to `REPETITIONS` times.
+    /// Returns the exit status and the output of the command, or `None` until it has ended. A
+    /// command that a power cut has killed is started again, up to `REPETITIONS` times.
     pub(super) fn result(
         &mut self,
         environments: &mut NodeEnvironments,
@@ -190,9 +193,9 @@ impl RunningCommand {
         self.result_with(code(status))
     }
 
-    /// Punches a hole over all but the last `MAX_REPORTED` bytes of the output, and returns the
-    /// size of the hole. The output goes to a file, because a full pipe would block the command and
-    /// let virtual time pass.
+    /// Limits the space that the output takes, by punching a hole over all but the last
+    /// `MAX_REPORTED` bytes. Returns the size of the hole. The output goes to a file, because a
+    /// full pipe would block the command and let virtual time pass.
     pub(super) fn trim_output(&self) -> io::Result<u64> {
         let cut = self
             .output

@@ -40,6 +40,8 @@ const COMMAND_TIME: Duration = Duration::from_millis(20);
 /// The interval at which the run checks whether the debugger still holds the program.
 const DEBUGGER_POLL: Duration = Duration::from_millis(3);
 
+/// The state of one `quorate run`: its phase, its programs, the commands that test them, and its
+/// timeout.
 pub(super) struct Run<'a, 'b> {
     scenario: &'a Scenario,
     pub(super) options: &'b RunOptions,
@@ -48,7 +50,8 @@ pub(super) struct Run<'a, 'b> {
     signals: &'b SignalFd,
     console: &'b dyn Console,
     phase: Phase,
-    /// This is `None` until the run begins to end its programs.
+    /// Decides when each program gets SIGTERM and SIGKILL at the end of the run. It is `None` until
+    /// the run begins to end its programs.
     termination: Option<Termination>,
     /// The running command of a step's `check`.
     command: Option<RunningCommand>,
@@ -60,7 +63,8 @@ pub(super) struct Run<'a, 'b> {
     /// The messages that the run has printed for the user, such as that a program waits in real
     /// time.
     pub(super) notices: Vec<String>,
-    /// The repairs that the run has made, with their virtual times.
+    /// The operations by which the run has undone the scenario's faults after the last step, such
+    /// as healing a partition, with their virtual times.
     pub(super) repairs: Vec<(Duration, Operation)>,
     deadline: Option<Deadline>,
     /// If `--timeout` has expired, the explanation of what the run was waiting for.
@@ -135,7 +139,8 @@ impl Programs for Run<'_, '_> {
             timeouts.push(COMMAND_TIME);
         }
         if let Some(termination) = &mut self.termination {
-            // Send the next SIGTERM early unless the run has to be deterministic.
+            // While the programs are being ended, send the next SIGTERM early unless the run has to
+            // be deterministic, and kill the programs whose time to stop is over.
             let is_cut_short = self.timed_out.is_some() || self.interrupt.is_some();
             let is_overdue = self.deadline.as_ref().is_some_and(Deadline::has_passed);
             if is_cut_short || !self.scenario.schedule.is_seeded() {
@@ -297,7 +302,7 @@ impl<'a, 'b> Run<'a, 'b> {
     }
 
     /// Moves the run to `phase`, and takes the first actions that this requires, such as the
-    /// repairs before a goal.
+    /// repairs before `progress` is tried, or beginning to end the programs.
     pub(super) fn enter(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<()> {
         let before = std::mem::replace(&mut self.phase, phase);
         match phase.part() {
@@ -621,9 +626,10 @@ impl<'a, 'b> Run<'a, 'b> {
         self.follow_steps(testbed)
     }
 
-    /// Records and logs the failures for `misuse`. This is done once, at the end of the scenario,
-    /// and not at all if the run is abandoned, or if a signal has left something untested. Running
-    /// programs are examined only if they `have_settled`.
+    /// Records and logs a failure for each program that misuses corosync (see `misuse`). This is
+    /// done once, at the end of the scenario, and not at all if the run is abandoned, or if a
+    /// signal has left something untested. Running programs are examined only if they
+    /// `have_settled`.
     pub(super) fn judge_usage(&mut self, testbed: &mut Testbed<'_>, have_settled: bool) {
         if self.misuse.is_some() || self.left_unexamined(testbed).is_some() || self.is_abandoned() {
             return;

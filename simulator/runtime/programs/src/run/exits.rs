@@ -18,12 +18,13 @@ use crate::supervisor::{Ended, Program};
 #[derive(Debug, Default)]
 pub(super) struct RunEnd {
     pub(super) at: Duration,
-    /// The result of `exit_of_main`. It is `None` if there is no main program, or if the run was
-    /// cut short.
+    /// The exit that counts as the main program's result; see `exit_of_main`. It is `None` if there
+    /// is no main program, or if the run was cut short.
     pub(super) main_exit: Option<Ended>,
     /// Whether a timeout, a property or a program that could not be executed has ended the run
     /// early.
     pub(super) is_cut_short: bool,
+    /// The signal with which the user has interrupted `quorate run`.
     pub(super) interrupted: Option<Signal>,
     /// What the run has left untested because a signal has interrupted it, as in
     /// `progress had not held`.
@@ -31,13 +32,15 @@ pub(super) struct RunEnd {
     /// Whether the main program is expected to run until the scenario is over, as with
     /// `--stop-at-end`. If it exits earlier, the user is told how many steps ran without it.
     pub(super) is_main_to_last: bool,
+    /// The exit status that the scenario expects with its key `exit_code`.
     pub(super) expected_code: Option<i32>,
 }
 
+/// The exit of one program, and whether it fails the run.
 struct JudgedExit<'a> {
     program: &'a Program,
     failure: Option<Ended>,
-    /// The result of `describe_missed_steps`.
+    /// A phrase for the message that says how many steps ran after the program had exited.
     missed_steps: Option<String>,
 }
 
@@ -84,8 +87,9 @@ impl RunEnd {
     }
 
     /// Adds the failures that appear only during the run's final SIGTERM to the verdict: a crash or
-    /// a sanitizer's report of a `[[program]]`. Only the programs whose flag in `had_passed` is
-    /// true are examined.
+    /// a sanitizer's report of a `[[program]]`. `had_passed` has a flag for each of `programs`,
+    /// which is true if the program had not failed before the cleanup. Only those programs are
+    /// examined.
     pub(super) fn judge_cleanup(
         &self,
         programs: &[Program],
@@ -127,8 +131,9 @@ impl RunEnd {
         }
     }
 
-    /// The message about an unexpected `exit_code` names the main program. If the status came from
-    /// a process that the program has left in the background, this rewrites the message to say so.
+    /// Corrects who is blamed in the message about an unexpected `exit_code`, which names the main
+    /// program. If the status came from a process that the program has left in the background, the
+    /// message is rewritten to say so.
     pub(super) fn correct_subject(&self, checks: &mut [Check]) {
         let Some(subject) = self.main_exit.and_then(|ended| ended.subject()) else {
             return;
@@ -156,8 +161,9 @@ impl RunEnd {
         Some(Check::new(name, ended.at, Some(failure)))
     }
 
-    /// Returns `None` if the main program has not ended, or if its status is compared with the
-    /// scenario's `exit_code` elsewhere.
+    /// Returns the exit of the main program, marked as a failure unless its status is 0. Returns
+    /// `None` if the program has not ended, or if its status is compared with the scenario's
+    /// `exit_code` elsewhere.
     fn judge_main<'a>(&self, main: &'a Program) -> Option<JudgedExit<'a>> {
         let ended = self.main_exit.or(main.failure)?;
         let is_judged_here = match self.expected_code {
@@ -174,9 +180,9 @@ impl RunEnd {
         })
     }
 
-    /// Marks the run as incomplete, unless the main program had ended and nothing was left to test.
-    /// The exit status becomes 128 plus the signal, unless the main program had ended and the run
-    /// already has a failing status.
+    /// Marks the run as incomplete because `signal` has interrupted it, unless the main program had
+    /// ended and nothing was left to test. The exit status becomes 128 plus the signal, unless the
+    /// main program had ended and the run already has a failing status.
     fn judge_interrupt(&self, signal: Signal, verdict: &mut Verdict) {
         let has_main_ended = self.main_exit.is_some();
         let rest = match &self.unexamined {
@@ -252,6 +258,8 @@ impl RunEnd {
     }
 }
 
+/// Collects the details of a program's failure for the verdict, such as its last line of output and
+/// its backtrace.
 fn evidence(program: &Program, ended: Ended) -> FailedProgram {
     let backtrace = program.backtrace.clone().with_names();
     // A program that exits or aborts has usually printed the reason. After any other signal, its

@@ -127,7 +127,8 @@ pub fn run<'a>(
     Ok(verdict)
 }
 
-/// The debugger of `--debug` has to be ready before the programs start.
+/// Starts the programs, and returns the debugger of `--debug`, which has to be ready before the
+/// programs start.
 fn start_programs<'a>(
     testbed: &mut Testbed<'_>,
     programs: &mut Supervisor<'_>,
