@@ -61,6 +61,8 @@ impl Service<'_, '_> {
         self.interrupts > 1 || self.options.owner.is_some_and(has_exited)
     }
 
+    /// Adds a failed check for each program that has newly failed, unless the scenario's
+    /// `exit_code` expects its status.
     fn record_failures(&mut self, testbed: &mut Testbed<'_>) {
         for (index, program) in self.programs.iter().enumerate() {
             if program.failure.is_none() {
@@ -113,6 +115,7 @@ impl Programs for Service<'_, '_> {
             }
             self.programs.collect(testbed)?;
         }
+        // Stop the loop when the cleanup is over, or once for each new signal before the cleanup.
         let has_ended = match &self.cleanup {
             Some(cleanup) => {
                 cleanup.is_over || Instant::now() > cleanup.real_end || !self.programs.has_running()
@@ -154,6 +157,8 @@ impl Programs for Service<'_, '_> {
         let Some(cleanup) = &mut self.cleanup else {
             return Ok(None);
         };
+        // During the cleanup, send one SIGTERM at a time. It is over when every process has had its
+        // signal and the virtual deadline has come.
         let has_signalled = self.programs.terminate_next(testbed);
         cleanup.is_over = !has_signalled && testbed.now() >= cleanup.virtual_end;
         Ok((has_signalled || cleanup.is_over).then_some(Duration::ZERO))

@@ -28,7 +28,7 @@ pub struct Setup<'a> {
     /// The name by which tests and `quorate ctl` find the cluster. The cluster of `quorate run` has
     /// no name.
     pub name: Option<&'a ClusterName>,
-    /// Real daemons ignore this, and follow the wall clock.
+    /// The pace of simulated nodes. Real daemons ignore this, and follow the wall clock.
     pub pace: Pace,
     /// The corosync to run for `--real`. Without it, the nodes are simulated.
     pub corosync: Option<&'a Corosync>,
@@ -39,8 +39,8 @@ pub struct Setup<'a> {
     pub allows_users: bool,
     /// The directory for the nodes' files, if they are to outlast the cluster.
     pub keep: Option<&'a Path>,
-    /// A run with a seeded schedule ignores this, and prints each line with its node and virtual
-    /// time.
+    /// Whether the programs' output is inherited, forwarded or also logged. A run with a seeded
+    /// schedule ignores this, and prints each line with its node and virtual time.
     pub plain_output: Mode,
     /// Whether the scheduler records what programs do, to explain why two runs differ.
     pub records_activities: bool,
@@ -96,6 +96,8 @@ impl<'a> Setup<'a> {
     }
 }
 
+/// Creates the simulated or real nodes, without starting them, and the environments of their
+/// programs.
 fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, NodeEnvironments), DriverError> {
     let Setup {
         scenario,

@@ -57,11 +57,12 @@ fn descriptor(signals: &SigSet) -> nix::Result<SignalFd> {
     SignalFd::with_flags(signals, SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)
 }
 
-/// Whether `quorate` is about to exit, as after SIGINT or SIGTERM.
+/// Whether `quorate` is about to exit, as after SIGINT or SIGTERM. While this is set, a write to a
+/// full standard output or standard error fails instead of blocking.
 static TERMINATING: AtomicBool = AtomicBool::new(false);
 
 /// Returns the signal of a signalfd's record. For a signal to terminate, it also calls
-/// `begin_termination`.
+/// `begin_termination`, so that a full output pipe cannot keep `quorate` from exiting.
 pub(crate) fn note(info: &siginfo) -> Option<Signal> {
     let signal = Signal::try_from(info.ssi_signo as i32).ok()?;
     if signal != Signal::SIGCHLD && termination().contains(signal) {

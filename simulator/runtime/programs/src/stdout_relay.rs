@@ -27,7 +27,8 @@ use rustix::time::{ClockId, Timespec, clock_gettime};
 
 use crate::signals::{self, PIPE_BUF};
 
-/// The C library's buffer for a pipe has this size.
+/// The most bytes that are discarded after the reader has gone. The C library's buffer for a pipe
+/// has this size.
 const MAX_DISCARDED: usize = 4096;
 
 const MAX_DISCARD_TIME: Duration = Duration::from_secs(10);
@@ -43,6 +44,8 @@ const STALL: Timespec = Timespec {
     tv_nsec: 0,
 };
 
+/// A pipe that replaces the command's standard output, with a thread that copies from the pipe to
+/// the original standard output.
 #[derive(Debug)]
 pub struct Relay {
     original: File,
@@ -54,7 +57,8 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// Returns `None` if standard output is neither a pipe nor a socket, and so needs no relay.
+    /// Redirects standard output through a new relay. Returns `None` if standard output is neither
+    /// a pipe nor a socket, and so needs no relay.
     pub fn start() -> io::Result<Option<Self>> {
         let original = duplicate(io::stdout().as_fd())?;
         let output = original.metadata()?;
@@ -158,8 +162,8 @@ struct Backlog {
 }
 
 impl Backlog {
-    /// Returns the number of bytes read. Emptying the pipe ensures that a program's short write is
-    /// never split.
+    /// Appends all that is in the pipe `source` to `bytes`, and returns the number of bytes read.
+    /// Emptying the pipe ensures that a program's short write is never split.
     fn fill(&mut self) -> io::Result<usize> {
         let len = ioctl_fionread(&self.source)?;
         (&self.source).take(len).read_to_end(&mut self.bytes)
@@ -220,8 +224,9 @@ fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> 
     }
 }
 
-/// The time limit applies even without any output, because `tail -f` ends only when it sees that
-/// its pipe has no reader.
+/// Reads and drops output until `MAX_DISCARDED` or `MAX_DISCARD_TIME` is exceeded, or `stop` is
+/// closed. The time limit applies even without any output, because `tail -f` ends only when it sees
+/// that its pipe has no reader.
 fn discard(mut backlog: Backlog, stop: &OwnedFd) {
     let end = real_time() + MAX_DISCARD_TIME;
     while backlog.bytes.len() <= MAX_DISCARDED && real_time() < end {

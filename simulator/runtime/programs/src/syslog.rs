@@ -16,6 +16,7 @@ use quorate_scenario::log::{LogEvent, Record};
 /// programs are blocked, so a program that logs without a pause could otherwise fill the memory.
 const MAX_UNREAD: usize = 100_000;
 
+/// Receives what the programs of a node send to syslog.
 #[derive(Debug)]
 pub(crate) struct Syslog {
     pub(crate) socket: UnixDatagram,
@@ -42,7 +43,8 @@ impl Syslog {
         })
     }
 
-    /// Call this often, because senders block once a few messages are queued.
+    /// Reads the pending messages of all nodes. Call this often, because senders block once a few
+    /// messages are queued.
     pub(crate) fn receive_all(all: &mut BTreeMap<NodeId, Self>) {
         let sockets = all
             .values()
@@ -94,6 +96,7 @@ impl Syslog {
     }
 }
 
+/// Turns a node's syslog messages into records of the log.
 pub(crate) fn label_syslog(at: Duration, node: NodeId, messages: Vec<String>) -> Vec<Record> {
     Vec::from_iter(messages.into_iter().map(|text| Record {
         at,

@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 use std::{fmt, io};
 
-/// If earlier bytes were dropped, the text of a `Tail` begins with a line that says how many.
+/// A buffer that keeps only the last bytes that are written to it. If earlier bytes were dropped,
+/// its text begins with a line that says how many.
 #[derive(Debug)]
 pub struct Tail {
     bytes: VecDeque<u8>,

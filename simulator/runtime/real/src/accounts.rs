@@ -36,6 +36,8 @@ pub(crate) fn as_root(passwd: &str, group: &str, accounts: &[String]) -> [String
     [replace_lines(passwd, &users), replace_lines(group, &groups)]
 }
 
+/// Returns the fields of the first line of a passwd or group file whose field number `field` is
+/// `value`.
 fn find_entry<'a>(file: &'a str, field: usize, value: &str) -> Option<Vec<&'a str>> {
     let mut entries = file.lines().map(|line| Vec::from_iter(line.split(':')));
     entries.find(|fields| fields.get(field) == Some(&value))

@@ -15,7 +15,8 @@ use parking_lot::Mutex;
 
 use crate::sys;
 
-/// All clones of a `Child` share the exit status, so any of them may reap the process.
+/// A handle to a child process. All clones of a handle share the exit status, so any of them may
+/// reap the process.
 #[derive(Clone, Debug)]
 pub struct Child {
     id: Pid,
@@ -34,7 +35,8 @@ impl Child {
         self.id.as_raw().unsigned_abs()
     }
 
-    /// The child must not have been reaped, or its id may belong to another process.
+    /// Sends a signal to the child. The child must not have been reaped, or its id may belong to
+    /// another process.
     pub(crate) fn signal(&self, signal: Signal) -> nix::Result<()> {
         kill(self.id, signal)
     }

@@ -37,6 +37,8 @@ const LEFT_OUT: [&str; 7] = [
     HEURISTICS,
 ];
 
+/// The keys and values that every node's corosync.conf has, so that corosync runs without
+/// privileges and leaves the host alone.
 const SETTINGS: [(&str, &str); 8] = [
     ("logging.to_stderr", "yes"),
     ("logging.to_syslog", "no"),
@@ -53,7 +55,7 @@ const SERVER_ADDRESS_V6: IpAddr = IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 
 /// The address of a corosync-qnetd whose host name has no known address, if any node uses IPv4.
 const SERVER_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 254));
 
-/// `keys` are those of the user's file.
+/// Returns the text of a node's corosync.conf, given the keys of the user's file.
 pub(crate) fn config(keys: &Keys) -> String {
     // Turn TLS off if the file turns it on or has the default. Any other value stays, so that
     // corosync-qdevice still refuses an invalid value.
@@ -64,6 +66,8 @@ pub(crate) fn config(keys: &Keys) -> String {
     if keys.str("quorum.device.model") == Some("net") && has_valid_tls {
         overrides.push((TLS.to_owned(), "off".to_owned()));
     }
+    // Replace all of the user's heuristics by one command, which tests for the file
+    // `HEURISTICS_FAIL`.
     if keys.iter().any(|(key, _)| key.starts_with(HEURISTICS)) {
         overrides.push((
             format!("{HEURISTICS}step"),
@@ -90,6 +94,8 @@ pub(crate) fn config(keys: &Keys) -> String {
 /// Returns the text of a node's `/etc/hosts`. Each host name of corosync.conf gets the address that
 /// the name had when the user's file was read.
 pub(crate) fn hosts(config: &ClusterConfig) -> String {
+    // Collect the name of each link with that link's address, and each node's own name with its
+    // first address.
     let mut names = Vec::new();
     for node in config.nodes() {
         for (link, address) in node.links() {
@@ -162,13 +168,16 @@ pub(crate) fn server_socket(config: &ClusterConfig) -> Option<(IpAddr, Option<St
     Some((server(config)?.address, port.map(ToString::to_string)))
 }
 
-/// Returns `None` if the configuration has no quorum device of the model `net`.
+/// Returns where corosync-qnetd runs, or `None` if the configuration has no quorum device of the
+/// model `net`.
 pub(crate) fn server(config: &ClusterConfig) -> Option<Server<'_>> {
     let keys = config.keys();
     if keys.str("quorum.device.model") != Some("net") {
         return None;
     }
     let name = keys.str("quorum.device.net.host")?;
+    // The server's name may be that of a node, or have a known address. Otherwise make an address
+    // up.
     let made_up = if addresses(config).all(|address| address.is_ipv6()) {
         SERVER_ADDRESS_V6
     } else {

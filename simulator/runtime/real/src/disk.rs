@@ -21,7 +21,8 @@ const RUN: &str = "/run";
 /// The directory for POSIX shared memory, which is new and empty at each boot of a node.
 const SHARED_MEMORY: &str = "/dev/shm";
 
-/// The node's `/var/lib/x` is stored as `DIRECTORY/var/lib/x` on the host.
+/// The files of one node, which are stored in a directory of the host. For example, the node's
+/// `/var/lib/x` is `DIRECTORY/var/lib/x`.
 #[derive(Debug)]
 pub struct Disk {
     directory: PathBuf,

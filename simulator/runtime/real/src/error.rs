@@ -23,7 +23,8 @@ impl Error {
         move |error| Self::new(path.display(), error)
     }
 
-    /// `action` completes the words "cannot ...".
+    /// Returns the error for a system call that the kernel has refused, with a remedy if the host's
+    /// settings suggest one. `action` completes the words "cannot ...".
     pub(crate) fn refused(stage: Stage, action: impl fmt::Display, errno: Errno) -> Self {
         let read = |path: &str| fs::read_to_string(path).ok();
         let remedy = remedy(stage, errno, read).map(|remedy| format!("; {remedy}"));
@@ -65,8 +66,10 @@ pub(crate) enum Stage {
 /// The kinds of namespaces that a node needs, as the sysctls `user.max_KIND_namespaces` name them.
 const LIMITS: [&str; 6] = ["user", "mnt", "net", "pid", "ipc", "uts"];
 
-/// `read` reads a file of `/proc`, and is a parameter so that tests can imitate other hosts.
+/// Returns advice on the host's setting that has probably made this stage fail with `errno`. `read`
+/// reads a file of `/proc`, and is a parameter so that tests can imitate other hosts.
 fn remedy(stage: Stage, errno: Errno, read: impl Fn(&str) -> Option<String>) -> Option<String> {
+    // `is` tests whether a sysctl has a value, and `set` words the advice to give it one.
     let is = |name: &str, value: &str| {
         let text = read(&format!("/proc/sys/{}", name.replace('.', "/")));
         text.is_some_and(|text| text.trim() == value)

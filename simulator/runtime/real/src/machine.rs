@@ -16,7 +16,8 @@ use crate::disk::Disk;
 use crate::mounts::Mount;
 use crate::namespaces::{Namespaces, Setup};
 
-/// If the kernel refuses namespaces, the errors of a machine's methods say what it has refused.
+/// The computer of one node, through all its boots. If the kernel refuses namespaces, the errors of
+/// the methods say what it has refused.
 #[derive(Debug)]
 pub struct Machine {
     hostname: String,
@@ -68,7 +69,7 @@ impl Machine {
         self.booted()?.spawn(command)
     }
 
-    /// Returns `None` if the node has not booted, or its namespaces have ended.
+    /// Returns the node's namespaces, or `None` if the node has not booted or they have ended.
     pub(crate) fn namespaces(&self) -> Option<&Namespaces> {
         self.namespaces
             .as_ref()

@@ -67,8 +67,8 @@ impl Mount {
 /// Returns the system calls that build a node's file system with these mounts, and make it the
 /// root.
 pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
-    // `mounted` lists the requested mounts that are planned so far, and `rebuilt` collects the
-    // host's directories that lack a mount point.
+    // First plan the requested mounts. `mounted` lists those that are planned so far, and `rebuilt`
+    // collects the host's directories that lack a mount point.
     let mut mounted: Vec<(PathBuf, &Mount)> = Vec::new();
     let mut rebuilt = BTreeSet::new();
     let mut requested = Calls::default();
@@ -77,6 +77,7 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
     // the same path.
     mounts.sort_by_key(|(path, mount)| (path.clone(), mount.is_keep()));
     for (path, mount) in mounts {
+        // Find the innermost earlier mount that contains this path.
         let enclosing = mounted.iter().rfind(|(outer, _)| path.starts_with(outer));
         // A `Keep` is needed only if a mount above its path hides the host's file.
         let is_hidden =
@@ -158,7 +159,8 @@ fn in_new_root(path: &Path) -> Result<CString, Error> {
     c_string(&Path::new(NEW_ROOT).join(path.strip_prefix("/").unwrap_or(path)))
 }
 
-/// The methods only append to this list, and mount nothing themselves.
+/// The system calls that the first process will make. The methods only append to the list, and
+/// mount nothing themselves.
 #[derive(Default)]
 struct Calls(Vec<Call>);
 
@@ -185,7 +187,8 @@ impl Calls {
         self.mount(source, path, c"", MS_BIND | MS_REC, c"")
     }
 
-    /// The tmpfs is world-writable if the host's directory at `path` is.
+    /// Plans an empty tmpfs at `path`. The tmpfs is world-writable if the host's directory at that
+    /// path is.
     fn memory(&mut self, path: &Path) -> Result<(), Error> {
         let is_public = path.metadata().is_ok_and(|meta| meta.mode() & 0o002 != 0);
         let options = if is_public { c"mode=1777" } else { c"mode=755" };
@@ -221,7 +224,8 @@ impl Calls {
         Ok(())
     }
 
-    /// A symbolic link is left out if a later mount in `mounted` takes its place.
+    /// Plans the calls that cover a host's directory with a tmpfs, and bind or link its entries
+    /// back in. A symbolic link is left out if a later mount in `mounted` takes its place.
     fn rebuild(&mut self, directory: &Path, mounted: &[(PathBuf, &Mount)]) -> Result<(), Error> {
         self.memory(directory)?;
         for entry in fs::read_dir(directory).map_err(Error::at(directory))? {

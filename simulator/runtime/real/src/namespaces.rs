@@ -54,7 +54,7 @@ pub struct Setup {
 #[derive(Debug)]
 pub struct Namespaces {
     first: Child,
-    /// Closing this socket makes the first process kill all the others.
+    /// The socket to the first process. Closing the socket makes that process kill all the others.
     control: UnixStream,
     pub(crate) opened: OpenNamespaces,
     /// The processes that were started in the namespaces and may still run. They must be reaped,
@@ -76,6 +76,7 @@ impl Namespaces {
         if let Some(name) = &setup.hostname {
             calls.push(Call::Hostname(mounts::c_string(name.as_ref())?));
         }
+        // Start the first process in new namespaces. It makes no call until it receives a byte.
         let kinds = Kind::ALL.iter();
         let kinds = kinds.filter(|(kind, ..)| !setup.privileged || *kind != Kind::User);
         let flags = kinds.map(|(.., flag)| *flag).collect();
@@ -93,7 +94,8 @@ impl Namespaces {
         if !setup.privileged {
             map_ids(first).map_err(Error::of_id_map)?;
         }
-        // The first process has waited for its user id. Let it make the calls, and read its answer.
+        // The first process has waited for its user id. Let it make the calls, and read which call
+        // has failed and with which errno, where 0 means that all have succeeded.
         namespaces.control.write_all(&[0]).map_err(lost)?;
         let call = read_number(&namespaces.control).map_err(lost)?;
         match read_number(&namespaces.control).map_err(lost)? {
@@ -208,6 +210,7 @@ fn map_ids(process: Pid) -> io::Result<()> {
     Ok(())
 }
 
+/// Returns the error for a setup in which `calls[at]` has failed with `errno`.
 fn failure(calls: &[Call], at: usize, errno: Errno) -> Error {
     let shown = |path: &CString| {
         let path = path.to_string_lossy();

@@ -193,7 +193,9 @@ impl Node {
         Ok(new)
     }
 
-    /// Starts corosync-qdevice if it is configured, enabled and due.
+    /// Starts corosync-qdevice on this node, at most once for each start of corosync. Does nothing
+    /// unless corosync.conf has a quorum device, corosync-qdevice is enabled, and corosync has
+    /// begun to answer clients.
     pub(crate) fn start_qdevice(&mut self) -> io::Result<()> {
         let has_device = self.config.keys().str("quorum.device.model").is_some();
         if !(has_device && self.is_qdevice_enabled && self.is_qdevice_due) {
@@ -210,7 +212,8 @@ impl Node {
         Ok(())
     }
 
-    /// Acts like `systemctl enable --now` or `systemctl disable --now`.
+    /// Enables and starts corosync-qdevice, or disables and stops it, like `systemctl enable --now`
+    /// and `systemctl disable --now`.
     pub(crate) fn set_qdevice_enabled(&mut self, is_enabled: bool) -> io::Result<()> {
         if is_enabled && self.config.keys().str("quorum.device.model").is_none() {
             return Err(io::Error::other("corosync.conf has no quorum device"));
@@ -230,7 +233,7 @@ impl Node {
         self.qdevice.is_some() && !self.is_qdevice_frozen
     }
 
-    /// After SIGKILL, this also waits for the daemon's end.
+    /// Sends a signal to corosync-qdevice. After SIGKILL, also waits for the daemon's end.
     pub(crate) fn signal_qdevice(&mut self, signal: Signal) -> io::Result<()> {
         let missing = || io::Error::other("no quorum device runs");
         self.qdevice.as_ref().ok_or_else(missing)?.signal(signal)?;
@@ -358,6 +361,7 @@ impl Node {
     }
 }
 
+/// Asks a daemon to end by SIGTERM, and kills the daemon if it is still running after ten seconds.
 fn terminate(mut child: Child) {
     const GRACE_PERIOD: Duration = Duration::from_secs(10);
     const INTERVAL: Duration = Duration::from_millis(10);

@@ -60,6 +60,7 @@ pub fn enter_own_network(addresses: &BTreeSet<IpAddr>) -> Result<(), Error> {
     set_capabilities(None, none).map_err(|error| Error::new("cannot drop capabilities", error))
 }
 
+/// Sets the loopback interface up, and gives it the addresses.
 fn configure(addresses: &BTreeSet<IpAddr>, stage: Stage) -> Result<(), Error> {
     let not_up = |errno| Error::refused(stage, "set the interface lo up", errno);
     let kernel = socket(

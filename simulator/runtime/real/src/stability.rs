@@ -53,7 +53,8 @@ pub(crate) enum RingState {
     Matching,
 }
 
-/// All times count from the start of the cluster.
+/// Tracks the last step and the last change, to decide whether the cluster is idle. All times count
+/// from the start of the cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Stability {
     step_at: Duration,
@@ -79,6 +80,7 @@ impl Stability {
         };
     }
 
+    /// Records a change, which restarts the wait for the cluster to become quiet.
     pub(crate) fn changed(&mut self, now: Duration) {
         self.changed_at = now;
     }
@@ -138,7 +140,9 @@ fn detection_time(config: &ClusterConfig) -> Duration {
     config.timing().token + config.timing().consensus
 }
 
-/// Returns for how long votes may still change after the last ring has formed.
+/// Returns for how long votes may still change after the last ring has formed: the timeout of a
+/// quorum device or the window of `last_man_standing`, whichever is longer, or zero if neither is
+/// configured.
 fn vote_delay(config: &ClusterConfig) -> Duration {
     let keys = config.keys();
     let milliseconds =

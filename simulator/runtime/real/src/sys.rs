@@ -50,7 +50,7 @@ pub(crate) enum Call {
 }
 
 impl Call {
-    /// It is no error if a file or directory to be created already exists.
+    /// Makes this system call. It is no error if a file or directory to be created already exists.
     fn make(&self) -> Result<(), Errno> {
         // SAFETY: every pointer is null where the call permits that, or points to a NUL-terminated
         // string that outlives the call. The calls only read these strings.
@@ -147,7 +147,7 @@ pub(crate) fn start_first_process(
     }
 }
 
-/// `start_first_process` describes the protocol.
+/// Runs as the first process of new namespaces. `start_first_process` describes the protocol.
 fn first_process(calls: &[Call], control: RawFd) -> ! {
     let _ = SigSet::all().thread_block();
     let mut byte = 0_u8;
@@ -295,8 +295,8 @@ pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::R
     }
 }
 
-/// Runs in the child of `packet_socket`, and puts the socket in the place of the descriptor
-/// `reserved`, where the parent finds it.
+/// Runs in the child of `packet_socket`. Enters the `namespaces`, opens the socket, and puts it in
+/// the place of the descriptor `reserved`, where the parent finds it.
 fn open_packet_socket(
     namespaces: &[Arc<File>],
     interface: c_int,

@@ -16,7 +16,8 @@ pub enum Pace {
     Manual,
 }
 
-/// The scheduler's input. All times are virtual.
+/// The scheduler's input: what is due when, and what the event loop is waiting for. All times are
+/// virtual.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Agenda {
     pub now: Duration,

@@ -11,6 +11,8 @@ use nix::sys::signal::Signal;
 use crate::launch::TERMINATION_TIMEOUT;
 use crate::supervisor::{Program, Supervisor};
 
+/// The signal that has interrupted a run, and how long the run still waits for its programs to
+/// exit.
 #[derive(Debug)]
 pub(super) struct Interrupt {
     pub(super) signal: Signal,
@@ -30,7 +32,8 @@ impl Interrupt {
         }
     }
 
-    /// A deadline from an earlier signal is kept.
+    /// Gives the programs `TERMINATION_TIMEOUT` from now to exit. A deadline from an earlier signal
+    /// is kept.
     pub(super) fn set_deadline(&mut self) {
         self.deadline
             .get_or_insert_with(|| Instant::now() + TERMINATION_TIMEOUT);
@@ -40,8 +43,9 @@ impl Interrupt {
         self.deadline.is_some()
     }
 
-    /// Processes in the background are not awaited, because a terminal's signal does not reach a
-    /// daemon, and a script's helper may never end.
+    /// Returns whether the interrupted run is to end now, because the programs have exited or their
+    /// time is over. Processes in the background are not awaited, because a terminal's signal does
+    /// not reach a daemon, and a script's helper may never end.
     pub(super) fn ends_run(&self, programs: &Supervisor<'_>) -> bool {
         let is_reacting = match programs.main() {
             Some(main) => main.is_in_foreground(),

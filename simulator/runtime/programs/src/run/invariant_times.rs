@@ -40,6 +40,7 @@ pub(super) struct InvariantTimes {
     since: Duration,
     /// The last value of `Nodes::rings`, which changes whenever a node enters a new ring.
     rings: u64,
+    /// The virtual time of the next check, or `None` if no check is scheduled.
     pub(super) next: Option<Duration>,
 }
 
@@ -58,15 +59,17 @@ impl InvariantTimes {
         times
     }
 
-    /// Chooses the time of the next check.
+    /// Sets `next` to a random time after `now`, or to `None` if the last step is at least
+    /// `HORIZON` ago.
     pub(super) fn choose(&mut self, now: Duration) {
         let passed = now.saturating_sub(self.since);
         let interval = SHORTEST_INTERVAL + self.rng.below(LONGEST_INTERVAL.max(passed));
         self.next = (passed < HORIZON).then(|| now + interval);
     }
 
-    /// Brings the next check forward if a step has run or the membership has changed since the last
-    /// call.
+    /// Brings the next check forward if something has happened since the last call. After a step,
+    /// the check is due at once. After a membership change, a coin toss decides whether it is due
+    /// after a short random delay.
     pub(super) fn observe(&mut self, scenario: &Scenario, testbed: &Testbed<'_>) {
         let now = testbed.now();
         let steps = testbed.player().position();
@@ -93,8 +96,8 @@ impl InvariantTimes {
     }
 }
 
-/// The seed comes from the text of the step's operation, and not from its index, which changes when
-/// a search removes earlier steps.
+/// Returns the seed for the times after the step with this index. It comes from the text of the
+/// step's operation, and not from the index, which changes when a search removes earlier steps.
 fn seed_of_step(scenario: &Scenario, index: usize) -> u64 {
     let operation = scenario.steps[index].operation.as_ref();
     let text = operation.map(ToString::to_string).unwrap_or_default();

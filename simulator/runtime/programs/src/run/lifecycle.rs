@@ -36,6 +36,7 @@ pub(super) enum Phase {
     Over,
 }
 
+/// The part of the scenario that a run has reached: its steps, its properties, or the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Part {
     /// The steps are running, or the programs are still reacting to the last step.
@@ -68,6 +69,7 @@ pub(super) enum MainProgram {
     Absent,
 }
 
+/// Says whether any program of the run is still active.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum AllPrograms {
     /// A program runs, or will start without a further step.
@@ -78,6 +80,7 @@ pub(super) enum AllPrograms {
     None,
 }
 
+/// Says whether the scenario has steps left, and whether waiting for them takes real time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Steps {
     /// Steps are left, and the run can reach them at once by skipping virtual time.
@@ -88,6 +91,7 @@ pub(super) enum Steps {
     Finished,
 }
 
+/// How far the run has come with its goals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Goals {
     /// The run has not begun this goal, which is next.
@@ -178,7 +182,8 @@ impl Part {
         }
     }
 
-    /// Returns the next part, or `None` if the present part is not over.
+    /// Returns the part that follows now that the programs have settled, or `None` if the present
+    /// part is not over.
     fn after_settling(self, facts: &Facts) -> Option<Self> {
         match self {
             Self::Terminating => Some(Self::Terminating),

@@ -31,9 +31,10 @@ const FIRST_POLL: Duration = Duration::from_millis(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Goal {
-    /// Must hold on the nodes that have quorum, while partitions remain and lost nodes stay down.
+    /// The commands must succeed on the nodes that have quorum, while partitions remain and lost
+    /// nodes stay down.
     Progress,
-    /// Must hold after the run has repaired the whole cluster.
+    /// The commands must succeed after the run has repaired the whole cluster.
     Eventually,
 }
 
@@ -46,11 +47,12 @@ impl Goal {
     }
 }
 
-/// One pending run of a property's command on one node.
+/// One pending run of a property's command on one node. A property that covers three nodes gives
+/// three tasks.
 #[derive(Clone, Copy, Debug)]
 struct Task<'a> {
     property: &'a Property,
-    /// This is `None` for an invariant.
+    /// The goal to which the property belongs, or `None` for an invariant.
     goal: Option<Goal>,
     node: NodeId,
 }
@@ -60,7 +62,10 @@ impl Task<'_> {
         self.property.nodes == PropertyNodes::Default && self.goal != Some(Goal::Progress)
     }
 
-    /// Returns whether the command should run on its node now, and not be skipped.
+    /// Returns whether the command should run on its node now, and not be skipped. `progress` runs
+    /// only where corosync is up and has quorum, and the programs do not stay absent. Other
+    /// commands run on any node that has power, and always if they default to the main program's
+    /// node.
     fn applies(&self, programs: &Supervisor<'_>, testbed: &Testbed<'_>) -> bool {
         let (nodes, node) = (testbed.nodes(), self.node);
         if self.goal == Some(Goal::Progress) {
@@ -82,6 +87,8 @@ impl Task<'_> {
     }
 }
 
+/// Runs the commands of a scenario's properties, one at a time, and records whether each has
+/// succeeded in time.
 #[derive(Debug)]
 pub(super) struct Properties<'a> {
     scenario: &'a Scenario,
@@ -186,6 +193,8 @@ impl<'a> Properties<'a> {
         present.or(self.goals.front().copied())
     }
 
+    /// Schedules a check of the invariants if a step has run or the membership has changed since
+    /// the last call.
     pub(super) fn observe(&mut self, testbed: &Testbed<'_>) {
         if !self.scenario.properties.invariants.is_empty() {
             self.invariant_times.observe(self.scenario, testbed);
@@ -201,6 +210,8 @@ impl<'a> Properties<'a> {
         }
     }
 
+    /// Returns a task for each command of `goal` on each of its nodes. `None` selects the
+    /// invariants.
     fn tasks(&self, goal: Option<Goal>) -> VecDeque<Task<'a>> {
         let of_property = |property: &'a Property| {
             let nodes = match &property.nodes {
@@ -217,6 +228,7 @@ impl<'a> Properties<'a> {
         self.list(goal).iter().flat_map(of_property).collect()
     }
 
+    /// Queues all invariants to run now.
     pub(super) fn examine_invariants(&mut self) {
         self.due = self.tasks(None);
     }
@@ -263,6 +275,8 @@ impl<'a> Properties<'a> {
         }
     }
 
+    /// Judges the result of the command in `running` if it has ended or timed out. Otherwise
+    /// schedules its next poll, after a growing interval.
     fn poll_command(
         &mut self,
         mut running: RunningTask<'a>,
@@ -310,6 +324,8 @@ impl<'a> Properties<'a> {
         if task.goal.is_none() && testbed.player().position() < self.options.invariants_from {
             return Ok(());
         }
+        // Skip a node on which the property need not hold, but remember whether it has applied
+        // anywhere.
         let applies = task.applies(programs, testbed);
         let name = check_name(task.property, task.goal);
         *self.examined.entry(name).or_default() |= applies;
@@ -343,11 +359,13 @@ impl<'a> Properties<'a> {
             && self.unmet.is_empty()
     }
 
-    /// `result` is `None` if the command has timed out.
+    /// Handles the result of a task's command, which is `None` if the command has timed out. A
+    /// failed invariant fails the run at once. A goal's task is retried at growing intervals, and
+    /// fails only when `within` is over.
     fn judge(&mut self, testbed: &mut Testbed<'_>, task: Task<'_>, result: Option<CommandResult>) {
         let (now, within) = (testbed.now(), self.scenario.properties.within);
         let mut failure = describe_failure(result.as_ref());
-        // An invariant is recorded only if it fails. A goal fails only when `within` is over.
+        // An invariant is recorded only if it fails.
         if let Some(goal) = task.goal {
             let began = self.attempts.began;
             let deadline = began + within;
@@ -384,7 +402,7 @@ impl<'a> Properties<'a> {
     }
 
     /// Returns a check for each invariant that has always held, and for each property that was
-    /// skipped on all its nodes.
+    /// skipped on all its nodes. The list is empty if a property has ended the run early.
     pub(super) fn checks(&self, now: Duration) -> Vec<Check> {
         if self.ends_run {
             return Vec::new();
@@ -419,7 +437,8 @@ impl<'a> Properties<'a> {
     }
 }
 
-/// Returns `None` if the command has succeeded. `result` is `None` if it has timed out.
+/// Says how a command has failed, or returns `None` if it has succeeded. `result` is `None` if the
+/// command has timed out.
 fn describe_failure(result: Option<&CommandResult>) -> Option<String> {
     let Some(&CommandResult { status, .. }) = result else {
         return Some(format!("it was still running after {COMMAND_TIMEOUT:?}"));

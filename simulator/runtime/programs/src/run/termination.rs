@@ -15,6 +15,8 @@ use crate::supervisor::{Supervisor, Timestamp};
 /// unless it has to be deterministic.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The state of a run that is ending its programs. It decides when the next process gets SIGTERM,
+/// and when a program that has not exited gets SIGKILL.
 #[derive(Debug)]
 pub(super) struct Termination {
     began: Timestamp,
@@ -25,7 +27,7 @@ pub(super) struct Termination {
 }
 
 impl Termination {
-    /// From now on, no program is started or restarted.
+    /// Begins to end the run. From now on, no program is started or restarted.
     pub(super) fn begin(programs: &mut Supervisor<'_>, now: Duration) -> Self {
         programs.begin_shutdown(Signal::SIGTERM);
         Self {
@@ -35,7 +37,7 @@ impl Termination {
         }
     }
 
-    /// Returns false if every process has had its signal.
+    /// Sends SIGTERM to the next process. Returns false if every process has had its signal.
     pub(super) fn signal_next(
         &mut self,
         programs: &mut Supervisor<'_>,
@@ -71,16 +73,17 @@ impl Termination {
         });
     }
 
-    /// Kills all programs after `TERMINATION_TIMEOUT`, whatever their own `stop_timeout`. This is
-    /// for runs that have timed out or were interrupted.
+    /// Kills all programs once `TERMINATION_TIMEOUT` of real time has passed since the run began to
+    /// end them, whatever their own `stop_timeout`. This is for runs that have timed out or were
+    /// interrupted.
     pub(super) fn kill_all_if_late(&self, programs: &mut Supervisor<'_>) {
         programs.kill_late_programs(self.began, |_, _| {
             self.began.real.elapsed() > TERMINATION_TIMEOUT
         });
     }
 
-    /// Call this after a debugger has held up the run, because that time must not count against the
-    /// programs.
+    /// Restarts the real-time timeouts between SIGTERM and SIGKILL. Call this after a debugger has
+    /// held up the run, because that time must not count against the programs.
     pub(super) fn restart_timeouts(&mut self) {
         self.began.real = Instant::now();
         self.clock.real = self.began.real;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use super::lifecycle::Part;
 use crate::launch::TERMINATION_TIMEOUT;
 
-/// The virtual time that counts as progress.
+/// The least advance of virtual time that counts as progress.
 const MIN_ADVANCE: Duration = Duration::from_secs(1);
 
 /// The virtual time, on top of the scenario's `settle`, after which a run that stays at one step is
@@ -36,6 +36,8 @@ pub(super) struct Position {
     pub(super) are_programs_blocked: bool,
 }
 
+/// The real time at which `--timeout` expires, with the record of the run's progress that can
+/// postpone it.
 #[derive(Debug)]
 pub(super) struct Deadline {
     timeout: Duration,
@@ -108,7 +110,8 @@ impl Deadline {
         }
     }
 
-    /// Returns whether a run that has timed out really hangs, and was not merely slow.
+    /// Returns whether a run that has timed out really hangs, and was not merely slow: it has
+    /// waited at one step for minutes of virtual time, or its programs stay blocked after SIGTERM.
     pub(super) fn is_run_endless(&self) -> bool {
         self.has_waited_too_long || self.blocked_passes >= DEADLOCK_PASSES
     }

@@ -30,6 +30,7 @@ use crate::node_environments::Role;
 /// launcher, which may be in another PID namespace.
 #[derive(Debug, Default)]
 pub(super) struct Background {
+    /// The exit status of the program's first process, once that process has ended.
     first_status: Option<i32>,
     /// The exit status of a daemon that has failed. It replaces the launcher's status as the status
     /// of the program.
@@ -54,12 +55,14 @@ fn ids_on_node(processes: Vec<u32>) -> impl Iterator<Item = u32> {
 }
 
 impl Background {
-    /// `lineage` is the process that has connected, followed by its ancestors.
+    /// Records that a process has connected to corosync. `lineage` is the process followed by its
+    /// ancestors.
     pub(super) fn add_client(&mut self, lineage: Vec<u32>) {
         self.clients.extend(ids_on_node(lineage));
         self.last_exit = None;
     }
 
+    /// Remembers the launcher's children in `before_sigterm`, unless an earlier call has done so.
     /// Call this just before the program gets SIGTERM.
     pub(super) fn expect_sigterm(&mut self, launcher: u32) {
         self.before_sigterm
@@ -158,6 +161,8 @@ impl Program {
             // A script or a master may signal its children, and exit without waiting for them.
             return (is_service || is_client) && !is_late && background.last_exit.is_none();
         }
+        // An error counts for any process of a `[[program]]`, and otherwise only for a daemon that
+        // uses corosync.
         let counts = is_service || (is_client && (!is_late || self.life.has_outlasted_stop));
         if !counts {
             self.warn(

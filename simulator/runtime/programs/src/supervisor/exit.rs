@@ -51,6 +51,7 @@ impl Supervisor<'_> {
             },
         };
         program.life.ended = Some(ended);
+        // Note whether any operation has hit the cluster while this program was running.
         let steps = &self.scenario.steps[program.life.steps_before..ended.steps];
         self.has_met_operation |=
             !program.spec.is_client && steps.iter().any(|step| step.operation.is_some());
@@ -69,6 +70,7 @@ impl Supervisor<'_> {
         }
 
         let program = &mut self.all[index];
+        // Schedule the restart, unless the program keeps failing right after its start.
         let is_unexpected = has_failed && self.scenario.exit_code != Some(code);
         if is_unexpected && ended.at < program.life.began_at + START_TIME {
             program.failures_in_a_row += 1;
@@ -88,6 +90,8 @@ impl Supervisor<'_> {
         self.register(testbed);
     }
 
+    /// Saves what could explain a program's exit: its last line, a sanitizer's report, and after a
+    /// crash the backtrace and the core file.
     fn keep_evidence(&mut self, testbed: &Testbed<'_>, index: usize, ended: Ended) {
         let program = &mut self.all[index];
         let output = self.output.borrow().last_of(index);

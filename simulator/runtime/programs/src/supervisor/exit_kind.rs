@@ -7,6 +7,7 @@ use super::program::Ended;
 /// The exit statuses by which shells and `quorate launch` say that they cannot execute a program.
 pub(super) const NOT_EXECUTED: [i32; 2] = [126, 127];
 
+/// The facts, besides its exit status, that decide whether a program's exit is a failure.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Circumstances<'a> {
     /// The signal with which a step has ended the program, or has asked it to end.
@@ -41,6 +42,8 @@ impl ExitKind {
             shutdown_signals,
             may_exit,
         } = circumstances;
+        // The columns are the exit status, the signal that has killed the program, and the signal
+        // that a step has sent.
         match (ended.code, ended.signal(), step_signal) {
             (0, ..) => Self::Finished,
             (_, Some(signal), _) if shutdown_signals.contains(&signal) => Self::Finished,

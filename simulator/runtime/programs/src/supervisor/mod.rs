@@ -90,7 +90,8 @@ pub struct Supervisor<'a> {
     /// The signals that have been used to end the run. Once there is such a signal, no program
     /// starts.
     shutdown_signals: Vec<Signal>,
-    /// The virtual time at which `look_up_real_connections` is next due.
+    /// The virtual time at which the supervisor next polls which processes are connected to a real
+    /// corosync.
     next_lookup: Duration,
     /// Whether a step's operation has hit the cluster while a program under test was running, which
     /// shows that the run has tested something. The flag is updated whenever a program exits.
@@ -269,8 +270,8 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    /// Returns the exit status that counts for a program whose launcher has ended with `status`.
-    /// The status of a failed daemon takes precedence.
+    /// Returns the exit status that counts for a program whose launcher has ended with `status`. If
+    /// a daemon that the program has forked has failed, the result is that daemon's status instead.
     fn exit_code(&mut self, testbed: &mut Testbed<'_>, index: usize, status: ExitStatus) -> i32 {
         self.read_reports(testbed);
         self.queue.retain(|queued| *queued != (index, Wake::End));
@@ -324,6 +325,9 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
+    /// Carries out an action that a step has requested for the node and the programs in `target`.
+    /// It signals or starts the programs, cuts the node's power, or installs a new corosync.conf on
+    /// the node.
     fn act_on(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -359,8 +363,8 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
-    /// Starts, SIGTERM and SIGCONT are only queued here. For SIGKILL, SIGSTOP and a power cut, the
-    /// program's processes are already frozen.
+    /// Carries out a step's action on one program. Starts, SIGTERM and SIGCONT are only queued
+    /// here. For SIGKILL, SIGSTOP and a power cut, the program's processes are already frozen.
     fn act(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -381,6 +385,8 @@ impl<'a> Supervisor<'a> {
             }
             ProgramAction::Configure => return Ok(()),
             ProgramAction::Signal(signal) if program.child.is_none() => {
+                // The program does not run. Keep the signal for later if its start is queued, and
+                // otherwise drop it.
                 if self.queue.contains(&(index, Wake::Start)) {
                     self.queue.push_back((index, Wake::AfterStart(signal)));
                 }
@@ -394,7 +400,8 @@ impl<'a> Supervisor<'a> {
         };
         testbed.log_event(program.spec.node, event);
         program.life.is_stopped |= signal == scenario::Signal::Stop;
-        // For SIGSTOP the program is already frozen, and only a queued SIGCONT must not undo that.
+        // SIGTERM and SIGCONT make the program run, so they wait in the queue. For SIGSTOP the
+        // program is already frozen, and only a queued SIGCONT must not undo that.
         match signal {
             scenario::Signal::Kill => self.kill(testbed, index)?,
             scenario::Signal::Term => self.queue.push_back((index, Wake::Terminate)),
@@ -449,8 +456,8 @@ impl<'a> Supervisor<'a> {
         Ok(true)
     }
 
-    /// Returns the action to carry out now, with the index of its program. A queued action goes
-    /// before an automatic restart.
+    /// Returns the action to carry out now, with the index of its program. A queued action is
+    /// removed from the queue, and goes before an automatic restart.
     fn take_next_wake(&mut self, testbed: &mut Testbed<'_>) -> Option<(usize, Wake)> {
         let Some(position) = self.first_ready(testbed) else {
             let now = testbed.now();
@@ -610,7 +617,9 @@ impl<'a> Supervisor<'a> {
             })
     }
 
-    /// Returns a skipped check for each program that the scenario cannot have tested.
+    /// Returns a skipped check for each program that the scenario cannot have tested, because it
+    /// never started, or exited with 0 or aborted before the first step. For the main program, only
+    /// an abort counts.
     pub(crate) fn untested(&self, now: Duration) -> impl Iterator<Item = Check> {
         let has_steps = !self.scenario.steps.is_empty();
         let main_count = usize::from(self.main().is_some());
@@ -657,7 +666,8 @@ impl<'a> Supervisor<'a> {
         seen?.into_iter().max()
     }
 
-    /// From now on, dying of this signal is no failure, and no program starts.
+    /// Records that the run is ending its programs with this signal. From now on, dying of the
+    /// signal is no failure, and no program starts.
     pub(crate) fn begin_shutdown(&mut self, signal: Signal) {
         self.shutdown_signals.push(signal);
         self.queue.clear();
@@ -692,6 +702,7 @@ impl<'a> Supervisor<'a> {
         })
     }
 
+    /// Continues the programs that a step has stopped.
     pub(crate) fn resume(&mut self) {
         self.all.iter_mut().for_each(Program::resume);
     }

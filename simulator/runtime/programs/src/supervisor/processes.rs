@@ -14,7 +14,7 @@ use quorate_schedule::process::{
 
 use crate::launch::{LAUNCH, SELF};
 
-/// Ignores that the process may already have ended.
+/// Sends a signal to a process, and ignores that the process may already have ended.
 pub(super) fn send(process: u32, signal: Signal) {
     let _ = kill(Pid::from_raw(process as i32), signal);
 }
@@ -32,6 +32,8 @@ pub(super) fn continue_descendants(process: u32) {
 /// own helpers. So a wrapper script gets its signal only after the daemon that it runs has ended.
 pub(super) fn to_terminate(launcher: u32, connected: &BTreeSet<u32>) -> Vec<u32> {
     let started = children(launcher);
+    // Search the tree of processes from the top, and stop at the first connected process of each
+    // branch.
     let (mut found, mut next) = (Vec::new(), started.clone());
     while let Some(process) = next.pop() {
         if connected.contains(&process) && !is_zombie(process) {

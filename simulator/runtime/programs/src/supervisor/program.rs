@@ -55,6 +55,7 @@ pub(crate) struct Program {
     pub(crate) spec: Spec,
     /// The program's launcher, while the program runs.
     pub(super) child: Option<Child>,
+    /// How many times the program has been started.
     pub(super) starts: u64,
     pub(super) life: Life,
     pub(super) has_ever_connected: bool,
@@ -120,6 +121,7 @@ impl Timestamp {
     }
 }
 
+/// The status and the moment of a program's exit.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Ended {
     /// The exit status, as a shell shows it.
@@ -148,6 +150,7 @@ impl Ended {
         }
     }
 
+    /// Returns the signal that has killed the program, if the exit status stands for one.
     pub(crate) fn signal(self) -> Option<Signal> {
         Signal::try_from(self.code - 128).ok()
     }
@@ -188,7 +191,8 @@ impl Program {
         }
     }
 
-    /// Returns the process id of the program's launcher.
+    /// Returns the process id of the program's launcher, from which all processes of the program
+    /// descend.
     pub(crate) fn process(&self) -> Option<u32> {
         self.child.as_ref().map(Child::id)
     }
@@ -250,12 +254,14 @@ impl Program {
         Some(failures.min_by_key(|ended| ended.at)?.code)
     }
 
+    /// Names the program for a message, as in `node 2: daemon`.
     pub(crate) fn title(&self) -> String {
         format!("node {}: {}", self.spec.node, self.spec.name)
     }
 
-    /// Returns the program's check in the verdict, which has failed if `failure` is given. `now` is
-    /// used only if the program has not exited.
+    /// Returns the program's check in the verdict, named like `node 2: daemon: exits successfully`.
+    /// The check has failed if `failure` is given. `now` is used only if the program has not
+    /// exited.
     pub(crate) fn check(&self, failure: Option<Ended>, now: Duration) -> Check {
         let at = failure.or(self.ended()).map_or(now, |ended| ended.at);
         let end = failure.map(|ended| self.describe(ended));

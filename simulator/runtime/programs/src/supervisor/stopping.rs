@@ -18,7 +18,7 @@ use super::{Program, Supervisor, Timestamp};
 use crate::launch::{self, TERMINATION_TIMEOUT};
 use crate::node_environments::Role;
 
-/// The interval of `look_up_real_connections`.
+/// The interval at which the supervisor polls which processes are connected to a real corosync.
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Program {
@@ -35,6 +35,7 @@ impl Program {
         Some(self.life.stopping_since?.virtual_time + self.spec.stop_timeout?)
     }
 
+    /// Kills the program, and records that it has not exited in time after SIGTERM.
     fn kill_as_late(&mut self) {
         // Send the signal only once, because a second one makes the launcher give up.
         if let (Some(launcher), false) = (self.process(), self.life.has_outlasted_stop) {

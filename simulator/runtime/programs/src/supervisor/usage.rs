@@ -43,7 +43,8 @@ pub(super) fn has_corosync(testbed: &Testbed<'_>, node: NodeId) -> bool {
         && testbed.backend.serves_since(node).is_some()
 }
 
-/// Selects the records of the processes that `program` has had since its last start.
+/// Selects from the daemons' records, `all`, those of the processes that `program` has had since
+/// its last start.
 fn processes_of<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a ClientProcess> {
     let own = all
         .iter()
@@ -113,8 +114,8 @@ pub(super) fn ignored_corosync(programs: &[Program], at: Duration) -> Option<Che
     Some(Check::skipped("the programs use corosync", at, reason))
 }
 
-/// Returns a skipped check for each misuse that the scenario forbids, because only simulated
-/// daemons record what programs do.
+/// Returns a skipped check for each misuse that the scenario forbids. A run with real daemons
+/// cannot detect a misuse, because only simulated daemons record what programs do.
 pub(super) fn unexamined_on_real_daemons(
     programs: &[Program],
     scenario: &Scenario,

@@ -40,6 +40,7 @@ use crate::network::{Network, Rules, SERVER};
 use crate::node::Node;
 use crate::stability::{RingState, Stability};
 
+/// A cluster of real corosync daemons, each on its own [`Machine`], connected by a private network.
 #[derive(Debug)]
 pub struct RealCluster {
     corosync: Corosync,
@@ -69,8 +70,10 @@ pub struct RealCluster {
     overlaps: Vec<String>,
     /// The time since which two partitions have been quorate, if they are now.
     overlap_since: Option<Duration>,
-    /// Whether `warn_of_instability` has warned since the last step.
+    /// Whether the log has had a warning since the last step that the nodes form no common ring or
+    /// never stop changing.
     has_warned: bool,
+    /// The new records for the log, until the event loop takes them.
     log: Vec<Record>,
     /// What steps have requested for the programs. The requests wait here for the event loop,
     /// because the cluster controls only the daemons.
@@ -100,6 +103,8 @@ impl RealCluster {
         // Each node's authkey is derived from this secret.
         let mut key = [0; 256];
         File::open("/dev/urandom")?.read_exact(&mut key)?;
+        // Install corosync.conf and the key on each machine. That of corosync-qnetd is then kept
+        // apart from the cluster nodes.
         let nodes = machines
             .iter()
             .map(|(id, machine)| Ok((*id, Node::new(Rc::clone(machine), &config, &key)?)));
@@ -139,6 +144,7 @@ impl RealCluster {
         }
     }
 
+    /// Stores a state that a node's agent has reported, and logs a new ring or a change of quorum.
     fn record_observation(&mut self, id: NodeId, observation: Observation) -> io::Result<()> {
         let before = self.node(id)?.observed.replace(observation.clone());
         self.stability.changed(self.now);
@@ -207,11 +213,12 @@ impl RealCluster {
         }
     }
 
-    /// `sides` is the result of [`Self::quorate_sides`]. An overlap is logged when it ends, unless
-    /// it has become a violation.
+    /// Measures for how long two partitions are quorate at once. `sides` is the result of
+    /// [`Self::quorate_sides`]. An overlap is logged when it ends, unless it has become a
+    /// violation.
     fn track_overlap(&mut self, sides: &[Vec<u32>]) {
-        /// The reports of two nodes about the same change may arrive this far apart, so a shorter
-        /// overlap proves nothing.
+        /// The shortest overlap that causes a warning. The reports of two nodes about the same
+        /// change may arrive this far apart, so a shorter overlap proves nothing.
         const SHORTEST: Duration = Duration::from_millis(200);
 
         if !sides.is_empty() {
@@ -228,7 +235,8 @@ impl RealCluster {
         }
     }
 
-    /// Updates whether the cluster is idle. If it is, reports a violation or an instability.
+    /// Updates whether the cluster is idle. If it is, reports a violation if two partitions are
+    /// quorate, and warns if the nodes form no common ring or never stop changing.
     fn check_health(&mut self) {
         self.stability
             .observe(self.now, self.ring_state(), &self.config);
@@ -344,7 +352,8 @@ impl RealCluster {
     }
 }
 
-/// Returns `None` while the node is still synchronizing.
+/// Returns the log event for the quorum that a node has reported, along with the ring in which it
+/// holds. Returns `None` while the node is still synchronizing.
 fn quorum_event(observation: &Observation) -> Option<(RingId, LogEvent)> {
     let status = &observation.status;
     let event = LogEvent::Quorum {
@@ -539,6 +548,8 @@ impl Nodes for RealCluster {
     }
 
     fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+        // Refuse the operation before anything changes, if one of its nodes is unknown or in the
+        // wrong state.
         let transition = operation.transition();
         for node in transition.nodes.into_iter().filter(|node| *node != SERVER) {
             match self.daemon_state(node) {

@@ -8,7 +8,7 @@ use super::RealCluster;
 use crate::network::{Rules, SERVER};
 
 impl RealCluster {
-    /// These groups replace an earlier partition.
+    /// Splits the network into these groups, which replace an earlier partition.
     pub(super) fn partition(&mut self, groups: &[Vec<NodeId>]) {
         self.network.change(|rules| rules.groups = groups.to_vec());
         let ids = |group: &Vec<NodeId>| {
@@ -48,7 +48,8 @@ impl RealCluster {
             .change(|rules| rules.loss.insert(loss.node, loss.percent));
     }
 
-    /// Warns if any corosync has started so recently that knet will be slow to notice the cut.
+    /// Cuts one link of a node. Warns if any corosync has started so recently that knet will be
+    /// slow to notice the cut.
     pub(super) fn link_down(&mut self, node: NodeId, link: u8) {
         self.network
             .change(|rules| rules.links_down.insert((node, link.into())));

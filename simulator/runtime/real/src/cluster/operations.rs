@@ -43,7 +43,8 @@ pub(super) fn has_timeouts(operation: &Operation) -> bool {
 }
 
 impl RealCluster {
-    /// Returns corosync's answer if the operation changes votes, and otherwise `CS_OK`.
+    /// Carries out an operation. Returns corosync's answer if the operation changes votes, and
+    /// otherwise `CS_OK`.
     pub(super) fn operate(&mut self, operation: &Operation) -> io::Result<CsError> {
         match operation {
             Operation::Up(nodes) => self.on_each(nodes, Self::up)?,
@@ -77,8 +78,9 @@ impl RealCluster {
         Ok(CsError::CS_OK)
     }
 
-    /// The log has no kind of entry for the operations that this function carries out, so each is
-    /// logged as a `Fault` with the operation's text.
+    /// Carries out an operation that blocks or drops packets, or that affects the server or a
+    /// device. The log has no kind of entry for these operations, so each is logged as a `Fault`
+    /// with the operation's text.
     fn inject_fault(&mut self, operation: &Operation) -> io::Result<()> {
         match operation {
             Operation::Cut(cut) => self.cut(cut),
@@ -137,6 +139,8 @@ impl RealCluster {
         })
     }
 
+    /// Makes the heuristics of a node's quorum device pass or fail, by removing or creating the
+    /// marker file that their command tests.
     fn set_heuristics(&mut self, result: &Heuristics) -> io::Result<()> {
         let machine = self.node(result.node)?.machine.borrow();
         let file = machine.disk.stored(config_files::HEURISTICS_FAIL.as_ref());
@@ -177,7 +181,8 @@ impl RealCluster {
         self.start_server()
     }
 
-    /// `request` is the operation that contains `change`.
+    /// Sets or deletes a cmap key on a node, and logs the change. `request` is the operation that
+    /// contains `change`.
     fn set_key(&mut self, change: &Key, request: &Operation) -> io::Result<()> {
         let (node, key, value) = change.typed().map_err(io::Error::other)?;
         self.require(node, request)?;
@@ -200,6 +205,8 @@ impl RealCluster {
             .try_for_each(|&id| change(self, id).map_err(|error| named(id, error)))
     }
 
+    /// Starts corosync on a node. First boots the node's machine, and starts the server, if
+    /// necessary.
     fn up(&mut self, id: NodeId) -> io::Result<()> {
         for other in Vec::from_iter(self.nodes.keys().copied()) {
             self.withdraw_foreign_addresses(other)?;
@@ -212,6 +219,8 @@ impl RealCluster {
         Ok(())
     }
 
+    /// Gives a node's machine power and attaches it to the network, unless the machine is already
+    /// on.
     fn boot(&mut self, id: NodeId) -> io::Result<()> {
         let node = self.node(id)?;
         if node.is_on {

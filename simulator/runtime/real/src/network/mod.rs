@@ -51,7 +51,8 @@ const MAX_FRAME: usize = HEADERS + (1 << 16) + 40;
 /// cannot hold up the frames of the others.
 const BATCH: usize = 64;
 
-/// A thread forwards the frames until the `Network` is dropped.
+/// A private Ethernet between the namespaces of nodes. A thread forwards the frames, until this
+/// value is dropped.
 #[derive(Debug)]
 pub struct Network {
     switch: Arc<Mutex<Switch>>,
@@ -102,6 +103,7 @@ impl Network {
             }
         }
         let known = known.map(|port| port.socket);
+        // For a node that is not connected yet, first create the veth pair of `wire` and `eth0`.
         let mut script = match known {
             Some(_) => String::new(),
             None => format!(
@@ -158,7 +160,7 @@ impl Network {
         self.switch.lock().rules.clone()
     }
 
-    /// The change takes effect at one instant for all nodes.
+    /// Changes the rules, at one instant for all nodes.
     pub fn change<T>(&self, change: impl FnOnce(&mut Rules) -> T) {
         change(&mut self.switch.lock().rules);
     }

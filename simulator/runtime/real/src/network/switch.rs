@@ -27,7 +27,7 @@ const ETHERNET_START: usize = 10;
 /// header.
 pub(super) const HEADERS: usize = ETHERNET_START + 14;
 
-/// EtherTypes are in network byte order.
+/// The EtherType of IPv4. Like the two below, it is in network byte order.
 const IPV4: [u8; 2] = [0x08, 0x00];
 const ARP: [u8; 2] = [0x08, 0x06];
 const IPV6: [u8; 2] = [0x86, 0xdd];
@@ -86,6 +86,7 @@ impl fmt::Display for HardwareAddress {
     }
 }
 
+/// The connection of one node to the switch, with the node's IP configuration.
 #[derive(Clone, Debug)]
 pub(super) struct Port {
     pub(super) socket: Arc<OwnedFd>,
@@ -109,8 +110,10 @@ impl Port {
     fn link_with_network_of(&self, wanted: IpAddr) -> Option<usize> {
         let found = self.addresses.iter().find(|(_, own)| match (own, wanted) {
             (IpAddr::V4(own), IpAddr::V4(wanted)) => {
+                // Two addresses are in the same network if their first `prefix` bits are equal.
                 (own.to_bits() ^ wanted.to_bits()).leading_zeros() >= self.prefix.into()
             }
+            // IPv6 networks always have a prefix of 64 bits, which is four segments.
             (IpAddr::V6(own), IpAddr::V6(wanted)) => own.segments()[..4] == wanted.segments()[..4],
             _ => false,
         });
@@ -139,6 +142,8 @@ pub(super) struct Switch {
 }
 
 impl Switch {
+    /// Sends a frame of the node `from` to each node that it is addressed to, unless the rules
+    /// block it or it is lost at random.
     pub(super) fn deliver(&mut self, from: NodeId, frame: &mut [u8]) {
         let (Some(target), Some(sender)) = (bytes_at(frame, ETHERNET_START), self.ports.get(&from))
         else {
@@ -194,7 +199,8 @@ struct Endpoints {
 }
 
 impl Endpoints {
-    /// Returns `None` for other protocols and for truncated frames.
+    /// Reads the IP addresses from a frame. Returns `None` for other protocols and for truncated
+    /// frames.
     fn of(frame: &[u8]) -> Option<Self> {
         let v4 = |offset| bytes_at::<4>(frame, HEADERS + offset).map(IpAddr::from);
         let v6 = |offset| bytes_at::<16>(frame, HEADERS + offset).map(IpAddr::from);

@@ -51,7 +51,8 @@ const SPINNING_AGAIN: Duration = Duration::from_millis(5);
 /// running, in real time. That is much cheaper than examining all threads again.
 const QUICK_POLL_PERIOD: Duration = Duration::from_millis(8);
 
-/// A thread's CPU time and the real time when the thread was first found running.
+/// A thread's CPU time and the real time, both taken when the thread was first found running. They
+/// are the baseline for measuring how long it has run without blocking.
 #[derive(Clone, Copy, Debug)]
 struct RunningSince {
     cpu_time: Duration,
@@ -67,7 +68,8 @@ pub(crate) struct BlockDetector {
     /// The text of `ns_last_pid` when the list of processes was last known to be complete. While
     /// the file has this text, no thread or process has been created, and no new scan is needed.
     complete_at: Option<String>,
-    /// The pids from which the last scan started.
+    /// The pids from which the last scan of `/proc` started. These processes and all their
+    /// descendants must be blocked before virtual time advances.
     roots: Vec<u32>,
     /// The pids of the `quorate launch` processes, which do nothing but wait for their descendants.
     /// They are examined only when some process has begun or ended.
@@ -110,7 +112,7 @@ struct Hints<'a> {
     /// The processes whose calls corosync refuses until time has passed, and whose threads may
     /// spin.
     refused: &'a [u32],
-    /// The announced waits. They are present only in a seeded run.
+    /// The announced waits. They are present only in a seeded run, where threads take turns.
     turns: Option<&'a Waits>,
 }
 
@@ -139,7 +141,8 @@ impl BlockDetector {
     }
 
     /// Determines whether all threads of `processes` (sorted by pid) and their descendants are
-    /// blocked. `refused` and `turns` are the fields of `Hints`.
+    /// blocked. `refused` lists the processes whose threads may spin. In a seeded run, `turns` has
+    /// the announced waits, which saves reading `/proc` for most threads.
     pub(crate) fn examine_all(
         &mut self,
         processes: &[u32],
@@ -274,6 +277,7 @@ impl BlockDetector {
         Some((self.running?, self.thread(self.running?)?))
     }
 
+    /// Records that a thread has just been woken, so that it is examined first.
     pub(crate) fn woken(&mut self, thread: ThreadId) {
         self.running = Some(thread);
         self.dirty.processes.insert(thread.process);
@@ -313,7 +317,8 @@ impl BlockDetector {
         self.computing.clear();
     }
 
-    /// If the thread has run, this also marks the processes that it may have woken as dirty.
+    /// Determines whether one thread is blocked. If the thread has run, this also marks the
+    /// processes that it may have woken as dirty.
     fn examine(&mut self, id: ThreadId, hints: Hints<'_>) -> ThreadState {
         let ThreadId { process, thread } = id;
         if hints.turns.is_some_and(|waits| self.is_waiting(id, waits)) {
