@@ -8,7 +8,7 @@ use std::collections::btree_map::Entry;
 use crate::process;
 use crate::thread_state::{Thread, ThreadState};
 
-/// Keeps the `/proc` files of the selected threads open between calls.
+/// The selected threads of a process, whose `/proc` files stay open between calls.
 #[derive(Debug, Default)]
 pub struct ChosenThreads(BTreeMap<u32, Thread>);
 

@@ -27,7 +27,7 @@ pub(crate) struct Descriptors {
 /// A thread's wait that can end, because one of its descriptors has become ready.
 pub(crate) struct ReadyWait {
     pub(crate) id: WaitId,
-    /// The sequence number of the wait.
+    /// The sequence number of the wait. Each thread numbers the waits that it announces.
     pub(crate) number: u64,
 }
 
@@ -59,7 +59,8 @@ impl Descriptors {
 
     pub(crate) fn take_ready(&self) -> Vec<ReadyWait> {
         let mut ready = Vec::new();
-        // A full batch means that more events may follow.
+        // Find the threads with an event, and then read the events of each. A full batch means that
+        // more events may follow.
         while !self.is_empty() {
             let threads = pending(&self.all).unwrap_or_default();
             for (id, poller) in threads

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use quorate_ipc::server::Shortage;
 
-/// The default methods report nothing, which suits programs that cannot be observed.
+/// Diagnostics collected while observing the programs' threads. The default methods report nothing,
+/// which suits programs that cannot be observed.
 pub trait Findings {
-    /// Returns the log of activities. The outer `None` means that the programs cannot be observed.
-    /// The inner option is `None` while logging is off; set it to `Some` to start recording.
+    /// Returns the log of when programs have connected, waited and continued. The outer `None`
+    /// means that the programs cannot be observed. The inner option is `None` while logging is off;
+    /// set it to `Some` to start recording.
     fn activities(&mut self) -> Option<&mut Option<Vec<Activity>>> {
         None
     }

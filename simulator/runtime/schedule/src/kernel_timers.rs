@@ -23,8 +23,10 @@ use crate::sys::after_each;
 use crate::threads::{Deadlines, WallClockProgram};
 use crate::timers::Timers;
 
+/// How much virtual time may pass before a process that has run is scanned again.
 const LONGEST_GAP: Duration = Duration::from_secs(5);
 
+/// Tracks which processes have real kernel timers, and when to scan each process again.
 #[derive(Debug, Default)]
 pub(crate) struct KernelTimers {
     processes: BTreeMap<u32, ScannedProcess>,
@@ -38,8 +40,8 @@ pub(crate) struct KernelTimers {
 
 #[derive(Debug, Default)]
 struct ScannedProcess {
-    /// This is `None` for a process that is not scanned: a zombie, another user's process, or a
-    /// helper of the simulator.
+    /// The process's executable, or `None` for a process that is not scanned: a zombie, another
+    /// user's process, or a helper of the simulator.
     program: Option<ExecutableId>,
     is_preloaded: bool,
     can_set_alarm: bool,
@@ -75,14 +77,17 @@ impl KernelTimers {
         self.unscanned.insert((process.scanned_at, id));
     }
 
-    /// Returns `Known` if virtual time may skip from `now` to `until`, `WallClock` for a process
-    /// with a timer, and `Awaited` if a timer may just have expired. All processes must be blocked.
+    /// Scans the processes that are due. Returns `Known` if virtual time may skip from `now` to
+    /// `until`, `WallClock` for a process with a timer, and `Awaited` if a timer may just have
+    /// expired. All processes must be blocked.
     pub(crate) fn deadlines(
         &mut self,
         timers: &Timers,
         now: Duration,
         until: Duration,
     ) -> Deadlines {
+        // Add the processes that have run since their last scan, if that scan would be too old at
+        // `until`.
         while let Some(&(scanned_at, id)) = self.unscanned.first() {
             if until <= scanned_at + LONGEST_GAP {
                 break;
@@ -90,7 +95,7 @@ impl KernelTimers {
             self.unscanned.pop_first();
             self.due.insert(id);
         }
-        // A process that has a timer stays due.
+        // Scan the processes that are due. A process that has a timer stays due.
         let mut deadlines = Deadlines::Known;
         for id in std::mem::take(&mut self.due) {
             let Some(process) = self.processes.get_mut(&id) else {
@@ -115,6 +120,8 @@ impl KernelTimers {
 }
 
 impl ScannedProcess {
+    /// Determines which executable the process runs, whether the preload library is loaded, and
+    /// whether the process can set a real alarm.
     fn identify(&mut self, id: u32, is_connected: bool) {
         let path = format!("/proc/{id}/exe");
         // The simulator's own helper processes have no timers, and yield `None` here.
@@ -132,6 +139,7 @@ impl ScannedProcess {
     /// Returns words for the user's warning if the process has, or may have, a timer. `timers` are
     /// the simulated timers, which do not count.
     fn scan(&self, id: u32, timers: &Timers) -> Option<&'static str> {
+        // A process without an identified executable is not checked.
         self.program?;
         if let Some(timer) = descriptor_with_timer(id) {
             return Some(timer);
@@ -159,7 +167,8 @@ fn descriptor_with_timer(process: u32) -> Option<&'static str> {
     })
 }
 
-/// `target` is the text of the descriptor's link in `/proc`.
+/// Describes a process's descriptor `fd` if it is an armed timerfd or a busy io_uring. `target` is
+/// the text of the descriptor's link in `/proc`.
 fn describe_timer(process: u32, fd: &str, target: &str) -> Option<&'static str> {
     let field = |name: &str| {
         let info = fs::read_to_string(format!("/proc/{process}/fdinfo/{fd}")).ok()?;

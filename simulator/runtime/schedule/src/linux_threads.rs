@@ -30,10 +30,10 @@ use crate::turns::Seeded;
 use crate::virtual_clock::VirtualClock;
 use crate::waits::{Announced, Waits};
 
-/// The CPU time that a thread may use without blocking before the other threads of its process are
-/// released beside it, because it may be spin-waiting for them. This limit applies until the
-/// process is first caught. The thread may only be computing, so it gets nearly the full second
-/// after which virtual time stops waiting anyway.
+/// The *patience* is the CPU time that a thread may use without blocking before the other threads
+/// of its process are released beside it, because it may be spin-waiting for them. This limit
+/// applies until the process is first caught. The thread may only be computing, so it gets nearly
+/// the full second after which virtual time stops waiting anyway.
 const FIRST_PATIENCE: Duration = Duration::from_millis(900);
 /// The patience shrinks to an eighth each time that a process is caught spin-waiting, down to this
 /// limit.
@@ -52,7 +52,7 @@ pub struct LinuxThreads {
     directory: PathBuf,
     detector: BlockDetector,
     kernel_timers: KernelTimers,
-    /// This is `None` with [`Pace::Real`], where programs use the host's clocks.
+    /// The virtual clock; `None` with [`Pace::Real`], where programs use the host's clocks.
     clock: Option<VirtualClock>,
     /// The pids of programs that use a node although the run has not started them, such as a user's
     /// script. Virtual time waits for them and their descendants to block. They are tracked only
@@ -62,7 +62,8 @@ pub struct LinuxThreads {
     /// virtual clock. Shortly after that, the scheduler waits for the next message instead of
     /// examining all threads.
     active_at: Instant,
-    /// The remaining patience with each process that has been caught spin-waiting.
+    /// For each process that has been caught spin-waiting, the CPU time for which it may spin
+    /// before its other threads are released again.
     spinners: BTreeMap<u32, Duration>,
     /// The last process that was caught spin-waiting, until it is reported to the user.
     last_spinner: Option<u32>,
@@ -71,8 +72,9 @@ pub struct LinuxThreads {
     is_one_running: bool,
     /// Whether the event loop has just started a process. The loop reports the start a second time,
     /// as `Influence::Acted`. This flag keeps that from causing an examination of all threads,
-    /// because a start wakes no other process.
+    /// because a start wakes no other process. `end_turn` resets it.
     has_started: bool,
+    /// The state of a check command while it is the only process that can run; otherwise `None`.
     lone_check: Option<LoneCheck>,
 }
 
@@ -151,6 +153,7 @@ impl LinuxThreads {
     /// must be examined.
     fn examine_turn(&mut self, processes: &dyn Fn() -> Processes) -> Option<Examined> {
         let waits = &mut self.clock.as_mut()?.waits;
+        // While a check command runs alone, its own progress gives the answer.
         if let Some(check) = self.lone_check {
             let is_patient = self.active_at.elapsed() < PATIENT_POLL;
             self.lone_check = check.next(waits, is_patient, processes);
@@ -162,6 +165,7 @@ impl LinuxThreads {
         if !self.is_in_turns {
             return None;
         }
+        // The holder is the one thread that may run at present.
         let holder = waits.holder();
         // The announcements prove nothing until the thread whose turn it is has announced its next
         // wait.

@@ -25,16 +25,17 @@ pub(crate) enum LoneCheck {
 }
 
 impl LoneCheck {
-    /// Returns `None` if another process may have run, or the command takes too long; the caller
-    /// must then examine all threads. `is_patient` is false once the command has been silent for
-    /// too long.
+    /// Returns the command's new state, or `None` if another process may have run, or the command
+    /// takes too long; the caller must then examine all threads. `is_patient` is false once the
+    /// command has been silent for too long.
     pub(crate) fn next(
         self,
         waits: &Waits,
         is_patient: bool,
         processes: &dyn Fn() -> Processes,
     ) -> Option<Self> {
-        // Only the command itself may have run since the last call.
+        // These are the processes that may have run since the last call. Only the command itself
+        // may be among them.
         let dirty = &waits.dirty.processes;
         if waits.dirty.includes_all || dirty.len() > 1 {
             return None;
@@ -64,6 +65,8 @@ impl LoneCheck {
         (self == Self::Ready(process)).then_some(Self::Released(process))
     }
 
+    /// Returns whether the programs count as blocked or running, judging only by the command's
+    /// state.
     pub(crate) fn examined(self) -> Examined {
         match self {
             Self::Ready(_) => Examined::Blocked,

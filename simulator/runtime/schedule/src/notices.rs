@@ -11,7 +11,8 @@ use crate::threads::WallClockProgram;
 
 const PRELOAD: &str = "libquorate_preload.so";
 
-/// A warning about a program. Processes with the same name and reason give equal warnings.
+/// A warning that a program forces virtual time to follow the wall clock, or makes its threads run
+/// out of turn. Processes with the same name and reason give equal warnings.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct WallClockNotice {
     pub program: String,
@@ -47,8 +48,8 @@ impl Notices {
         }
     }
 
-    /// Warns only about the first program that runs out of turn, because otherwise every client of
-    /// a FUSE daemon would be reported.
+    /// Warns that `program` has run out of turn after a wait. Only the first such program is
+    /// reported, because otherwise every client of a FUSE daemon would be.
     pub(crate) fn add_out_of_turn(&mut self, program: &str) {
         if !self.has_out_of_turn {
             self.has_out_of_turn = true;
@@ -113,7 +114,8 @@ pub(crate) fn is_intercepted(process: u32) -> bool {
     maps.contains(&format!("/{PAGE}\n")) && !is_go(process)
 }
 
-/// Judges by the build information that Go's linker writes.
+/// Returns whether a process runs a Go program, judging by the build information that Go's linker
+/// writes.
 fn is_go(process: u32) -> bool {
     let file = fs::read(format!("/proc/{process}/exe")).unwrap_or_default();
     // In Go's build information, the magic string is followed by the pointer size.

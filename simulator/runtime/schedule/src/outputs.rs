@@ -31,9 +31,10 @@ const TOGETHER: [usize; 3] = [0, 25, 75];
 pub(crate) struct Outputs {
     seed: u64,
     rng: Rng,
-    /// The probability that this run has drawn from `TOGETHER`.
+    /// The chance in percent that a process receives all its held events in one batch, which this
+    /// run has drawn from `TOGETHER`.
     together: usize,
-    /// A queue is removed as soon as it is empty.
+    /// The held outputs of each connection. A queue is removed as soon as it is empty.
     queues: BTreeMap<ConnId, Queue>,
 }
 
@@ -51,6 +52,7 @@ struct QueuedOutput {
     kind: HeldKind,
 }
 
+/// The kinds of outputs that the scheduler can be asked to release.
 #[derive(Clone, Copy, Debug)]
 pub enum Output {
     /// A reply is due without a delay.
@@ -86,7 +88,8 @@ impl Outputs {
         (token / 100).min(MAX_DELAY) * percent / 100
     }
 
-    /// `sender` is the id and the token timeout of the node that sent the output at `now`.
+    /// Queues an output, and draws the time at which it is due. `sender` is the id and the token
+    /// timeout of the node that sent the output at `now`.
     pub(crate) fn add(&mut self, held: Held, now: Duration, sender: Option<(u32, Duration)>) {
         let longest = sender.map_or(Duration::ZERO, |(node, token)| self.delay_of(node, token));
         let queue = self.queues.entry(held.conn).or_insert_with(|| Queue {

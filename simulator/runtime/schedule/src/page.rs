@@ -40,7 +40,8 @@ pub(crate) struct Page {
 }
 
 impl Page {
-    /// `date` is the date that programs see at virtual time 0, by default the current date.
+    /// Creates and maps the page's file. `date` is the date that programs see at virtual time 0, by
+    /// default the current date. With a `seed`, threads take turns.
     pub(crate) fn create(
         directory: &Path,
         pace: Pace,

@@ -193,14 +193,14 @@ pub fn freeze_all(find: impl Fn() -> Vec<u32>) -> Vec<u32> {
     }
 }
 
-/// Ignores processes that have exited.
+/// Sends a signal to each of the given processes, ignoring processes that have exited.
 pub fn send(processes: &[u32], signal: Signal) {
     for process in processes.iter().filter_map(|&id| Pid::from_raw(id as i32)) {
         let _ = kill_process(process, signal);
     }
 }
 
-/// Returns the `comm` of a process.
+/// Returns the name (`comm`) of a process, or an empty string if the process is gone.
 pub fn name(process: u32) -> String {
     let name = read(process, process, "comm").unwrap_or_default();
     name.trim_end().to_owned()
@@ -212,8 +212,8 @@ pub(crate) struct ExecutableId {
     inode: u64,
 }
 
-/// Returns `None` for helpers that run the simulator's own executable, for zombies, and for another
-/// user's processes.
+/// Identifies the executable of a process. Returns `None` for helpers that run the simulator's own
+/// executable, for zombies, and for another user's processes.
 pub(crate) fn executable(process: u32) -> Option<ExecutableId> {
     fn file_id(path: &str) -> Option<ExecutableId> {
         fs::metadata(path).ok().map(|meta| ExecutableId {
@@ -383,7 +383,7 @@ fn value_in(environment: &[u8], name: &str) -> Option<OsString> {
     Some(OsStr::from_bytes(value).into())
 }
 
-/// Also works for a zombie.
+/// Returns the parent of a process that runs or is a zombie.
 pub fn parent_of(process: u32) -> Option<u32> {
     // Take the parent's pid from `stat`, because reading `status` takes several times as long.
     let stat = read(process, process, "stat")?;
@@ -406,7 +406,8 @@ pub(crate) fn status(process: u32, thread: u32, field: &str) -> Option<String> {
     Some(value.trim().to_owned())
 }
 
-/// `set` names a signal mask in the thread's `status` in `/proc`, such as `SigPnd`.
+/// Returns whether the signal with this number is in one of the signal masks in a thread's `status`
+/// in `/proc`. `set` names the mask, such as `SigPnd` for the pending signals.
 pub fn has_signal(process: u32, thread: u32, set: &str, signal: u32) -> bool {
     let set = status(process, thread, set).and_then(|set| u64::from_str_radix(&set, 16).ok());
     // The lowest bit of the mask stands for signal 1.

@@ -68,7 +68,8 @@ pub enum ProgramsState {
     Busy,
 }
 
-/// A real time and the virtual time at that same moment.
+/// A real time and the virtual time at that same moment. While virtual time follows the wall clock,
+/// it is computed from the real time that has passed since this moment.
 #[derive(Clone, Copy, Debug)]
 struct Anchor {
     real: Instant,
@@ -81,14 +82,14 @@ pub struct Scheduler {
     /// Whether time can get ahead of the wall clock. It cannot with real daemons.
     can_skip: bool,
     threads: Box<dyn Threads>,
-    /// This is `None` unless the run is in lockstep.
+    /// The outputs that the daemons are holding back; `None` unless the run is in lockstep.
     outputs: Option<Outputs>,
     /// Whether virtual time follows the wall clock because a program computes for long or has a
     /// timeout in real time.
     is_following: bool,
     /// The moment from which virtual time has followed the wall clock; `None` while it does not.
     anchor: Option<Anchor>,
-    /// The result of the last examination.
+    /// The result of the last examination of whether the programs' threads are blocked.
     examined: Examined,
     /// The real time until the next poll of whether the running programs have blocked.
     poll: Duration,
@@ -160,7 +161,8 @@ impl Scheduler {
         &mut *self.threads
     }
 
-    /// Returns `None` if programs use the host's clocks.
+    /// Returns a handle for changing the nodes' dates and disks; `None` if programs use the host's
+    /// clocks.
     pub fn hardware(&mut self) -> Option<NodeHardware<'_>> {
         self.threads.hardware()
     }
@@ -181,8 +183,8 @@ impl Scheduler {
         outputs.add(held, sent_at, sender);
     }
 
-    /// Takes the next batch of outputs, which the caller must send. Returns `None` if no output of
-    /// this `kind` is due.
+    /// Takes the next batch of outputs, all for one process, which the caller must send. Returns
+    /// `None` if no output of this `kind` is due.
     pub fn release(&mut self, kind: Output, now: Duration) -> Option<Release> {
         let outputs = self.outputs.as_mut()?;
         match kind {
@@ -293,7 +295,8 @@ impl Scheduler {
         self.threads.set_time(now);
     }
 
-    /// Returns whether a program has sent anything to the virtual clock, or a timer has changed.
+    /// Registers the waits that programs have announced. Returns whether a program has sent
+    /// anything to the virtual clock, or a timer has changed.
     ///
     /// # Errors
     ///
@@ -327,9 +330,9 @@ impl Scheduler {
         std::mem::replace(&mut self.poll, next)
     }
 
-    /// Returns `Busy` without looking at the programs if nothing in the `agenda` depends on their
-    /// state. `processes` is called only when needed. Virtual time may skip only after
-    /// [`Self::examine_deadlines`] has been called too.
+    /// Determines whether the programs are running or blocked. Returns `Busy` without looking if
+    /// nothing in the `agenda` depends on their state. `processes` is called only when needed.
+    /// Virtual time may skip only after [`Self::examine_deadlines`] has been called too.
     ///
     /// # Errors
     ///
@@ -345,6 +348,8 @@ impl Scheduler {
         if !(is_skipping || is_action_due || (agenda.awaits_settling && agenda.is_settled)) {
             return Ok(ProgramsState::Busy);
         }
+        // Examine the threads, and collect warnings about programs that never block or escape the
+        // seeded order.
         if let Some(process) = self.threads.take_busy_process() {
             self.notices.add(WallClockProgram::Computes { process });
         }
@@ -377,12 +382,15 @@ impl Scheduler {
         })
     }
 
-    /// Returns `Blocked` if virtual time may skip, `WallClock` if it must follow the wall clock,
-    /// and `Running` if the caller must ask again. Call this after all threads were found blocked.
+    /// Determines whether virtual time may skip, which requires that the deadline of each blocked
+    /// thread is known. Returns `Blocked` if it may, `WallClock` if time must follow the wall
+    /// clock, and `Running` if the caller must ask again. Call this after all threads were found
+    /// blocked.
     pub fn examine_deadlines(&mut self, agenda: &Agenda) -> ProgramsState {
         if let Pace::Real(_) = self.pace {
             return ProgramsState::WallClock;
         }
+        // Check the threads' waits first, and then the timers that the kernel runs in real time.
         let deadlines = self.threads.deadlines();
         if !matches!(deadlines, Deadlines::Awaited) {
             self.threads.end_turn(self.has_spinning());
@@ -420,6 +428,7 @@ impl Scheduler {
         self.is_skipping(agenda) && (self.pace == Pace::Idle || agenda.has_programs)
     }
 
+    /// Makes virtual time follow the wall clock because of this program, and warns the user.
     fn follow(&mut self, program: WallClockProgram) -> ProgramsState {
         self.notices.add(program);
         self.is_following = true;
@@ -461,7 +470,8 @@ impl Scheduler {
             };
         };
         self.expect_activity();
-        // A program that is not blocked may notice any event of the cluster.
+        // Find what is due first. A program that is not blocked may notice any event of the
+        // cluster.
         let is_event_awaited = agenda.is_event_awaited || state != ProgramsState::Blocked;
         let first = self.first(
             &Agenda {
@@ -570,6 +580,8 @@ impl Scheduler {
         self.threads.wake_next();
     }
 
+    /// Records that the event loop has affected the programs' threads, for example by waking or
+    /// starting a process.
     pub fn note(&mut self, influence: Influence) {
         self.threads.note(influence);
         match influence {

@@ -77,14 +77,14 @@ impl TimerInfo {
         }
     }
 
-    /// Ignores a process that has exited.
+    /// Sends the timer's signal to a process, unless the process has exited.
     pub(crate) fn send_to_process(&self, process: u32) {
         let (process, signal) = (c_long::from(process), c_long::from(self.signal));
         // SAFETY: the kernel only reads a `siginfo_t`, and `self` has that layout.
         unsafe { libc::syscall(libc::SYS_rt_sigqueueinfo, process, signal, &raw const *self) };
     }
 
-    /// Ignores a thread that has exited.
+    /// Sends the timer's signal to a thread, unless the thread has exited.
     pub(crate) fn send_to_thread(&self, process: u32, thread: u32) {
         let (process, thread) = (c_long::from(process), c_long::from(thread));
         let signal = c_long::from(self.signal);

@@ -5,6 +5,10 @@
 //! blocked only if it has a `wchan`, which it lacks on a run queue. Kernels before 5.16 may show no
 //! `wchan`; then the file `syscall` tells whether the thread is running. Where both are hidden, a
 //! thread counts as blocked after [`GRACE`] in state S.
+//!
+//! A thread's `wchan` is the name of the kernel function in which it sleeps. Its state letter is R
+//! (runnable), S (asleep), D (in an uninterruptible wait), T (stopped by a signal), t (stopped by a
+//! debugger), or Z or X (exited).
 
 use std::fs::File;
 use std::io;
@@ -83,10 +87,10 @@ pub(crate) struct Thread {
     statistics: File,
     stat: File,
     children: File,
-    /// This is `None` if the file cannot be opened, as for another user's thread. Under Yama the
-    /// file opens, but reading it fails.
+    /// The thread's file `syscall`; `None` if the file cannot be opened, as for another user's
+    /// thread. Under Yama the file opens, but reading it fails.
     syscall: Option<File>,
-    /// The text of `statistics` as last read.
+    /// The text of `statistics` as last read, kept to detect whether the thread has run.
     last: String,
     /// The real time at which the thread was last woken, or last found to have run.
     since: Instant,
@@ -183,8 +187,8 @@ impl Thread {
         self.sleeps = false;
     }
 
-    /// Also updates the thread's state and system call. If the thread runs meanwhile, the next
-    /// examination notices that from its scheduler statistics.
+    /// Reads the thread's state and system call, and returns whether the thread is blocked. If the
+    /// thread runs meanwhile, the next examination notices that from its scheduler statistics.
     fn is_blocked(&mut self, wchan: Option<&str>, has_fuse: bool) -> bool {
         let stat = read_from(&self.stat).unwrap_or_default();
         let mut fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');

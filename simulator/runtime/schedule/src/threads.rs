@@ -11,7 +11,8 @@ use crate::findings::Findings;
 use crate::node_hardware::NodeHardware;
 use crate::turns::Origin;
 
-/// The default methods suit programs that cannot be observed, such as the clients of real daemons.
+/// Lets the scheduler observe and wake the threads of all programs. The default methods suit
+/// programs that cannot be observed, such as the clients of real daemons.
 pub trait Threads: Findings + Debug {
     fn wall_clock(&self) -> Instant {
         Instant::now()
@@ -27,7 +28,8 @@ pub trait Threads: Findings + Debug {
     /// until [`Self::wake_next`].
     fn set_time(&mut self, _now: Duration) {}
 
-    /// Returns `None` if programs use the host's clocks.
+    /// Returns a handle for changing the nodes' dates and disks; `None` if programs use the host's
+    /// clocks.
     fn hardware(&mut self) -> Option<NodeHardware<'_>> {
         None
     }
@@ -70,6 +72,8 @@ pub trait Threads: Findings + Debug {
         false
     }
 
+    /// Determines whether the deadline of each blocked thread is known. Only then may virtual time
+    /// skip.
     fn deadlines(&mut self) -> Deadlines {
         Deadlines::Known
     }
@@ -89,6 +93,8 @@ pub trait Threads: Findings + Debug {
     /// deadline.
     fn wake_next(&mut self) {}
 
+    /// Records that the event loop has affected the programs' threads, for example by waking or
+    /// starting a process.
     fn note(&mut self, _influence: Influence) {}
 
     /// Returns whether the running thread will most likely announce its next wait, so that frequent
@@ -138,7 +144,8 @@ pub enum Influence {
     /// just reported, only the new process is assumed to run. Any other action counts like
     /// `Disturbed`.
     Acted,
-    /// A process is being started.
+    /// A process is being started. The `Origin` seeds its random delays, and says whether it is a
+    /// check command.
     Starts(Origin),
     /// No check command is running any more.
     ChecksEnded,
@@ -167,6 +174,7 @@ pub struct Processes {
     pub ignored: Vec<u32>,
 }
 
+/// The result of examining whether the programs' threads are blocked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Examined {
     Blocked,

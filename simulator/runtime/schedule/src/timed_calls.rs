@@ -103,6 +103,7 @@ const SOCKET_CALLS: &[(i64, &str, sockopt::Timeout)] = &[
 ];
 
 /// Returns the name of the system call in which a thread is blocked, if the call has a timeout.
+/// `syscall` is the text of the thread's file `syscall` in `/proc`.
 pub(crate) fn timed_call(process: u32, syscall: &str) -> Option<&'static str> {
     let mut words = syscall.split_whitespace();
     let number: i64 = words.next()?.parse().ok()?;
@@ -164,7 +165,8 @@ fn number_of(syscall: &str) -> Option<i64> {
     syscall.split_whitespace().next()?.parse().ok()
 }
 
-/// Knows only the common system calls.
+/// Returns the name of the system call in the text of `/proc/PID/syscall`, if the call is a common
+/// one.
 pub(crate) fn call_name(syscall: &str) -> Option<&'static str> {
     let wanted = number_of(syscall)?;
     let timed = CALLS.iter().map(|&(number, name, ..)| (number, name));

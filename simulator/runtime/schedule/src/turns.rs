@@ -30,8 +30,8 @@ const TURN_COST: u32 = 10;
 /// The upper bound of the simulated CPU time with which a process starts, in microseconds.
 const LONGEST_START: u32 = 200_000;
 
-/// A stall falls with equal probability into each range from 10 to 20 µs, 20 to 40 µs and so on, up
-/// to [`LONGEST_STALL`].
+/// The shortest stall, in nanoseconds. A stall falls with equal probability into each range from 10
+/// to 20 µs, 20 to 40 µs and so on, up to [`LONGEST_STALL`].
 const SHORTEST_STALL: u64 = 10 * MICROSECOND;
 const LONGEST_STALL: u64 = 80_000 * MICROSECOND;
 
@@ -48,7 +48,7 @@ const STALL_DISTANCES: [u32; 3] = [4, 16, 64];
 
 /// With `slow_children`, one in this many child processes starts late.
 const CHILDREN_PER_SLOW_ONE: u64 = 4;
-/// Slow starts range from 0.2 to 3.2 s.
+/// The shortest delay of a child process that starts late. Delays range from 0.2 to 3.2 s.
 const SHORTEST_SLOW_START: u64 = SECOND / 5;
 const SLOW_START_DOUBLINGS: u32 = 4;
 
@@ -85,7 +85,7 @@ pub(crate) struct Stream {
     /// virtual time. It also seeds the plan of the next turn.
     pub(crate) key: u64,
     /// The simulated CPU time, in microseconds, that the thread has been charged but not yet told
-    /// of.
+    /// of. When the thread next runs, this is added to the CPU time that its process sees.
     cost: u32,
     /// The length of the stall, if the thread reaches its planned stall point.
     stall: u64,
@@ -97,8 +97,8 @@ pub(crate) struct Stream {
 }
 
 impl Stream {
-    /// A thread that keeps yielding, as by `sched_yield` or on a spin lock, is probably polling for
-    /// something that needs virtual time to pass.
+    /// Returns whether the thread has yielded many times in a row, as by `sched_yield` or on a spin
+    /// lock. It is then probably polling for something that needs virtual time to pass.
     pub(crate) fn keeps_yielding(&self) -> bool {
         self.yields > 1000
     }
@@ -108,7 +108,7 @@ impl Stream {
 struct SeededProcess {
     /// The number of threads that the process has started so far, including its main thread.
     threads: u32,
-    /// The distance that the process has drawn from `STALL_DISTANCES`.
+    /// The mean number of pausable calls between two stalls, drawn from `STALL_DISTANCES`.
     stall_distance: u32,
     /// The spans of the process's recent stalls.
     stalls: VecDeque<Range<u64>>,
@@ -122,8 +122,8 @@ impl SeededProcess {
         recent.sum::<u64>() + length <= STALLS_IN_SECOND
     }
 
-    /// Draws a `TurnPlan::stall_point`, which is 0 if the process cannot afford a stall of `length`
-    /// nanoseconds now.
+    /// Draws at which of its next pausable calls a thread stalls, counted from 1. Returns 0 if the
+    /// process cannot afford a stall of `length` nanoseconds now.
     fn draw_stall_point(&mut self, rng: &mut Rng, now: u64, length: u64) -> u32 {
         if !self.can_stall(now, length) {
             return 0;
@@ -144,6 +144,7 @@ pub(crate) struct TurnPlan {
     pub(crate) stall_point: u32,
 }
 
+/// Makes the random choices of a seeded run: how late each woken thread runs, and where it stalls.
 #[derive(Debug)]
 pub(crate) struct Turns {
     seeded: Seeded,
@@ -174,8 +175,8 @@ impl Turns {
         }
     }
 
-    /// If the origin is a check command, all threads that are woken at the virtual time `now` run
-    /// without a delay.
+    /// Records who starts the threads that appear next. If the origin is a check command, all
+    /// threads that are woken at the virtual time `now` run without a delay.
     pub(crate) fn set_origin(&mut self, origin: Origin, now: u64) {
         self.origin = origin;
         self.is_origin_a_program = false;
@@ -184,7 +185,7 @@ impl Turns {
         }
     }
 
-    /// Call this when all check commands have finished. Woken threads then get a delay again.
+    /// Records that all check commands have finished. Woken threads then get a delay again.
     pub(crate) fn end_checks(&mut self) {
         self.checked_at = None;
     }
@@ -295,7 +296,8 @@ impl Turns {
         }
     }
 
-    /// Plans a thread's turn, and makes the thread the origin.
+    /// Plans a thread's turn: draws at which call, if any, the thread will stall, and for how long.
+    /// Also makes the thread the origin of any new threads.
     pub(crate) fn begin(&mut self, process: u32, stream: &mut Stream, now: u64) -> TurnPlan {
         let mut rng = Rng::new(stream.key);
         let (key, is_check) = (rng.next_u64(), stream.is_check);

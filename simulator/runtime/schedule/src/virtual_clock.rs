@@ -47,8 +47,10 @@ const TIMERS: WaitId = WaitId::MAX;
 enum Decoded {
     Disk(DiskRequest),
     Wait(WaitRequest),
+    /// A process asks to use this connection only for passing new connections to the clock, as it
+    /// must after `chroot` or `setuid`.
     Broker,
-    /// Each request about a timer has a connection of its own.
+    /// A process creates, sets or reads a timer. Each such request has a connection of its own.
     Timer(TimerRequest),
     /// The connection has been closed, or its message is malformed.
     End,
@@ -174,6 +176,8 @@ impl VirtualClock {
         }
     }
 
+    /// Begins to poll a program's new connection, and handles its first message if that has
+    /// arrived.
     fn adopt(&mut self, connection: OwnedFd) -> io::Result<()> {
         let process = socket_peercred(&connection)?.pid.as_raw_nonzero().get();
         // gVisor reports the caller itself as the peer. In that case, ask for the sender's
@@ -246,8 +250,8 @@ impl VirtualClock {
         Ok(())
     }
 
-    /// A connection's first message about a wait registers that connection as belonging to the
-    /// thread.
+    /// Handles a thread's message about a wait. The first such message on a connection registers
+    /// that connection as belonging to the thread.
     fn receive_wait(
         &mut self,
         id: WaitId,

@@ -21,8 +21,8 @@ pub(super) struct CpuUsage {
     processes: BTreeMap<u32, ProcessUsage>,
 }
 
-/// `last_reading` is the total that `/proc` last showed, and `counted` is the part that has been
-/// used since all programs were last blocked.
+/// The CPU time of one process. `last_reading` is the total that `/proc` last showed, and `counted`
+/// is the part that has been used since all programs were last blocked.
 #[derive(Debug)]
 struct ProcessUsage {
     last_reading: Duration,
@@ -30,7 +30,8 @@ struct ProcessUsage {
 }
 
 impl CpuUsage {
-    /// Returns one of `processes` that has used more CPU time than `COMPUTING_LIMIT`.
+    /// Returns one of `processes` that has used more CPU time than `COMPUTING_LIMIT` since all
+    /// programs were last blocked. Virtual time stops waiting for such a process.
     pub(super) fn computing(
         &mut self,
         mut processes: impl Iterator<Item = u32> + Clone,

@@ -14,11 +14,12 @@ use crate::thread_state::BlockingCall;
 use crate::threads::{Deadlines, WallClockProgram};
 use crate::waits::{Announced, Waits};
 
-/// The grace period, in real time.
+/// The grace period: how long, in real time, a thread may be blocked with a timeout that it has not
+/// announced.
 const UNREGISTERED_GRACE: Duration = Duration::from_millis(50);
 
-/// The real time that a thread in a sliced wait gets to notice the simulation's reply, for which it
-/// looks only between two slices.
+/// The real time that a thread in a sliced wait gets to notice the simulation's reply. Such a
+/// thread repeats its call with short real timeouts, and looks for the reply only in between.
 const SLICE_LIMIT: Duration = Duration::from_nanos(2 * LONGEST_SLICE_NS);
 
 impl BlockDetector {
@@ -27,7 +28,8 @@ impl BlockDetector {
         self.unknown_since = None;
     }
 
-    /// Call this after [`Self::examine_all`] has found all threads blocked.
+    /// Determines whether the deadline of each thread is known, so that virtual time may skip. Call
+    /// this after [`Self::examine_all`] has found all threads blocked.
     pub(crate) fn deadlines(&mut self, waits: &Waits) -> Deadlines {
         let since = self.unknown_since.take().unwrap_or_else(Instant::now);
         // Measure the grace period only up to the last examination, so that a later delay of the
@@ -46,6 +48,7 @@ impl BlockDetector {
             let is_in_slice = thread.state() == Some('S')
                 && self.examined_at < thread.blocked_since() + SLICE_LIMIT;
             match waits.announced(id) {
+                // The simulation knows the deadline.
                 Announced::Parked | Announced::Watched => continue,
                 // The thread has yet to notice that the simulation has ended its wait.
                 Announced::Overdue if is_in_slice => {
@@ -77,7 +80,7 @@ impl BlockDetector {
             } else if is_late {
                 result = Deadlines::WallClock(program, Some(since));
             } else {
-                // The thread is still in its grace period.
+                // The thread is still in its grace period, which keeps the result open.
                 self.unknown_since = Some(since);
             }
         }

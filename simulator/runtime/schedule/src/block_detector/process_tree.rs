@@ -73,8 +73,9 @@ impl BlockDetector {
             .any(|owner| owner == std::process::id() || self.contains(owner))
     }
 
-    /// Rescans `processes` and their descendants at most twice. Returns true once a scan finds the
-    /// same threads as the previous scan, all blocked, and no thread has run in between.
+    /// Determines whether all threads of `processes` and their descendants are blocked, by
+    /// rescanning them at most twice. Returns true once a scan finds the same threads as the
+    /// previous scan, and no thread has run in between.
     pub(super) fn all_are_blocked(&mut self, processes: &[u32], hints: Hints<'_>) -> bool {
         self.complete_at = None;
         for _ in 0..2 {
@@ -95,7 +96,8 @@ impl BlockDetector {
         false
     }
 
-    /// Records which resource was exhausted, if any. Always returns `None`, for the scan to return.
+    /// Abandons a scan after an error, and records which resource was exhausted, if any. Always
+    /// returns `None`, for the scan to return.
     fn give_up(&mut self, error: &io::Error) -> Option<bool> {
         let shortage = Shortage::of_errno(error.raw_os_error()?, "/proc".as_ref());
         self.shortage = self.shortage.take().or(shortage);
@@ -143,6 +145,7 @@ impl BlockDetector {
             descendants.extend(children);
             next.extend(children.iter().map(|&child| (child, Some(id))));
         }
+        // Stop watching the processes that the walk has not reached.
         let before = self.processes.len();
         let dropped = self.processes.keys().filter(|id| !found.contains(id));
         self.ran.extend(dropped.map(|id| (*id, false)));

@@ -25,7 +25,7 @@ impl BlockDetector {
             .is_some_and(|(_, thread)| matches!(thread.state(), Some('R' | 'D')))
     }
 
-    /// Returns a line for each thread of the programs.
+    /// Returns a line for each thread of the programs, saying what the thread is doing.
     pub(crate) fn describe(&self, waits: Option<&Waits>) -> Vec<String> {
         // Leave out zombies, the simulator's own helpers and other users' processes.
         let programs = self
@@ -45,6 +45,7 @@ impl BlockDetector {
     }
 
     pub(crate) fn take_warning(&mut self) -> Option<&'static str> {
+        // `replace` marks the warning as given, and runs only if there is something to warn of.
         (self.hides_calls && !std::mem::replace(&mut self.has_warned, true))
             .then_some(CALLS_ARE_HIDDEN)
     }

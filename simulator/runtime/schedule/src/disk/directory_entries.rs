@@ -38,8 +38,8 @@ impl DirectoryEntries {
         self.entries.keys()
     }
 
-    /// Removes the entry if `inode` is `None`. Returns the inode to which the entry referred
-    /// before.
+    /// Makes a directory entry refer to an inode, or removes the entry if `inode` is `None`.
+    /// Returns the inode to which the entry referred before.
     pub(crate) fn set(&mut self, name: EntryName, inode: Option<Rc<Inode>>) -> Option<Rc<Inode>> {
         let old = self.entries.remove(&name);
         if let Some(old) = &old {
@@ -76,6 +76,7 @@ impl DirectoryEntries {
         (id == self.root).then(|| components.into_iter().rev().collect())
     }
 
+    /// Returns all paths that can be reached from the node's directory, with their inodes.
     pub(crate) fn paths(&self) -> Paths {
         let mut paths = Paths::new();
         let mut directories = vec![(PathBuf::new(), self.root)];

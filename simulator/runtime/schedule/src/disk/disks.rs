@@ -29,8 +29,10 @@ pub enum Event {
     Failed(PathBuf, Option<(u64, u64)>),
 }
 
+/// The simulated disks of all nodes of a cluster.
 #[derive(Debug, Default)]
 pub struct Disks {
+    /// The cluster's directory, below which each node has a directory for its files.
     cluster: PathBuf,
     /// The seed that decides what power cuts lose, and which failing writes are short.
     pub seed: u64,
@@ -47,7 +49,8 @@ pub struct Disks {
     pub had_files: Option<bool>,
     /// The disks by node id; `None` while power cuts lose no writes.
     tracked: Option<BTreeMap<u32, Disk>>,
-    /// The reported syncs that wait for `begin_syncs`, each with the caller's pid.
+    /// The reported syncs, each with the caller's pid. `begin_syncs` starts them once all earlier
+    /// writes are known.
     deferred: Vec<(u32, DiskRequest)>,
     now: u64,
     /// The number of power cuts of each node so far, which gives each cut a seed of its own.
@@ -59,12 +62,12 @@ pub struct Disks {
     failed_at: BTreeMap<u32, u64>,
     /// The nodes whose latest disk error is a lack of space (`ENOSPC`).
     full: BTreeSet<u32>,
-    /// The first problem that has occurred.
+    /// The first problem that keeps the simulator from simulating the disks correctly.
     failure: Option<String>,
 }
 
 impl Disks {
-    /// `cluster` is the cluster's directory. Power cuts lose nothing until
+    /// Creates the disks of the cluster that has this directory. Power cuts lose nothing until
     /// [`Self::set_lose_writes`] is called.
     #[must_use]
     pub fn new(cluster: &Path) -> Self {
@@ -74,7 +77,8 @@ impl Disks {
         }
     }
 
-    /// When losing is turned on, everything written so far counts as durable.
+    /// Sets whether power cuts lose unsynced writes from now on. When losing is turned on,
+    /// everything written so far counts as durable.
     pub fn set_lose_writes(&mut self, is_losing: bool) {
         if is_losing != self.tracked.is_some() {
             self.tracked = is_losing.then(BTreeMap::new);
@@ -84,8 +88,8 @@ impl Disks {
         }
     }
 
-    /// Completes syncs, and may begin a periodic writeback. Call this before any program runs at
-    /// the new time.
+    /// Advances the disks to the time `now`, which completes syncs and may begin a periodic
+    /// writeback. Call this before any program runs at the new time.
     pub fn advance(&mut self, now: u64) {
         if self.tracked.is_some() && now / WRITEBACK_INTERVAL != self.now / WRITEBACK_INTERVAL {
             let before = self.now;
@@ -96,7 +100,8 @@ impl Disks {
         disks.for_each(|disk| disk.advance(now));
     }
 
-    /// Returns the reply if `process` is waiting for one.
+    /// Handles a report of the preload library in `process` about a write, a sync or another use of
+    /// a file. Returns the reply if the process is waiting for one.
     pub fn handle(&mut self, process: u32, request: DiskRequest) -> Option<u64> {
         let DiskRequest { node, action } = request;
         match action {
@@ -128,7 +133,8 @@ impl Disks {
         }
     }
 
-    /// Does nothing unless power cuts lose writes.
+    /// Updates a node's disk with an operation that `process` has reported. Does nothing unless
+    /// power cuts lose writes.
     fn apply(&mut self, process: u32, DiskRequest { node, action }: DiskRequest) {
         self.with_disk(node, |disk| {
             match action {
@@ -149,7 +155,8 @@ impl Disks {
         });
     }
 
-    /// Forgets which files the node's previous disk error has affected. `error` is an `errno`.
+    /// Records that a node's disk begins to fail with the `errno` `error`, and forgets which files
+    /// the previous error has affected.
     pub fn begin_error(&mut self, node: u32, error: i32) {
         self.failing.remove(&node);
         self.full.remove(&node);
@@ -259,6 +266,7 @@ impl Disks {
         written
     }
 
+    /// Asks a node's failing disk whether a call fails. The first call of an error creates it.
     fn decide_call(
         &mut self,
         node: u32,
@@ -280,8 +288,8 @@ impl Disks {
         Tree::open(&self.cluster.join(FILES).join(name), volatile)
     }
 
-    /// Returns `None` if power cuts lose no writes, if the node has no directory, or after any
-    /// [failure](Self::failure).
+    /// Calls `act` with a node's disk. Returns `None` if power cuts lose no writes, if the node has
+    /// no directory, or after any [failure](Self::failure).
     fn with_disk<R>(
         &mut self,
         node: u32,
@@ -303,9 +311,10 @@ impl Disks {
         result
     }
 
-    /// Stores an error as the [reason](Self::failure) why the run cannot continue. `key` is the
-    /// scenario's setting that was being simulated. `ENOENT` is not stored, because a node on which
-    /// no program has run has no directory.
+    /// Returns the value of `result`, or stores its error as the [reason](Self::failure) why the
+    /// run cannot continue. `key` is the scenario's setting that was being simulated, such as
+    /// `lose_writes`. `ENOENT` is not stored, because a node on which no program has run has no
+    /// directory.
     fn record_failure<R>(&mut self, key: &str, node: u32, result: io::Result<R>) -> Option<R> {
         match result {
             Err(error) if error.raw_os_error() != Some(libc::ENOENT) => {

@@ -17,6 +17,7 @@ use super::tree::Tree;
 #[derive(Debug)]
 pub(crate) struct FailingDisk {
     tree: Tree,
+    /// Whether the disk lacks space (`ENOSPC`), as opposed to failing every call.
     is_full: bool,
     /// The files for which a call has failed.
     failed_files: BTreeSet<FileId>,
@@ -42,7 +43,8 @@ impl FailingDisk {
         }
     }
 
-    /// Returns `None` if the call succeeds, or if the file is not on this disk.
+    /// Decides whether a program's write or sync fails. Returns `None` if the call succeeds, or if
+    /// the file is not on this disk.
     ///
     /// The call applies to the first of the inode `numbers` that is on the disk. `device` is `None`
     /// for the sync of a memory mapping, because the device of a mapped file is unknown.

@@ -22,11 +22,14 @@ use super::snapshot::Snapshot;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Flush {
+    /// The number of this flush, which counts upwards on each disk.
     pub(crate) serial: u64,
     /// The virtual time in nanoseconds at which the flush ends.
     pub(crate) end: u64,
 }
 
+/// The durable content of one file, the syncs in progress, and the changes that a power cut can
+/// still lose.
 #[derive(Debug, Default)]
 pub(crate) struct FileHistory {
     /// The snapshots, oldest first. Each was taken when its flush began, and the first is durable.
@@ -42,7 +45,7 @@ pub(crate) struct FileHistory {
 }
 
 impl FileHistory {
-    /// Returns `None` if the content on the disk is unknown.
+    /// Returns the content of the file that is on the disk, or `None` if that content is unknown.
     pub(crate) fn durable(&self) -> Option<&Snapshot> {
         self.snapshots.first().map(|(_, snapshot)| snapshot)
     }
@@ -56,28 +59,31 @@ impl FileHistory {
         self.changes.clear();
     }
 
-    /// Records that the disk has an empty file.
+    /// Discards what is known about the file's content, and records that the disk has an empty
+    /// file.
     pub(crate) fn begin_empty(&mut self) {
         self.forget_content();
         self.snapshots.push(Default::default());
     }
 
-    /// `serial` is the number of the next flush. The change is ignored while the file's content on
-    /// the disk is unknown.
+    /// Records a write or resize that a program has reported. `serial` is the number of the next
+    /// flush. The change is ignored while the file's content on the disk is unknown.
     pub(crate) fn add_change(&mut self, serial: u64, change: Change) {
         if self.durable().is_some() {
             self.changes.push((serial, change));
         }
     }
 
-    /// If the content equals the previous snapshot, the two snapshots share their memory.
+    /// Records the content that `flush` is writing to the disk. If the content equals the previous
+    /// snapshot, the two snapshots share their memory.
     pub(crate) fn add_snapshot(&mut self, flush: Flush, snapshot: Snapshot) {
         let equal = self.snapshots.last().filter(|(_, last)| *last == snapshot);
         self.snapshots
             .push((flush, equal.map_or(snapshot, |(_, last)| last.clone())));
     }
 
-    /// Makes the snapshot of the last flush that has ended by `now` the durable content.
+    /// Makes the snapshot of the last flush that has ended by `now` the durable content. Drops the
+    /// older snapshots, and the changes that this flush has written.
     pub(crate) fn complete_flushes(&mut self, now: u64) {
         let mut flushes = self.snapshots.iter().map(|(flush, _)| flush);
         if let Some(last) = flushes.rposition(|flush| flush.end <= now) {
@@ -102,8 +108,8 @@ impl FileHistory {
             .try_for_each(|(_, snapshot)| snapshot.save(file, range.clone()))
     }
 
-    /// Returns whether a hidden sync may have made a change durable. A power cut must then keep the
-    /// file's content.
+    /// Returns whether a hidden sync, as with `O_SYNC`, may have made a change durable. A power cut
+    /// must then keep the file's content.
     pub(crate) fn may_be_synced(&self, file: &File) -> io::Result<bool> {
         let (Some(hidden), Some(old)) = (self.hidden_syncs, self.durable()) else {
             return Ok(false);

@@ -18,7 +18,8 @@ pub(crate) struct Inode {
     pub(crate) kind: InodeKind,
     /// An `O_PATH` descriptor, which also keeps the file system from reusing the inode number.
     handle: File,
-    /// Content is recorded only for regular files.
+    /// The durable content, and the later changes that a power cut can still lose. Content is
+    /// recorded only for regular files.
     pub(crate) history: RefCell<FileHistory>,
 }
 
@@ -31,8 +32,8 @@ pub(crate) enum InodeKind {
 }
 
 impl Inode {
-    /// Does not follow a final symbolic link. Returns `None` for sockets, FIFOs and devices, which
-    /// have no content to lose.
+    /// Opens the inode at a path, without following a final symbolic link. Returns `None` for
+    /// sockets, FIFOs and devices, which have no content to lose.
     pub(crate) fn open(path: &Path) -> io::Result<Option<Self>> {
         let flags = libc::O_PATH | libc::O_NOFOLLOW;
         let handle = File::options().read(true).custom_flags(flags).open(path)?;

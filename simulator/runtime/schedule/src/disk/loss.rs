@@ -81,6 +81,7 @@ struct TornLengths {
     /// The length of the durable content that no later truncation has cut off. In a torn file, old
     /// bytes can follow the new data up to this offset, and zeros beyond.
     unfreed: u64,
+    /// The smallest length that a torn file can have.
     shortest: u64,
     /// The lengths through which the file has grown since it was last shortened. A torn file can
     /// have any of them.
@@ -94,6 +95,7 @@ struct TornLengths {
 }
 
 impl TornLengths {
+    /// Computes which lengths a file can have if only a part of its unsynced `changes` survives.
     /// `old` is the length on the disk, and `new` the present length. Resizes up to the flush
     /// number `committed` are on the disk. Returns `None` if a change is of an unknown kind.
     fn of(old: u64, new: u64, changes: &[(u64, Change)], committed: u64) -> Option<Self> {
@@ -142,8 +144,9 @@ impl TornLengths {
     }
 }
 
-/// Returns `None` if the file loses nothing. `committed` is the number of the disk's last completed
-/// flush: the resizes that preceded that flush are already on the disk.
+/// Chooses at random what a power cut leaves of a file's content. Returns `None` if the file loses
+/// nothing. `committed` is the number of the disk's last completed flush: the resizes that preceded
+/// that flush are already on the disk.
 pub(crate) fn choose_content(
     history: &FileHistory,
     file: &File,
@@ -183,8 +186,8 @@ pub(crate) fn choose_content(
         }
         _ => lengths.is_resize_committed.then_some(0),
     };
-    // The sectors from the tear on get their old bytes back. Beyond `old_len`, the old bytes are
-    // zeros.
+    // Compute the result: `len` is the surviving length, and the sectors from the tear on get their
+    // old bytes back. Beyond `old_len`, the old bytes are zeros.
     let (old_len, len) = match tear {
         Some(end) => (lengths.unfreed, lengths.with_data_until(end).min(new_len)),
         None => (old.len, old.len),

@@ -1,10 +1,11 @@
 //! Tracks what is durable on one node's disk, and carries out the node's power cuts.
 //!
-//! Data reaches the disk by flushes, which `file_history` explains. The content of a file is
-//! durable once that file has been flushed. Names are different. As in ext4 and XFS, all creations,
-//! renames and removals go into one journal, which is written in order, and a flush of any file
-//! writes all earlier entries. A power cut undoes the end of the journal, and then chooses what
-//! each file loses.
+//! Data reaches the disk by flushes: the syncs of programs, and the periodic writeback. A flush
+//! takes virtual time, and counts only when it has ended. The content of a file is durable once
+//! that file has been flushed. Names are different. As in ext4 and XFS, all creations, renames and
+//! removals go into one journal, which is written in order, and a flush of any file writes all
+//! earlier entries. A power cut undoes the end of the journal, and then chooses what each file
+//! loses.
 //!
 //! ```text
 //! the program                journal entry    serial number
@@ -51,16 +52,17 @@ const EXPIRY: u64 = 30_000_000_000;
 /// s can be lost.
 pub(crate) const WRITEBACK_INTERVAL: u64 = 5_000_000_000;
 
-/// The interval once a disk has had more than `MANY_FILES` directory entries. It is longer because
-/// each writeback reads every file. A snapshot then becomes durable after 10 s.
+/// The time between two periodic writebacks once a disk has had more than `MANY_FILES` directory
+/// entries. It is longer because each writeback reads every file. A snapshot then becomes durable
+/// after 10 s.
 const LONG_WRITEBACK_INTERVAL: u64 = 4 * WRITEBACK_INTERVAL;
 const MANY_FILES: usize = 256;
 
 #[derive(Debug)]
 pub(crate) struct Disk {
     tree: Tree,
-    /// The entries that are not on the disk yet, oldest first. Each has the serial number of the
-    /// flush that writes it.
+    /// The creations, renames and removals that are not on the disk yet, oldest first. Each has the
+    /// serial number of the flush that writes it.
     journal: Vec<(u64, EntryChange)>,
     /// The flushes in progress, oldest first.
     flushes: Vec<Flush>,
@@ -80,7 +82,8 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Nothing is on the new disk yet: the first scan treats every name as newly created.
+    /// Creates the disk for a node's directory. Nothing is on the disk yet: the first scan treats
+    /// every name as newly created.
     pub(crate) fn new(tree: Tree) -> Self {
         Self {
             tree,
@@ -95,6 +98,7 @@ impl Disk {
         }
     }
 
+    /// Records a write or a resize that a program has reported for a file.
     pub(crate) fn change(&mut self, id: FileId, change: Change) {
         if let Some(file) = self.tree.inode(id) {
             file.history
@@ -134,7 +138,8 @@ impl Disk {
         }
     }
 
-    /// See [`FileHistory::save`].
+    /// Copies a range of a file into the file's snapshots before a program overwrites or truncates
+    /// the range. See [`FileHistory::save`].
     pub(crate) fn save(&self, id: FileId, range: Range<u64>) -> io::Result<()> {
         let Some(file) = self.tree.inode(id) else {
             return Ok(());
@@ -144,7 +149,8 @@ impl Disk {
         history.save(&file.open_to_read()?, range)
     }
 
-    /// Begins a flush of a file or directory, which ends at the time `end`.
+    /// Handles a program's sync of a file or directory: begins a flush of its present content and
+    /// of the journal, which ends at the time `end`.
     pub(crate) fn sync(&mut self, id: FileId, end: u64) -> io::Result<()> {
         self.scan(Tree::read_changes)?;
         // A file without a name gets no snapshot. Forget its old content, so that the file counts
@@ -215,6 +221,8 @@ impl Disk {
         self.take_snapshots(files, Flush::default())
     }
 
+    /// Begins to write the present content of these inodes, and the journal so far, to the disk.
+    /// Both are durable from the time `end` on.
     fn flush(&mut self, inodes: Vec<Rc<Inode>>, end: u64) -> io::Result<()> {
         let flush = Flush {
             serial: self.next_serial,
@@ -225,8 +233,9 @@ impl Disk {
         self.take_snapshots(inodes, flush)
     }
 
-    /// A file is copied at once if [`COPYING_BUDGET`] allows that, and otherwise only as programs
-    /// overwrite it.
+    /// Records the present content of the regular files among `inodes`, as what will be on the disk
+    /// once `flush` has ended. A file is copied at once if [`COPYING_BUDGET`] allows that, and
+    /// otherwise only as programs overwrite it.
     fn take_snapshots(&mut self, mut inodes: Vec<Rc<Inode>>, flush: Flush) -> io::Result<()> {
         inodes.retain(|inode| inode.kind == InodeKind::File);
         // Sort by path, because the files on which the budget is spent must not depend on inode
@@ -282,9 +291,9 @@ impl Disk {
         Ok(ids)
     }
 
-    /// Returns the serial number up to which the journal survives a power cut. With a chance of 2
-    /// in 5 all entries survive, and with 1 in 5 those up to a flush in progress, if there is one.
-    /// Otherwise only the committed entries survive.
+    /// Chooses at random the serial number up to which the journal survives a power cut. With a
+    /// chance of 2 in 5 all entries survive, and with 1 in 5 those up to a flush in progress, if
+    /// there is one. Otherwise only the committed entries survive.
     fn choose_journal_end(&self, seed: u64) -> u64 {
         let mut rng = Rng::new(seed);
         match rng.below(5_u32) {

@@ -80,7 +80,8 @@ fn in_directory<R>(
     result.map_err(error_with_path(path))
 }
 
-/// Sockets and FIFOs that are left in a directory are removed too.
+/// Removes a file, a symbolic link or a directory. Sockets and FIFOs that are left in the directory
+/// are removed too.
 fn remove(name: &Path, inode: &Inode) -> io::Result<()> {
     if inode.kind != InodeKind::Directory {
         return fs::remove_file(name);
@@ -124,7 +125,8 @@ fn create(name: &Path, inode: &Inode, surviving: Option<&SurvivingContent>) -> i
     fs::set_permissions(new.path(), metadata.permissions())
 }
 
-/// Copies the data of `old` into the empty file `new`. Holes stay holes, and reserved space stays
+/// Copies the data of `old` into the empty file `new`. With `surviving`, the copy gets the length
+/// and the earlier sectors that a power cut leaves. Holes stay holes, and reserved space stays
 /// reserved.
 fn copy_content(
     mut old: &File,

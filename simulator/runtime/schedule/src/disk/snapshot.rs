@@ -28,6 +28,7 @@ pub(crate) const SECTOR: u64 = 512;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Snapshot {
+    /// The length that the file had when the snapshot was taken.
     pub(crate) len: u64,
     /// The saved pages, by page number. Equal snapshots share this map.
     pages: Rc<BTreeMap<u64, Vec<u8>>>,
@@ -52,7 +53,8 @@ impl Difference {
 }
 
 impl Snapshot {
-    /// Stores only the length. `save` copies the pages.
+    /// Begins a snapshot of a file's present content. Only the length is stored now; `save` copies
+    /// pages before a program overwrites them.
     pub(crate) fn of(file: &File) -> io::Result<Self> {
         let len = file.metadata()?.len();
         Ok(Self {
@@ -90,8 +92,9 @@ impl Snapshot {
         offset >= self.len.min(self.complete_from * PAGE)
     }
 
-    /// Compares the first `len` bytes of the file with this snapshot, sector by sector. The
-    /// snapshot is read as if it were truncated to `own_len` bytes and then padded with zeros.
+    /// Compares the first `len` bytes of the file with this snapshot, and returns the old bytes of
+    /// each sector that differs. The snapshot is read as if it were truncated to `own_len` bytes
+    /// and then padded with zeros.
     pub(crate) fn differences(
         &self,
         own_len: u64,
@@ -112,6 +115,7 @@ impl Snapshot {
             };
             old.truncate(size_of_page(number, own_len));
             old.resize(new.len(), 0);
+            // In each sector, keep the old bytes from the first difference to the last.
             let sectors = old.chunks(SECTOR as usize).zip(new.chunks(SECTOR as usize));
             for (start, (old, new)) in (number * PAGE..).step_by(SECTOR as usize).zip(sectors) {
                 let mut changed = (0..old.len()).filter(|at| old[*at] != new[*at]);

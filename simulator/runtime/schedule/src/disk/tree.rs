@@ -26,7 +26,7 @@ const MANY_NAMES: usize = 64;
 pub(crate) struct Tree {
     pub(crate) root: Rc<Inode>,
     pub(crate) names: DirectoryEntries,
-    /// The id of the mount that contains the node's directory.
+    /// The id of the mount that contains the node's directory. Other mounts are not scanned.
     mount: u64,
     /// The subdirectories that are in memory on a real machine, such as `run`. They are not on the
     /// disk, and are not scanned.
@@ -41,7 +41,8 @@ pub(crate) struct Tree {
     pub(crate) devices: BTreeSet<u64>,
     /// The directories whose entries have been read, each with its path below the node's directory.
     listed: BTreeMap<FileId, (PathBuf, Rc<Inode>)>,
-    /// This is `None` if the tree is small or inotify has failed.
+    /// The inotify instance that reports changed entries; `None` if the tree is small or inotify
+    /// has failed.
     watcher: Option<Watcher>,
     has_tried_watching: bool,
 }
@@ -53,7 +54,8 @@ pub(crate) struct TreeChanges {
     pub(crate) new_files: Vec<Rc<Inode>>,
 }
 
-/// A name that was created, removed or pointed to another inode.
+/// A name that was created, removed or pointed to another inode. It keeps the previous inode, so
+/// that a power cut can undo the change.
 #[derive(Debug)]
 pub(crate) struct EntryChange {
     pub(crate) name: EntryName,
@@ -62,7 +64,7 @@ pub(crate) struct EntryChange {
 }
 
 impl Tree {
-    /// Reads no entry yet.
+    /// Opens a node's directory, without reading any entry yet.
     pub(crate) fn open(directory: &Path, volatile: Vec<PathBuf>) -> io::Result<Self> {
         let root = Inode::open(directory)?.filter(|root| root.kind == InodeKind::Directory);
         let root = Rc::new(root.ok_or(io::ErrorKind::NotADirectory)?);
@@ -141,6 +143,8 @@ impl Tree {
         Ok(changes)
     }
 
+    /// Stores the inode that a scan has found for a directory entry, and adds the entry to
+    /// `changes` if it referred to another inode before.
     fn set(&mut self, name: EntryName, inode: Option<Rc<Inode>>, changes: &mut TreeChanges) {
         let id = inode.as_ref().map(|inode| inode.id);
         let old = self.names.set(name.clone(), inode);
@@ -190,6 +194,7 @@ impl Tree {
             self.mounts.push(path.to_owned());
             return Ok(None);
         }
+        // Keep using the known inode, if there is one. Otherwise register the new one.
         Ok(Some(self.inode(new.id).unwrap_or_else(|| {
             let new = Rc::new(new);
             self.known.insert(new.id, Rc::downgrade(&new));

@@ -32,7 +32,8 @@ use timer::{Date, Timer};
 pub(crate) struct Timers {
     /// An epoll instance with the descriptors of `watched`.
     poller: OwnedFd,
-    /// The keys are serial numbers, which are never reused.
+    /// The descriptors that show when to remove timers, keyed by a serial number that is never
+    /// reused.
     watched: BTreeMap<u64, Watched>,
     /// The last serial number given to a timer or to an entry of `watched`.
     last: u64,
@@ -54,10 +55,11 @@ enum Role {
     /// The socket stands in for this timerfd. End of file means that the program has closed the
     /// timerfd.
     Descriptor(TimerKey),
-    /// The socket belongs to a process that is calling `exec`. End of file means success, and a
-    /// message means that the `exec` has failed.
+    /// The watched socket belongs to a process that is calling `exec`. End of file means success,
+    /// which deletes the process's POSIX timers. A message means that the `exec` has failed.
     Exec,
-    /// The descriptor is a pidfd, so the process has exited.
+    /// The watched descriptor is a pidfd. It becomes readable when the process exits, and the
+    /// process's alarm and POSIX timers are then deleted.
     Process,
 }
 
@@ -85,6 +87,8 @@ impl Timers {
         Ok(())
     }
 
+    /// Carries out a process's timer request, such as creating or setting a timer, and sends the
+    /// reply.
     pub(crate) fn answer(
         &mut self,
         connection: OwnedFd,
@@ -97,6 +101,7 @@ impl Timers {
         let connection = Arc::new(connection);
         let TimerRequest(id, action) = request;
         let key = key(process, id);
+        // Create the timer if necessary, apply the request to it, and then update what is watched.
         match action {
             TimerAction::Create { notification, .. } => {
                 self.create(&connection, process, id, notification)
@@ -174,6 +179,7 @@ impl Timers {
         self.table.of(process, TimerId::Posix(0)).count()
     }
 
+    /// Adds a descriptor to the poller, so that `remove_ended` acts when it becomes readable.
     fn watch(&mut self, fd: &Arc<OwnedFd>, process: u32, role: Role) -> io::Result<()> {
         self.last += 1;
         watch(&self.poller, fd, self.last)?;
@@ -187,7 +193,8 @@ impl Timers {
         let Some(Watched { fd, process, role }) = self.watched.get(&serial).cloned() else {
             return;
         };
-        // A closed connection reads as empty.
+        // A closed connection reads as empty. A message instead means that the timerfd is still
+        // open, or that the `exec` has failed.
         let received = recv(&fd, &mut [0], RecvFlags::DONTWAIT);
         let is_message = matches!(received, Ok((1.., _)));
         match role {
@@ -243,8 +250,8 @@ impl Timers {
     }
 }
 
-/// Returns the timer's state before the request, or the overrun count if the program reports that
-/// it has received an expiration.
+/// Applies a program's request to a timer. Returns the timer's state before the request, or the
+/// overrun count if the program reports that it has received an expiration.
 fn perform(timer: &mut Timer, action: TimerAction, now: u64) -> TimerReply {
     timer.refresh(now);
     let before = timer.reply(now);

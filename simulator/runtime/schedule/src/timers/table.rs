@@ -17,8 +17,9 @@ pub(super) fn key(process: u32, id: TimerId) -> TimerKey {
     }
 }
 
-/// Timers with equal deadlines sort by the age of their process and then by their creation, so that
-/// the order in which processes ran does not matter.
+/// An entry in the index of timers by deadline. Timers with equal deadlines sort by the age of
+/// their process and then by their creation, so that the order in which processes ran does not
+/// matter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct TimerSortKey {
     deadline: u64,

@@ -37,10 +37,11 @@ pub(super) struct Date {
     pub(super) cancels: bool,
 }
 
+/// Says which signal a timer sends, and to whom.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Receiver {
     process: u32,
-    /// The value 0 stands for any thread of the process.
+    /// The id of the thread that gets the timer's signal, or 0 for any thread of the process.
     thread: u32,
     signal: u32,
 }
@@ -189,12 +190,14 @@ impl Timer {
         }
     }
 
+    /// Returns the timer's deadline, which is negative if a jump of the date has moved it before
+    /// virtual time 0.
     fn exact_deadline(&self) -> i128 {
         i128::from(self.deadline) - i128::from(self.before_start)
     }
 
-    /// The inverse of `exact_deadline`. For example, -5 is stored as a `deadline` of 0 and a
-    /// `before_start` of 5.
+    /// Stores a deadline that may be negative, as the inverse of `exact_deadline`. For example, -5
+    /// is stored as a `deadline` of 0 and a `before_start` of 5.
     fn set_deadline(&mut self, deadline: i128) {
         [self.deadline, self.before_start] =
             [deadline, -deadline].map(|time| time.clamp(0, NEVER.into()) as u64);
@@ -210,6 +213,7 @@ impl Timer {
     /// retries a signal that could not be sent earlier. Returns whether anything changed.
     pub(super) fn refresh(&mut self, now: u64) -> bool {
         if !self.is_queued {
+            // An expiration that is not queued has not been sent yet, so try again.
             return self.has_expired && self.send();
         }
         let is_received = !self.is_pending();
@@ -234,7 +238,8 @@ impl Timer {
         reply
     }
 
-    /// Resumes an expired periodic timer, and counts the missed periods as overruns.
+    /// Records that the program has received the expiration. An expired periodic timer resumes, and
+    /// counts the missed periods as overruns.
     fn received(&mut self, now: u64) {
         self.is_queued = false;
         if std::mem::take(&mut self.has_expired) {

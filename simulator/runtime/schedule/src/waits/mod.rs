@@ -91,10 +91,12 @@ enum Phase {
     Waiting,
     /// The wait is over, and the thread waits for its turn.
     Ready,
-    /// See `Announced::Overdue`.
+    /// The thread has been released from a sliced wait, but has not noticed yet. See
+    /// `Announced::Overdue`.
     Overdue,
 }
 
+/// The scheduling state of a thread that is connected to the virtual clock.
 #[derive(Debug)]
 struct Waiter {
     fd: OwnedFd,
@@ -104,7 +106,8 @@ struct Waiter {
     phase: Phase,
     /// The thread's entry in `Waits::order`, if it has one.
     sort_key: Option<WaitSortKey>,
-    /// In a seeded run, the stream is created when the thread is first admitted.
+    /// The thread's random generator in a seeded run. It is created when the thread is first
+    /// admitted.
     stream: Option<Stream>,
     /// The last reply sent to the thread, kept in case the thread asks for it again.
     reply: WaitReply,
@@ -117,16 +120,17 @@ struct Waiter {
     was_silent: bool,
 }
 
+/// The announced waits of all threads, and the queues that decide when each thread continues.
 #[derive(Debug)]
 pub(crate) struct Waits {
     waiters: BTreeMap<WaitId, Waiter>,
     by_thread: BTreeMap<ThreadId, WaitId>,
     /// The threads that are to be released at a virtual time, earliest first.
     order: BTreeSet<WaitSortKey>,
-    /// This is `None` in an unseeded run.
+    /// Draws the delays and stalls of a seeded run; `None` in an unseeded run.
     turns: Option<Turns>,
     /// In a seeded run, the threads that have just blocked or been woken, and have not been
-    /// admitted yet.
+    /// *admitted* yet, that is, given a virtual time at which to continue.
     changed: BTreeSet<ChangedWait>,
     ready: BTreeSet<WaitId>,
     /// The ready threads that are released before virtual time advances at all, such as those of a
@@ -151,7 +155,7 @@ pub(crate) struct Waits {
     /// The node and name of a process that has [run out of turn](WaitKind::RanOutOfTurn), until the
     /// user is warned.
     pub(crate) out_of_turn: Option<String>,
-    /// This is `None` while logging is off.
+    /// The log of what programs have done, for comparing two runs; `None` while logging is off.
     pub(crate) activities: Option<Vec<Activity>>,
 }
 
@@ -196,6 +200,7 @@ impl Waits {
         }
     }
 
+    /// Registers a thread's new connection, and handles the first request received on it.
     pub(crate) fn add(
         &mut self,
         id: WaitId,
@@ -293,8 +298,8 @@ impl Waits {
         }
     }
 
-    /// In an unseeded run, the wait's deadline is queued at once. In a seeded run, it is queued
-    /// when the turn has ended.
+    /// Handles a thread's announcement of a wait. In an unseeded run, the wait's deadline is queued
+    /// at once. In a seeded run, it is queued when the turn has ended.
     fn begin(&mut self, id: WaitId, wait: &WaitRequest, page: &Page) {
         self.set_phase(id, Phase::Waiting);
         let Some(waiter) = self.waiters.get_mut(&id) else {
@@ -355,7 +360,8 @@ impl Waits {
         }
     }
 
-    /// Also removes the thread from all queues, which cancels any release planned for it.
+    /// Sets a thread's phase, and removes the thread from all queues, which cancels any release
+    /// planned for it.
     fn set_phase(&mut self, id: WaitId, phase: Phase) {
         if let Some(waiter) = self.waiters.get_mut(&id) {
             waiter.phase = phase;
@@ -450,7 +456,8 @@ impl Waits {
         !self.ready.is_empty()
     }
 
-    /// Returns `None` in an unseeded run.
+    /// Returns the span of virtual time for which the start of a child process was last delayed
+    /// (`slow_children`); `None` in an unseeded run.
     pub(crate) fn slow_start(&self) -> Option<Range<Duration>> {
         let Range { start, end } = self.turns.as_ref()?.slow_start;
         Some(Duration::from_nanos(start)..Duration::from_nanos(end))
@@ -536,7 +543,8 @@ impl Waits {
             .map(|waiter| waiter.id.process)
     }
 
-    /// Takes a process that has reached `BUSY_WAITS`. Counting then starts again for that process.
+    /// Takes the pid of a process that has reached `BUSY_WAITS`, so that the user can be warned.
+    /// Counting then starts again for that process.
     pub(crate) fn take_busy_process(&mut self) -> Option<u32> {
         let mut busy = self.busy_waits.iter();
         let (&process, _) = busy.find(|(_, count)| **count >= BUSY_WAITS)?;
@@ -549,7 +557,8 @@ impl Waits {
     }
 }
 
-/// Errors are ignored, because they mean that the thread has exited.
+/// Sends a reply to a waiting thread. Errors are ignored, because they mean that the thread has
+/// exited.
 fn reply(connection: &OwnedFd, reply: &WaitReply) {
     let _ = send(connection, &reply.to_bytes(), SendFlags::NOSIGNAL);
 }

@@ -18,6 +18,7 @@ use crate::process;
 use crate::turns::TurnPlan;
 
 impl Waits {
+    /// Ends the current turn, and admits the threads that blocked or were woken during it.
     pub(crate) fn end_turn(&mut self, page: &mut Page) {
         page.next_turn();
         self.admit_all(page);
@@ -57,7 +58,8 @@ impl Waits {
         }
     }
 
-    /// A blocked thread without a deadline is not queued. Does nothing in an unseeded run.
+    /// Queues a thread for a random delay after its wake-up, or after its deadline if it is still
+    /// blocked. A blocked thread without a deadline is not queued. Does nothing in an unseeded run.
     fn admit(&mut self, id: WaitId, page: &Page) {
         let (Some(turns), Some(waiter), now) =
             (&mut self.turns, self.waiters.get_mut(&id), page.now())
@@ -85,6 +87,7 @@ impl Waits {
         });
     }
 
+    /// Returns the node id for each long stall that has begun since the last call.
     pub(crate) fn take_stalls(&mut self) -> Vec<u32> {
         let processes = self
             .turns
@@ -144,7 +147,7 @@ impl Waits {
         !chosen.is_empty()
     }
 
-    /// In a seeded run, this begins the thread's turn.
+    /// Releases a thread, and returns it. In a seeded run, this begins the thread's turn.
     fn release(&mut self, id: WaitId, page: &mut Page) -> Option<ThreadId> {
         let waiter = self.waiters.get_mut(&id)?;
         let thread @ ThreadId { process, .. } = waiter.id;
