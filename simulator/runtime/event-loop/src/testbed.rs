@@ -29,9 +29,10 @@ use crate::log::LogSink;
 use crate::run_state::RunState;
 use crate::test_process::TestProcesses;
 
+/// The simulated or real nodes of a cluster, with the state of their scenario, scheduler and log.
 pub struct Testbed<'a> {
-    /// This field comes first, so that dropping the testbed kills the attached programs' processes
-    /// before the daemons end.
+    /// The programs that tests have started on the nodes themselves. This field comes first, so
+    /// that dropping the testbed kills their processes before the daemons end.
     pub(crate) attached: Attached,
     pub backend: Box<dyn Backend>,
     pub state: RunState<'a>,
@@ -39,7 +40,7 @@ pub struct Testbed<'a> {
     /// for the library's threads there.
     pub(crate) tests: TestProcesses,
     /// What a served cluster has learnt about the processes that tests and shells have started on
-    /// its nodes.
+    /// its nodes: which have connected to corosync, and which have failed.
     pub(crate) observed: Observations,
 }
 
@@ -219,8 +220,9 @@ impl<'a> Testbed<'a> {
         std::mem::take(&mut self.state.programs.actions)
     }
 
-    /// Tells the scheduler of something done outside it that may have set threads running. The
-    /// scheduler must know that before it lets virtual time advance.
+    /// Tells the scheduler of something done outside it that may have set threads running, such as
+    /// starting or waking a process. The scheduler must know that before it lets virtual time
+    /// advance.
     pub fn note(&mut self, influence: Influence) {
         let is_start = matches!(influence, Influence::Starts(origin) if !origin.is_check);
         if is_start && !self.state.is_step_due_at_program_start() {
@@ -229,15 +231,17 @@ impl<'a> Testbed<'a> {
         self.state.scheduler.note(influence);
     }
 
-    /// Logs the program's last failed calls of the client libraries, and updates two warnings. A
-    /// child's crash is not reported separately if `status` already shows its signal. A port that
-    /// the program found in use is reported if the program has failed.
+    /// Call this when a program on `node` has exited with `status`. It logs the program's last
+    /// failed calls of the client libraries, and updates two warnings. A child's crash is not
+    /// reported separately if `status` already shows its signal. A port that the program found in
+    /// use is reported if the program has failed.
     pub fn program_ended(&mut self, node: NodeId, status: i32) {
         // An error can be ignored here, because the next pass of the event loop meets it again.
         let _ = self.read_reports();
         self.state.limits.program_ended(node, status);
     }
 
+    /// Records the result of the command of a step's `check`, and logs it.
     pub fn command_ended(&mut self, result: CommandResult) {
         let now = self.now();
         self.state.player.command_ended(now, result);

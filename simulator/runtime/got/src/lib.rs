@@ -39,12 +39,14 @@ type DynamicEntry = [u64; 2];
 /// symbol, and an addend.
 type Relocation = [u64; 3];
 
-/// The arguments and results of one call of `dl_iterate_phdr`.
+/// The arguments and results of one walk over the process's loaded ELF objects, which
+/// `dl_iterate_phdr` passes to its callback.
 struct Walk<'a> {
     /// Only the objects whose file names begin with this prefix are patched.
     prefix: &'a [u8],
     /// The address of the function that replaces `connect`.
     connect: u64,
+    /// The number of objects with a matching name that do not import `connect`.
     objects_without_slot: usize,
     result: io::Result<()>,
 }
@@ -84,6 +86,8 @@ pub unsafe fn redirect_connect(prefix: &[u8], connect: u64) -> io::Result<usize>
 }
 
 impl Walk<'_> {
+    /// Overwrites the object's slots for `connect`, if its file name begins with `self.prefix`.
+    ///
     /// # Safety
     ///
     /// `object` must describe an ELF object that stays loaded during the call.

@@ -31,6 +31,7 @@ pub(crate) struct AwaitedFds {
 /// Extracts the program's descriptor from an entry of [`AwaitedFds`].
 const FD_MASK: u64 = u32::MAX as u64;
 
+/// Returns the duplicate in an entry of [`AwaitedFds`], if one was made.
 fn copy_in(entry: u64) -> Option<c_int> {
     (entry > FD_MASK).then_some((entry >> 32) as c_int)
 }
@@ -66,6 +67,7 @@ impl AwaitedFds {
         self.count.fetch_min(count, SeqCst);
     }
 
+    /// Returns the duplicates that keep this thread's awaited files open.
     pub(crate) fn copies(&self) -> impl Iterator<Item = c_int> {
         self.used()
             .iter()

@@ -27,7 +27,8 @@ use crate::support::interpose::interpose;
 use crate::support::kernel::direct;
 use crate::waits::unannounced;
 
-/// Call this before the program closes the descriptors `first..=last`. Leaves `errno` unchanged.
+/// Gives a duplicate to each other thread that waits for one of the descriptors `first..=last`.
+/// Call this before the program closes them. Leaves `errno` unchanged.
 pub(crate) fn before_closing(first: c_int, last: c_int) {
     for slot in slots() {
         // Only other threads get a duplicate: a signal handler that closes a descriptor ends the
@@ -122,7 +123,8 @@ interpose! {
         closing_range(first, last, flags, |rest| unsafe { original(rest, last, flags) })
     }
 
-    /// The C library's `closefrom` returns nothing, so callers ignore this result.
+    /// Closes all descriptors from `first` upwards, except the private ones. The C library's
+    /// `closefrom` returns nothing, so callers ignore this result.
     fn closefrom(first: c_int) -> c_int {
         // SAFETY: `closefrom` takes no pointers.
         Some(unsafe { closefrom::original()?(close_around_private(first.max(0), c_int::MAX)) })

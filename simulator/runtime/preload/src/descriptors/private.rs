@@ -47,8 +47,8 @@ impl PrivateFd {
         }
     }
 
-    /// Returns -1 if nothing was opened. Does not check whether the program has closed the
-    /// descriptor.
+    /// Returns the descriptor's number, or -1 if nothing was opened. Does not check whether the
+    /// program has closed the descriptor.
     pub(crate) fn number(&self) -> c_int {
         match self.socket.load(SeqCst) {
             0 => -1,
@@ -56,19 +56,21 @@ impl PrivateFd {
         }
     }
 
-    /// Returns `None` if nothing was opened, or if the inode shows that the program has closed or
-    /// replaced the descriptor.
+    /// Returns the descriptor's number. Returns `None` if nothing was opened, or if the inode shows
+    /// that the program has closed or replaced the descriptor.
     pub(crate) fn get(&self) -> Option<c_int> {
         let both = self.socket.load(SeqCst);
         (both != 0 && inode(both as c_int) == (both >> 32) as u32).then_some(both as c_int)
     }
 
+    /// Returns whether `fd` is this descriptor's number, and still refers to the file that the
+    /// library has opened.
     pub(crate) fn has(&self, fd: c_int) -> bool {
         self.number() == fd && self.get().is_some()
     }
 
-    /// Returns false in the child of a `vfork`, which shares its parent's memory, but has its own
-    /// descriptor table.
+    /// Returns whether the calling process has opened the descriptor. That is false in the child of
+    /// a `vfork`, which shares its parent's memory, but has its own descriptor table.
     pub(crate) fn is_of_this_process(&self) -> bool {
         self.owner.load(SeqCst) == std::process::id() as c_int
     }
@@ -100,7 +102,8 @@ impl PrivateFd {
     }
 }
 
-/// Leaves `errno` unchanged.
+/// Returns whether `fd` is a private descriptor of the process or of any thread. Leaves `errno`
+/// unchanged.
 pub(crate) fn is_private(fd: c_int) -> bool {
     fd >= LOWEST.load(SeqCst)
         && keeping_errno(|| {
@@ -135,7 +138,8 @@ pub(crate) fn vacate(fd: c_int) {
     slots().iter().for_each(|slot| slot.vacate(fd));
 }
 
-/// Returns the descriptor's new number, or `fd` if no high number is free.
+/// Moves a descriptor to a high number, and returns that number. Returns `fd` if no high number is
+/// free.
 pub(crate) fn move_high(fd: c_int) -> c_int {
     copy_high(fd).inspect(|_| close(fd)).unwrap_or(fd)
 }

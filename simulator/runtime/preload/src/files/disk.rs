@@ -23,8 +23,8 @@ use crate::support::kernel::direct;
 use crate::time::clock::Clock;
 use crate::timers::timer_requests::{atomically, exchange};
 
-/// The disk of this process's node, while one of the two faults applies to it. All methods leave
-/// `errno` unchanged.
+/// The disk of this process's node, while power cuts lose its unsynced writes or it is failing. All
+/// methods leave `errno` unchanged.
 #[derive(Clone, Copy)]
 pub(crate) struct Disk(Clock);
 
@@ -32,12 +32,14 @@ pub(crate) struct Disk(Clock);
 pub(crate) struct Refusal {
     /// The call's `errno`, which is used only if `part` is 0.
     pub(crate) error: c_int,
-    /// The number of bytes that the disk still accepts as a short write.
+    /// The number of bytes that the disk still accepts as a short write. With 0, the call fails
+    /// with `error`.
     pub(crate) part: usize,
 }
 
 impl Disk {
-    /// With a seeded schedule, waits for a turn before it returns a disk.
+    /// Returns the node's disk, or `None` unless a disk fault is being simulated. With a seeded
+    /// schedule, waits for a turn before it returns a disk.
     pub(crate) fn current() -> Option<Self> {
         let disk = Self(Clock::current()?);
         if disk.0.has_ended() || !(disk.loses_writes() || disk.error().is_some()) {
@@ -86,8 +88,9 @@ impl Disk {
         }
     }
 
-    /// Reports a sync, and sleeps for the virtual time that it takes. `action` builds the message
-    /// from the time at which the sync ends.
+    /// Reports a sync, and sleeps for the virtual time that it takes. `call` names the program's
+    /// function, such as `fsync`, and `action` builds the message from the time at which the sync
+    /// ends.
     pub(crate) fn sync(self, call: &'static str, action: impl FnOnce(u64) -> DiskAction) {
         let end = self.0.after(self.0.sync_time());
         let reason = errno();
@@ -113,8 +116,8 @@ pub(crate) struct StoredFile {
 }
 
 impl StoredFile {
-    /// Returns `None` if the simulator does not track the disk, or if the file is neither regular
-    /// nor a directory.
+    /// Looks up the file behind a descriptor. Returns `None` if the simulator does not track the
+    /// disk, or if the file is neither regular nor a directory.
     pub(crate) fn of(fd: c_int) -> Option<Self> {
         let disk = Disk::current()?;
         let status = keeping_errno(|| status(fd));

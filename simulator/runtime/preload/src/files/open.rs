@@ -85,7 +85,8 @@ fn write_uptime(fd: c_int, text: &mut ProcText) -> Option<()> {
     text.write_all(idle).ok()
 }
 
-/// Returns `None` without a seeded schedule.
+/// Writes the content of `/proc/loadavg` with the simulated load. Returns `None` without a seeded
+/// schedule.
 fn write_load(_: c_int, text: &mut ProcText) -> Option<()> {
     let load = turns::clock()?.load();
     (0..3)
@@ -114,6 +115,8 @@ fn replace(fd: c_int, text: &ProcText) {
     }
 }
 
+/// Defines replacements for `open` and its variants.
+///
 /// An entry such as `openat(dir; mode)` says whether the function has a directory before its path,
 /// and a mode after its flags. `mode` is variadic in the originals, but arrives in the same place
 /// as a declared argument, and is ignored if the program has passed none.

@@ -72,7 +72,10 @@ pub(crate) fn await_input(
     })
 }
 
+/// Reads by calling `original`. With a seeded schedule, first waits until there is something to
+/// read.
 fn read_in_turn(fd: c_int, original: impl Fn(c_int) -> ssize_t) -> ssize_t {
+    // Try the read once without blocking, by setting `O_NONBLOCK` for its duration.
     // SAFETY: `F_GETFL` and `F_SETFL` take no pointers. No other thread runs during this turn, so
     // none can notice the temporary flag.
     let attempt = || unsafe {

@@ -26,7 +26,7 @@ fn sync_file(call: &'static str, fd: c_int, original: impl FnOnce() -> c_int) ->
 }
 
 /// Reports that the file of `fd` will be synced in the background, so that a power cut spares the
-/// file. Always returns `None`.
+/// file. Returns `None`, so that the original is called.
 fn hide_syncs<R>(fd: c_int) -> Option<R> {
     StoredFile::of(fd)?.hide_syncs(HiddenSyncs::OfAll);
     None
@@ -74,8 +74,9 @@ pub(crate) fn is_synchronous(fd: c_int) -> bool {
     flags_of(fd) & libc::O_DSYNC != 0
 }
 
-/// Reports standard output and standard error if they have `O_SYNC`, so that a power cut keeps what
-/// was written there. A shell without this library may have opened them, unseen by the simulator.
+/// A constructor that reports standard output and standard error if they have `O_SYNC`, so that a
+/// power cut keeps what was written there. A shell without this library may have opened them,
+/// unseen by the simulator.
 #[used]
 #[unsafe(link_section = ".init_array")]
 static REPORT_STREAMS: extern "C" fn() = report_streams;
@@ -109,7 +110,8 @@ interpose! {
         sync_file("syncfs", fd, || unsafe { original(fd) })
     }
 
-    /// The original returns nothing, so callers ignore this result.
+    /// Reports a sync of all files, and then leaves the call to the original. The original returns
+    /// nothing, so callers ignore this result.
     fn sync() -> c_int {
         Disk::current()?.sync("sync", |until| DiskAction::SyncsAll { until });
         None

@@ -65,8 +65,9 @@ pub(crate) fn allocate(
     Some(error)
 }
 
-/// The names are parameters because each function has a second name for large files, which is the
-/// same function on 64-bit CPUs.
+/// Defines replacements for `truncate`, `ftruncate` and `fallocate`. The names are parameters
+/// because each function has a second name for large files, which is the same function on 64-bit
+/// CPUs.
 macro_rules! interpose_lengths {
     ($($truncate:ident $ftruncate:ident $fallocate:ident;)*) => {$(
         interpose! {

@@ -111,11 +111,13 @@ impl Write {
         let end = end_of(self.size);
         let of_all = (self.size > first_len).then_some(FileUse::WholeWrite { start, end });
         file.before_change(start, end);
+        // Ask the simulator about each of the two parts. The first refusal decides.
         let result = match of_first.into_iter().chain(of_all).find_map(refusal) {
             None => original(),
             Some(refusal) if refusal.part == 0 => fail(refusal.error) as ssize_t,
             Some(refusal) => self.write_short(refusal.part),
         };
+        // Report the bytes that were really written, which a power cut may lose until a sync.
         if result > 0 && file.disk.loses_writes() {
             let end = if self.offset < 0 {
                 position(self.fd)
@@ -186,8 +188,9 @@ unsafe fn flush(stream: *mut FILE, original: impl FnOnce() -> c_int) -> Option<c
     }
 }
 
-/// The names are parameters because each function has a second name for large files, which is the
-/// same function on 64-bit CPUs.
+/// Defines replacements for `pwrite`, `pwritev`, `pwritev2` and `sendfile`. The names are
+/// parameters because each function has a second name for large files, which is the same function
+/// on 64-bit CPUs.
 macro_rules! interpose_writes {
     ($($pwrite:ident $pwritev:ident $pwritev2:ident $sendfile:ident;)*) => {$(
         interpose! {
@@ -239,6 +242,8 @@ interpose! {
         let original = write::original()?;
         // SAFETY: the program passes a readable buffer of `size` bytes, as write(2) requires.
         unsafe {
+            // There are three cases: a file that the simulator tracks, a socket with a timeout, and
+            // any other descriptor, which gets the original call.
             let plain = || unannounced::call(|| original(fd, buffer, size));
             let to_file = if size > 0 { Write::new(fd, buffer, size).make(plain) } else { None };
             let to_socket = || transfer_parts(Direction::Send, fd, &part_of(buffer, size), 1);

@@ -12,12 +12,14 @@ use crate::support::errno::keeping_errno;
 use crate::support::kernel::direct;
 use crate::support::text::Text;
 
-/// `host` is an address or a host name. Returns an error number if the list cannot be read.
+/// Returns whether programs must not reach `host`, which is an address or a host name. Returns an
+/// error number if the list cannot be read.
 pub(super) fn has_host(host: impl fmt::Display) -> Result<bool, c_int> {
     ADDRESSES.has_any(&[Text::new(format_args!("host {host}"))])
 }
 
-/// Call this when a host name from corosync.conf has resolved to `address`.
+/// Adds an address to the hosts that programs must not reach. Call this when a host name from
+/// corosync.conf has resolved to the address.
 pub(super) fn add_host(address: IpAddr) {
     if has_host(address) == Ok(false) {
         ADDRESSES.append(format_args!("host {address}"));
@@ -45,7 +47,8 @@ pub(super) fn add_port(protocol: Protocol, address: SocketAddr) {
     PORTS.append(format_args!("{}", port_line(protocol, address).as_str()));
 }
 
-/// Formats `NAMESPACE PROTOCOL ADDRESS:PORT` with this process's network namespace.
+/// Formats a line of the list of ports: `NAMESPACE PROTOCOL ADDRESS:PORT`, with this process's
+/// network namespace.
 fn port_line(protocol: Protocol, address: SocketAddr) -> Text {
     let network = namespace(c"/proc/self/ns/net");
     Text::new(format_args!("{network} {} {address}", protocol.name()))

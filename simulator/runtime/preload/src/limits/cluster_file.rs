@@ -23,7 +23,8 @@ pub(crate) static REPORTS: ClusterFile = ClusterFile::new(reports::REPORTS, libc
 pub(crate) static ADDRESSES: ClusterFile = ClusterFile::new(reports::ADDRESSES, libc::O_APPEND);
 /// The list of the ports at which the cluster's own programs listen.
 pub(crate) static PORTS: ClusterFile = ClusterFile::new(reports::PORTS, libc::O_APPEND);
-/// The debts of the nodes for connecting to corosync: see `polling`.
+/// The file through which the processes of a node share their debt for connecting to corosync: see
+/// `polling`.
 pub(super) static DEBTS: ClusterFile = ClusterFile::new(programs::DEBTS, 0);
 
 pub(crate) struct ClusterFile {
@@ -41,7 +42,7 @@ impl ClusterFile {
         }
     }
 
-    /// Returns a descriptor or an error number.
+    /// Opens the file, and returns its descriptor or an error number.
     fn open(&self) -> Result<c_int, c_int> {
         let dir = any_run_dir().ok_or(libc::ENOENT)?;
         // A sandbox may permit only reading, which is enough to keep a program away from live
@@ -74,8 +75,8 @@ impl ClusterFile {
         })
     }
 
-    /// Returns `None` if the file cannot be opened, or if a write could exceed the program's limit
-    /// of file sizes.
+    /// Calls `act` with a descriptor of the file. Returns `None` if the file cannot be opened, or
+    /// if a write could exceed the program's limit of file sizes.
     pub(super) fn with_writable<R>(&self, act: impl FnOnce(c_int) -> R) -> Option<R> {
         self.with(|file| may_grow(file).then(|| act(file))).ok()?
     }
@@ -119,7 +120,8 @@ impl ClusterFile {
     }
 }
 
-/// Call this before the process may lose access to the cluster's directory. Always returns `None`.
+/// Opens all files but `DEBTS`, and keeps them open. Call this before the process may lose access
+/// to the cluster's directory. Returns `None`, so that the original is called.
 pub(crate) fn keep_all() -> Option<c_int> {
     run_dir()?;
     for file in [&REPORTS, &ADDRESSES, &PORTS] {
@@ -128,8 +130,9 @@ pub(crate) fn keep_all() -> Option<c_int> {
     None
 }
 
-/// Call this before the program installs a seccomp filter, which may forbid the calls that open the
-/// files or report the exit status. Always returns `None`.
+/// Keeps the files open, and turns off the report of this process's exit status. Call this before
+/// the program installs a seccomp filter, which may forbid the calls that open the files or report
+/// the status. Returns `None`, so that the original is called.
 pub(crate) fn before_filter() -> Option<c_int> {
     super::exits::omit_exit();
     keep_all()

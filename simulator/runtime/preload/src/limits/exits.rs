@@ -20,8 +20,8 @@ use crate::support::interpose::interpose;
 
 /// Whether this process reports its own failures.
 static ARE_REPORTED: AtomicBool = AtomicBool::new(false);
-/// Whether the program has installed a seccomp filter, which could turn the report of its exit
-/// status into a crash.
+/// Whether this process must not tell the cluster of a nonzero exit status. It is set when the
+/// program installs a seccomp filter, which could turn the report into a crash.
 static IS_EXIT_OMITTED: AtomicBool = AtomicBool::new(false);
 /// Whether this process was linked with a client library of corosync.
 static IS_LINKED: AtomicBool = AtomicBool::new(false);
@@ -78,6 +78,8 @@ pub(crate) fn are_reported() -> bool {
     ARE_REPORTED.load(Relaxed)
 }
 
+/// Reports a failure of this process, unless `quorate run` has started the program, and so learns
+/// of the failure by itself.
 pub(crate) fn report_own_failure(cause: Cause<'_>) {
     if !are_reported() {
         return;
@@ -95,6 +97,8 @@ pub(crate) fn report_own_failure(cause: Cause<'_>) {
     }));
 }
 
+/// Classifies this process for a failure report: as the one that Quorate has started, as a daemon
+/// that has forked and left its session, or as any other process.
 fn kinship() -> ProcessRole {
     // SAFETY: `getpid` and `getsid` take no pointers.
     let (process, session) = unsafe { (libc::getpid(), libc::getsid(0)) };

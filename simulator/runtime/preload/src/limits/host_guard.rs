@@ -33,7 +33,7 @@ fn refuse(what: &str) -> Option<c_int> {
 }
 
 fn refuse_unless_private(what: &str) -> Option<c_int> {
-    // Only a private node has this file.
+    // Only a private node has this file. It is opened just to see whether it exists.
     let mark = Text::new(format_args!("{NODE_PREFIX}{}/{NAMESPACES}", node()));
     let mark = open_in_cluster(run_dir()?, mark.as_str(), libc::O_PATH);
     close(mark);
@@ -96,8 +96,8 @@ pub(crate) fn refuse_opening(directory: c_int, path: *const c_char, flags: c_int
     refuse_unless_private(keeping_errno(|| resetting_file(directory, path))?)
 }
 
-/// Returns [`WATCHDOG`] or [`SYSRQ`] if `path`, relative to `directory`, leads to such a file. Most
-/// paths cost one system call.
+/// Returns [`WATCHDOG`] or [`SYSRQ`] if `path`, relative to `directory`, leads to a file that can
+/// reset the machine. Most paths cost one system call.
 fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str> {
     // SAFETY: all zeros is a valid `stat`. `path` is read here only after the kernel has read it as
     // a string.
@@ -158,7 +158,7 @@ fn by_descriptor(file: c_int) -> Option<&'static str> {
     by_name(read_link(&link, &mut target))
 }
 
-/// Returns no bytes after an error.
+/// Reads a symbolic link into `target`, and returns the bytes, which are empty after an error.
 fn read_link<'a>(link: &Text, target: &'a mut [u8]) -> &'a [u8] {
     // SAFETY: the path is a NUL-terminated string, and the call is limited to the length of
     // `target`.

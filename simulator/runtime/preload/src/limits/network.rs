@@ -51,6 +51,7 @@ pub(crate) unsafe fn refuse_or_report(
         // Without the list, the address might be that of a live node, so fail the call.
         return Some(fail(error));
     }
+    // Refuse an address of corosync.conf, unless it can lead only to a program of the cluster.
     let is_configured = listed == Ok(true);
     let is_ours = || protocol.is_some_and(|it| addresses::has_port(it, peer)) && is_local(host);
     if is_configured && !is_ours() && !addresses::has_own_network() {
@@ -71,7 +72,8 @@ pub(crate) unsafe fn refuse_or_report(
     None
 }
 
-/// A repeated report within one [`period`] is usually left out.
+/// Reports that a socket connects or sends to an address. A repeated report within one [`period`]
+/// is usually left out.
 fn report_sending(socket: Socket) {
     static RECENT: [AtomicU64; 64] = [const { AtomicU64::new(0) }; 64];
     let key = (socket.inode, socket.address, period());

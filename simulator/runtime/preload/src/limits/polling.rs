@@ -87,8 +87,9 @@ pub(crate) fn charge_connection() {
     });
 }
 
-/// Charges only with a seeded schedule. Otherwise the number of refusals depends on the machine,
-/// and the simulator recognizes the loop by its CPU time instead.
+/// Charges for a multicast that was refused with `CS_ERR_TRY_AGAIN`, but only with a seeded
+/// schedule. Otherwise the number of refusals depends on the machine, and the simulator recognizes
+/// the loop by its CPU time instead.
 pub(super) fn charge_refused_multicast() {
     static PAID_OFF: AtomicU64 = AtomicU64::new(0);
     if turns::are_enabled() {

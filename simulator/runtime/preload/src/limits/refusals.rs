@@ -26,7 +26,7 @@ pub(crate) fn no_daemon(service: &str) {
 }
 
 /// Reports that a client library has refused a multicast with `CS_ERR_TRY_AGAIN`. May sleep after
-/// many refusals.
+/// many refusals, so that a retry loop lets virtual time pass.
 pub(crate) fn multicast_refused() {
     if run_dir().is_some() {
         report_unless_frequent(Fact::MulticastRefused);

@@ -25,7 +25,8 @@ pub(super) fn period() -> u64 {
     Clock::current().map_or_else(|| kernel_now(libc::CLOCK_MONOTONIC), Clock::now) / PERIOD_NS
 }
 
-/// Returns whether the report could be written. Leaves `errno` unchanged.
+/// Reports a fact about this process to the cluster, and returns whether that was possible. Leaves
+/// `errno` unchanged.
 pub(super) fn report(fact: Fact<'_>) -> bool {
     let report = Report { node: node(), fact };
     REPORTS.append(format_args!("{report}"))

@@ -7,6 +7,9 @@
 //!
 //! Only the C library knows which clock a condition variable uses, so this library [guesses the
 //! clock](crate::time::clock::Clock::epoch_of) from the deadline.
+//!
+//! `turns::may_stall` marks a call at which the thread may stall. It returns `None` without a
+//! seeded schedule.
 
 use std::cell::Cell;
 use std::ffi::c_void;
@@ -32,8 +35,8 @@ struct Released {
     error: Cell<Option<c_int>>,
 }
 
-/// This is a cleanup handler, because POSIX requires that the mutex is also held when the cleanup
-/// handlers of a cancelled thread run.
+/// Locks the mutex again at the end of a wait. This is a cleanup handler, because POSIX requires
+/// that the mutex is also held when the cleanup handlers of a cancelled thread run.
 extern "C-unwind" fn lock_again(released: *mut c_void) {
     // SAFETY: the argument points to the `Released` in the frame of `park`, which still exists
     // while its cleanup handler runs.
@@ -55,7 +58,8 @@ unsafe fn park(
     condition: *mut pthread_cond_t,
     mutex: *mut pthread_mutex_t,
 ) -> c_int {
-    // A shared variable has a count that each signal changes. Only polling notices such a change.
+    // A shared variable has a count that each signal changes. Note its value now. Only polling
+    // notices such a change, so the kind of wait depends on whether the variable is shared.
     // SAFETY: the caller passes a valid variable. After a signal from this process, which may then
     // unmap the variable, the variable is not read again.
     let shared = unsafe { SharedCondition::of(condition) }.map(|it| (it, it.first_count()));

@@ -63,8 +63,8 @@ pub(crate) unsafe fn call(number: c_long, arguments: [usize; 6]) -> Option<c_lon
     unsafe { wake(number, arguments).or_else(|| wait(number, arguments)) }
 }
 
-/// Returns the number of woken threads, whether they were parked or waited in the kernel, or -1.
-/// Returns `None` unless the call is a futex operation that wakes threads.
+/// Handles a futex operation that wakes threads. Returns the number of woken threads, whether they
+/// were parked or waited in the kernel, or -1. Returns `None` for any other system call.
 ///
 /// # Safety
 ///
@@ -84,7 +84,7 @@ unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
     turns::regain();
     // The kernel wakes one waiter even if the count is 0 or negative.
     let count = (count as c_int).max(1) as usize;
-    // The kernel gets what the parked threads leave of the count.
+    // Wake the parked threads first. The kernel gets the rest of the count.
     let mut parked = 0;
     if is_plain {
         parked = parking::wake(address, count);
@@ -110,7 +110,8 @@ unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
     })
 }
 
-/// Returns `None` if the call is no futex wait, or if the kernel can get the call unchanged.
+/// Handles a futex operation that waits, with its timeout in virtual time. Returns `None` for any
+/// other system call, and if the kernel can get the call unchanged.
 ///
 /// # Safety
 ///
@@ -142,6 +143,8 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
         result.set(unsafe { kernel(number, arguments) });
         if result.get() < 0 { errno() } else { 0 }
     };
+    // Park the thread if possible. Otherwise repeat the attempt until the virtual deadline, or
+    // leave a call without a timeout to the kernel.
     let error = without_deferred_cancellation(|| {
         // SAFETY: the caller's arguments are valid for `futex`.
         let parked = (number == libc::SYS_futex)

@@ -3,6 +3,9 @@
 //! The C library still keeps the state of each lock. This library only waits in the C library's
 //! place: if the call has a timeout, and always with a seeded schedule. It then tries the lock
 //! through the original timed function, so that no attempt blocks for long.
+//!
+//! `turns::regain` waits for a turn, and `turns::may_stall` also marks a stall point. They and
+//! `turns::clock` return `None` without a seeded schedule.
 
 use libc::{c_int, clockid_t, pthread_mutex_t, pthread_rwlock_t, pthread_spinlock_t, timespec};
 use quorate_preload_protocol::waits::WaitKind;
@@ -129,8 +132,9 @@ pub(crate) unsafe fn lock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> {
     })
 }
 
-/// Unlocks a mutex like the interposed `pthread_mutex_unlock`, but without a stall point. Returns 0
-/// or an error number, or `None` if the C library lacks the function.
+/// Unlocks a mutex and wakes its parked waiters, like the interposed `pthread_mutex_unlock`, but
+/// without a stall point. Returns 0 or an error number, or `None` if the C library lacks the
+/// function.
 ///
 /// # Safety
 ///
@@ -154,8 +158,9 @@ pub(crate) fn try_once(call: &'static str, attempt: impl FnOnce() -> c_int) -> O
     Some(result)
 }
 
-/// A row has the type of the lock, the `Access`, and the names of the functions: non-blocking,
-/// timed, timed with a choice of clock, and optionally the one without a timeout.
+/// Defines the replacements of locking functions such as `pthread_mutex_timedlock`. A row has the
+/// type of the lock, the `Access`, and the names of the functions: non-blocking, timed, timed with
+/// a choice of clock, and optionally the one without a timeout.
 macro_rules! interpose_locks {
     ($($type:ty, $access:ident: $try:ident $timed:ident $clock:ident $($untimed:ident)?;)*) => {$(
         interpose! {

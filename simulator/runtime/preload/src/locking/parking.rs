@@ -21,8 +21,9 @@ static PARKED: AtomicUsize = AtomicUsize::new(0);
 
 static TICKETS: AtomicU64 = AtomicU64::new(0);
 
-/// Parks the calling thread at `address`, and waits as [`Wait::until`] does. The argument of
-/// `attempt` says whether [`wake`] has chosen this thread since the previous attempt.
+/// Parks the calling thread at `address`, and alternates between the non-blocking `attempt` and
+/// `block`, as [`Wait::until`] does. The argument of `attempt` says whether [`wake`] has chosen
+/// this thread since the previous attempt.
 pub(crate) fn until<R>(
     wait: Wait<'_>,
     address: usize,
@@ -87,7 +88,7 @@ pub(crate) fn wake(address: usize, count: usize) -> usize {
         let Some((_, slot)) = tickets.filter(|it| it.0 < end).min_by_key(|it| it.0) else {
             break;
         };
-        // This fails if another waker was faster.
+        // Clearing the address marks the thread as woken. That fails if another waker was faster.
         let claim = slot.address.compare_exchange(address, 0, SeqCst, SeqCst);
         if claim.is_ok() {
             slot.wake();

@@ -65,6 +65,7 @@ impl SharedCondition {
             .wrapping_add(cfg!(target_endian = "big").into())
     }
 
+    /// Returns the lower 32 bits of glibc's count of waits. A new value tells a waiter to wake up.
     pub(super) fn count(self) -> u32 {
         // SAFETY: the word is an aligned part of the mapped variable, and the C library changes it
         // atomically.
@@ -80,8 +81,8 @@ impl SharedCondition {
         self.count()
     }
 
-    /// Blocks while the count is `count`, for at most `timeout` real nanoseconds. Returns false
-    /// after the timeout.
+    /// Blocks until a signal changes the count from `count`, for at most `timeout` real
+    /// nanoseconds. Returns false after the timeout.
     pub(super) fn wait(self, count: u32, timeout: u64) -> bool {
         let timeout = timespec_of(timeout);
         // SAFETY: the kernel only reads the word and the local `timeout`.

@@ -17,7 +17,8 @@ use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, slices};
 use crate::time::clock::{Clock, Epoch, kernel_now, nanoseconds, nanoseconds_at, timespec_of};
 
-/// An expired deadline. It is negative, so that the C library gives up without a system call.
+/// An expired deadline that makes a function such as `pthread_mutex_timedlock` try once without
+/// blocking. It is negative, so that the C library gives up without a system call.
 const LONG_AGO: timespec = timespec {
     tv_sec: -1,
     tv_nsec: 0,
@@ -87,6 +88,9 @@ pub(crate) fn wait(
     };
     let wait = Wait { kind, ..wait };
     let park = |socket, timeout| wait.park(socket, timeout);
+    // Between attempts, the thread is parked until the object is released (`Parked`), waits for the
+    // turns of other threads (`Retrying`), or blocks in the original for a short real time
+    // (`Sliced`).
     let result = match kind {
         WaitKind::Parked => result_by(&past).map_or_else(
             || parking::until(wait, address, |_| result_by(&past), park),

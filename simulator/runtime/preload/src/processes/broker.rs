@@ -18,10 +18,12 @@ use crate::time::clock::Clock;
 
 const KIND: c_int = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
 
+/// The broker connection, which `prepare` opens.
 pub(crate) static CONNECTION: PrivateFd = PrivateFd::new();
 
-/// Call this before a call that may make the cluster's directory unreachable. Opens the cluster's
-/// files and the broker connection. Leaves `errno` unchanged, and always returns `None`.
+/// Opens the cluster's files and the broker connection. Call this before `setuid`, `chroot` or
+/// another call that may make the cluster's directory unreachable. Leaves `errno` unchanged.
+/// Returns `None`, so that the original is called.
 pub(crate) fn prepare() -> Option<c_int> {
     crate::limits::cluster_file::keep_all();
     let clock = Clock::current()?;

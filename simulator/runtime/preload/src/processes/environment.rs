@@ -35,6 +35,7 @@ static OF_CLUSTER: [&Inherited; 4] = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED, &FIRST_
 pub(super) static SCENARIO: Inherited = Inherited::new(programs::SCENARIO);
 static OPTIONS: Inherited = Inherited::new(programs::OPTIONS);
 pub(super) static COMMAND: Inherited = Inherited::new(c"QUORATE_COMMAND");
+/// The variables that ask this library to start a cluster for a program.
 static OF_REQUEST: [&Inherited; 3] = [&SCENARIO, &OPTIONS, &COMMAND];
 
 impl Inherited {
@@ -104,12 +105,14 @@ fn saved(string: &AtomicPtr<c_char>) -> Option<&'static CStr> {
     (!string.is_null()).then(|| unsafe { CStr::from_ptr(string) })
 }
 
-/// Returns `None` if the value is empty, or if the program is set-user-ID or set-group-ID.
+/// Returns the value of an environment variable. Returns `None` if the value is empty, or if the
+/// program is set-user-ID or set-group-ID.
 pub(crate) fn variable(name: &CStr) -> Option<&'static CStr> {
     possibly_empty(name).filter(|value| !value.is_empty())
 }
 
-/// Returns `None` if the program is set-user-ID or set-group-ID.
+/// Returns the value of an environment variable, even if it is empty. Returns `None` if the program
+/// is set-user-ID or set-group-ID.
 fn possibly_empty(name: &CStr) -> Option<&'static CStr> {
     // SAFETY: `getauxval` takes no pointers.
     if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
@@ -132,7 +135,8 @@ pub(crate) fn program_name() -> &'static [u8] {
     unsafe { CStr::from_ptr(program_invocation_short_name) }.to_bytes()
 }
 
-/// Returns `None` outside a simulated node, and in a set-user-ID program.
+/// Returns the directory of the simulated node (`QUORATE_RUN_DIR`). Returns `None` outside a
+/// simulated node, and in a set-user-ID program.
 pub(crate) fn run_dir() -> Option<&'static CStr> {
     RUN_DIR.get()
 }
@@ -254,6 +258,7 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
             .next()
             .is_some_and(|value| variable.accepts(value))
     };
+    // Each variable that `envp` lacks gets the value that applies to this process.
     let restored = |variable: &Inherited| {
         if has(variable) {
             return None;

@@ -25,8 +25,8 @@ fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     posix_timers::during_exec(|| turns::during_exec(exec))
 }
 
-/// Waits for a new turn after the function `call` has started a process, because that function
-/// returns while the child is still starting up.
+/// With a seeded schedule, waits for a new turn after the function `call`, such as `posix_spawn`,
+/// has started a process. That function returns while the child is still starting up.
 fn spawned<R>(call: &'static str, result: R) -> R {
     turns::ask(WaitKind::Turn, call);
     turns::may_stall(call);

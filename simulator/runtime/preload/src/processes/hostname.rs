@@ -7,7 +7,7 @@ use crate::processes::environment::HOSTNAME;
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;
 
-/// `HOST_NAME_MAX` of Linux.
+/// The length of the longest host name, `HOST_NAME_MAX` of Linux.
 const LONGEST: usize = 64;
 
 fn name() -> Option<&'static [u8]> {

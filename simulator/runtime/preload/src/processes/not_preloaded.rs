@@ -19,7 +19,7 @@ use crate::support::fd::{close, iovec_of};
 #[unsafe(link_section = ".init_array")]
 static RECORD_IF_GO: extern "C" fn() = record_if_go;
 
-/// A Go program is recognized by the ELF note with Go's build id.
+/// Records this program if it is written in Go, which shows in the ELF note with Go's build id.
 extern "C" fn record_if_go() {
     unsafe extern "C" fn has_note(
         info: *mut libc::dl_phdr_info,

@@ -25,7 +25,8 @@ use super::linkage::requires_any;
 use crate::support::errno::{errno, keeping_errno};
 use crate::support::kernel::direct;
 
-/// A program that is linked with libquorate starts its clusters itself.
+/// The file name of libquorate. A program that is linked with libquorate starts its clusters
+/// itself.
 const LIBQUORATE: [&str; 1] = ["libquorate.so"];
 
 /// The exit status of `quorate run` when Quorate itself has failed.
@@ -39,6 +40,9 @@ const SET_SCENARIO: &[u8] =
 #[unsafe(link_section = ".init_array")]
 static START: unsafe extern "C" fn(c_int, Strings) = start;
 
+/// Replaces this process by the `quorate` command, if `QUORATE_SCENARIO` asks for a cluster and the
+/// program uses corosync. Runs when the library is loaded.
+///
 /// # Safety
 ///
 /// The arguments must be `argc` and `argv`, as glibc passes them to a constructor.
@@ -63,7 +67,7 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
     let Some(program) = std::env::current_exe().ok().and_then(c_string) else {
         exit_with(&[b"QUORATE_SCENARIO needs /proc to start a cluster; mount /proc"]);
     };
-    // Execute `quorate --preloaded PROGRAM ARGV...`.
+    // Execute `quorate --preloaded PROGRAM ARGV...`. The code after that runs only if it fails.
     let command = command();
     let mut words = vec![command.as_ptr(), PRELOADED.as_ptr(), program.as_ptr()];
     // SAFETY: `arguments` has `count` strings and a null, which also ends `words`. `strerror`

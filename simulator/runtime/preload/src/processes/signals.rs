@@ -59,6 +59,9 @@ pub(crate) fn kernel_action(number: c_int) -> libc::sigaction {
 /// and ignores the other arguments.
 type Handler = unsafe extern "C-unwind" fn(c_int, *mut siginfo_t, *mut c_void);
 
+/// The signal handler that the kernel calls in place of the program's. It waits for a turn if the
+/// schedule is seeded, fills in `si_overrun` for a timer's signal, and then calls the program's
+/// handler.
 unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, context: *mut c_void) {
     let reason = errno();
     let handler = HANDLERS
@@ -68,7 +71,8 @@ unsafe extern "C-unwind" fn trampoline(number: c_int, info: *mut siginfo_t, cont
     // A fault of the thread's own instructions needs no new turn. During a wait, such a signal must
     // have come from another thread.
     let is_sent = !CRASH_SIGNALS.contains(&number) || wait::is_active();
-    // Count the handler, so that the interrupted wait notices it.
+    // With a seeded schedule, end the interrupted wait, wait for a turn, and count the handler, so
+    // that the wait notices it.
     if let Some(clock) = is_sent.then(turns::clock).flatten() {
         wait::interrupt(clock);
         turns::resume();
@@ -132,6 +136,8 @@ interpose! {
         // copy of `new` that may have another handler.
         unsafe {
             let new = new.as_ref().copied();
+            // The closure makes the real call with the handler that `replace` has chosen, keeps the
+            // call's result in `result`, and returns the kernel's previous handler.
             let before = replace(number, new.map_or(libc::SIG_DFL, |new| new.sa_sigaction), |sa_sigaction| {
                 let new = new.map(|new| libc::sigaction { sa_sigaction, ..new });
                 result = original(number, wait::pointer(new.as_ref()), old);
@@ -174,7 +180,8 @@ macro_rules! interpose_installers {
 interpose_installers!(signal bsd_signal sysv_signal __sysv_signal sigset);
 
 /// With a seeded schedule, waits for a turn, and tells the simulator that this thread is about to
-/// send a signal. If `sends` is false, as for signal 0, this only waits. Always returns `None`.
+/// send a signal. If `sends` is false, as for signal 0, this only waits. Returns `None`, so that
+/// the original is called.
 pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     let (clock, reason) = (turns::regain()?, errno());
     if sends {

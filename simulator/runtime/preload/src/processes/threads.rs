@@ -20,6 +20,7 @@ pub(crate) type Routine = unsafe extern "C-unwind" fn(*mut c_void) -> *mut c_voi
 
 type Start = (Routine, *mut c_void);
 
+/// Runs first in a new thread: waits for a turn, and then calls the program's start function.
 unsafe extern "C-unwind" fn begin(start: *mut c_void) -> *mut c_void {
     turns::ask(WaitKind::Turn, "pthread_create");
     // SAFETY: `start` is the allocation from `create`, which this thread owns, and which contains

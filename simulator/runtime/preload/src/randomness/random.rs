@@ -28,7 +28,7 @@ unsafe fn fill(buffer: *mut c_void, size: usize) -> Option<()> {
     Some(())
 }
 
-/// Returns `None` if there is no seed.
+/// Returns a number from the seed, or `None` if there is no seed.
 fn number() -> Option<u64> {
     let bytes = random_stream::bytes()?.take(size_of::<u64>());
     Some(bytes.fold(0, |number, byte| number << 8 | u64::from(byte)))
@@ -107,6 +107,7 @@ unsafe fn fill_anyway(buffer: *mut c_void, size: usize) {
     }
 }
 
+/// Returns a number from the seed, or else from the kernel.
 fn number_anyway() -> u64 {
     number().unwrap_or_else(|| {
         let mut number = 0_u64;
@@ -121,13 +122,14 @@ extern "C-unwind" fn arc4random() -> u32 {
     number_anyway() as u32
 }
 
-/// The result is the remainder of 64 random bits, whose bias is below 2^-32.
+/// Returns a random number below `bound`. It is the remainder of 64 random bits, whose bias is
+/// below 2^-32.
 #[unsafe(no_mangle)]
 extern "C-unwind" fn arc4random_uniform(bound: u32) -> u32 {
     number_anyway().checked_rem(bound.into()).unwrap_or(0) as u32
 }
 
-/// Like the original, this is no cancellation point.
+/// Fills a buffer with random bytes. Like the original, this is no cancellation point.
 ///
 /// # Safety
 ///

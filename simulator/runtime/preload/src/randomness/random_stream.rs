@@ -48,8 +48,8 @@ pub(crate) fn in_child() {
     USES.store(0, Ordering::Relaxed);
 }
 
-/// The seed is read on first use, because the constructors of other libraries may ask before this
-/// library's constructors have run.
+/// Returns whether this process has a random seed. The seed is read on first use, because the
+/// constructors of other libraries may ask before this library's constructors have run.
 pub(crate) fn is_seeded() -> bool {
     if STATE.load(Ordering::Acquire) == UNKNOWN {
         let state = load().map_or(UNSEEDED, |()| SEEDED);
@@ -70,6 +70,7 @@ fn load() -> Option<()> {
     Some(())
 }
 
+/// Derives a new key, for one request of random bytes or for one child.
 fn next_key() -> u64 {
     // Mix the key first, so that related seeds do not share keys.
     let key = Rng::new(KEY.load(Ordering::Relaxed)).next_u64();

@@ -43,7 +43,7 @@ pub(crate) struct ThreadSlot {
     pub(crate) wanted_lock: AtomicUsize,
 }
 
-/// A thread that finds no free slot waits in real time.
+/// A slot for each thread of the process. A thread that finds no free slot waits in real time.
 static SLOTS: [ThreadSlot; 8192] = [const {
     ThreadSlot {
         is_taken: AtomicBool::new(false),
@@ -167,6 +167,8 @@ impl ThreadSlot {
     }
 }
 
+/// Returns the pthread key whose destructor frees the slot of an exiting thread, and creates the
+/// key on first use.
 fn key() -> Option<libc::pthread_key_t> {
     unsafe extern "C" fn at_exit(_: *mut c_void) {
         if let Some(slot) = OWN.take() {
@@ -221,7 +223,8 @@ impl Connection {
     }
 
     /// Calls `block` with the socket's descriptor, and meanwhile records that number as being
-    /// polled.
+    /// polled. If the program wants that number, as in `dup2`, the thread that moves the socket
+    /// waits for this poll to end.
     pub(crate) fn poll<R>(self, block: impl FnOnce(c_int) -> R) -> R {
         self.0.polled.store(self.fd(), SeqCst);
         let result = block(self.fd());
@@ -229,7 +232,8 @@ impl Connection {
         result
     }
 
-    /// Ignores errors. If the simulation has ended, [`Self::receive`] notices that.
+    /// Sends `request` to the simulator, and ignores errors. If the simulation has ended,
+    /// [`Self::receive`] notices that.
     pub(crate) fn send(self, request: WaitRequest) {
         self.send_bytes(&request.to_bytes());
     }

@@ -40,13 +40,14 @@ impl Poller {
         Self(AtomicI32::new(0))
     }
 
-    /// Does not check whether the program has closed the descriptor.
+    /// Returns the instance's descriptor, or 0 if there is none. Does not check whether the program
+    /// has closed the descriptor.
     pub(crate) fn number(&self) -> c_int {
         self.0.load(Relaxed)
     }
 
-    /// Returns `None` if there is no instance, or if the program has closed or replaced its
-    /// descriptor.
+    /// Returns the instance's descriptor. Returns `None` if there is no instance, or if the program
+    /// has closed or replaced its descriptor.
     pub(crate) fn get(&self, connection: Connection) -> Option<c_int> {
         let poller = self.0.load(Relaxed);
         // `EPOLL_CTL_MOD` changes nothing here. It fails unless the instance has the connection.
@@ -129,7 +130,8 @@ fn may_await_signalfd() -> bool {
         }
 }
 
-/// Call this before the process creates a signalfd. Always returns `None`.
+/// Records that the process is about to create a signalfd. Returns `None`, so that the original is
+/// called.
 pub(crate) fn expect_signalfd<R>() -> Option<R> {
     HAS_SIGNALFD.store(true, Relaxed);
     None

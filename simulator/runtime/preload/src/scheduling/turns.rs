@@ -69,6 +69,7 @@ pub(crate) fn clock() -> Option<Clock> {
     Clock::current().filter(|clock| !clock.has_ended())
 }
 
+/// Returns whether the calling thread takes turns, as it does with a seeded schedule.
 pub(crate) fn are_enabled() -> bool {
     clock().is_some()
 }
@@ -82,6 +83,8 @@ pub(crate) fn unscheduled<R>(act: impl FnOnce() -> R) -> R {
     result
 }
 
+/// Begins the turn that `reply` gives to this thread, and adds the reply's simulated CPU time to
+/// the thread's total.
 pub(crate) fn begin(reply: &WaitReply) {
     TURN.set(reply.turn);
     POINTS.set(reply.stall_point);
@@ -92,8 +95,8 @@ pub(crate) fn begin(reply: &WaitReply) {
 /// Lets other threads run, and blocks until this thread's next turn. Does nothing without a seeded
 /// schedule.
 ///
-/// `kind` is `Turn`, `Yield` or `Stall`. This is no cancellation point, and leaves `errno`
-/// unchanged.
+/// `kind` is `Turn`, `Yield` or `Stall`, and `call` names the interposed function for reports. This
+/// is no cancellation point, and leaves `errno` unchanged.
 pub(crate) fn ask(kind: WaitKind, call: &'static str) {
     let Some(clock) = clock() else {
         return;

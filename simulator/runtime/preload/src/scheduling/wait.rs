@@ -90,7 +90,7 @@ struct Announced<'a> {
 }
 
 impl<'a> Wait<'a> {
-    /// Any signal handler ends the new wait with `EINTR`.
+    /// Creates a wait until a virtual deadline. Any signal handler ends the wait with `EINTR`.
     pub(crate) fn new(clock: Clock, kind: WaitKind, call: &'static str, deadline: u64) -> Self {
         Self {
             clock,
@@ -168,6 +168,7 @@ impl<'a> Wait<'a> {
                 set_errno(reason);
                 break Err(if error == 0 { libc::ETIMEDOUT } else { error });
             }
+            // Block, and keep watched files open meanwhile, in case another thread closes them.
             let before = signals::handler_counts();
             error = match self.descriptors {
                 Some(all) if turns::are_enabled() => {
@@ -222,7 +223,7 @@ impl<'a> Wait<'a> {
             NUMBER.set(number);
             IS_PENDING.set(true);
             // If the simulator can watch the program's descriptors, the thread needs to wait only
-            // for the reply.
+            // for the reply. `arm` sets that up, and returns whether it has worked.
             let arm = |all| {
                 ThreadSlot::own().is_some_and(|slot| slot.poller.arm(connection, number, all))
             };
@@ -244,7 +245,8 @@ impl<'a> Wait<'a> {
                 return 0;
             }
             loop {
-                // A reply to an earlier wait also wakes the thread, which then blocks again.
+                // Block until the reply has come or the call may succeed. A reply to an earlier
+                // wait also wakes the thread, which then blocks again.
                 let ready = connection.poll(|socket| {
                     if is_watched {
                         self.park(socket, None)
@@ -272,8 +274,8 @@ impl<'a> Wait<'a> {
         kernel_poll(&mut [readable(socket)], timeout, self.mask).min(0)
     }
 
-    /// A `block` for [`Self::until`] that also waits for the program's descriptor `own`, and
-    /// returns 1 if that is ready.
+    /// A `block` for [`Self::until`] that waits for the program's descriptor `own` as well as for
+    /// the simulator's reply or the real `timeout`. Returns 1 if `own` is ready.
     pub(crate) fn poll(self, own: pollfd, socket: c_int, timeout: Option<timespec>) -> c_int {
         let fds = &mut [own, readable(socket)];
         match kernel_poll(fds, timeout, self.mask) {

@@ -33,6 +33,7 @@ interpose! {
             // requires.
             return unsafe { network::refuse_or_report(fd, address, len) };
         };
+        // Outside a cluster, only a connection to the machine's corosync needs attention.
         let Some(dir) = run_dir() else {
             service_of(path)?;
             own_cluster::forbid_corosync();
@@ -60,6 +61,7 @@ interpose! {
             let has_socket = connected == 0 || errno() != libc::ECONNREFUSED;
             return has_socket.then_some(connected);
         }
+        // Of the remaining addresses, only an abstract name may need the server's help.
         let name = path.strip_prefix(b"\0")?;
         // SAFETY: the program's arguments are valid for `connect`, and are passed on unchanged.
         let connected = unsafe { connect::original()?(fd, address, len) };

@@ -11,8 +11,8 @@ use crate::support::errno::{errno, keeping_errno};
 use crate::support::fd::close;
 use crate::support::kernel::direct;
 
-/// Converts an IPv4-mapped IPv6 address to IPv4. Returns `None` for families other than IPv4 and
-/// IPv6.
+/// Parses an IPv4 or IPv6 socket address, and converts an IPv4-mapped IPv6 address to IPv4. Returns
+/// `None` for other families.
 ///
 /// # Safety
 ///

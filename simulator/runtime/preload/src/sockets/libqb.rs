@@ -25,6 +25,7 @@ const MULTICAST: i32 = 2;
 /// null.
 static SENDING: [AtomicPtr<c_void>; 16] = [const { AtomicPtr::new(std::ptr::null_mut()) }; 16];
 
+/// Clears an entry of [`SENDING`] when its multicast has ended. This is a cleanup handler.
 extern "C-unwind" fn leave(slot: *mut c_void) {
     // SAFETY: `multicast` passes a pointer to an element of the static `SENDING`.
     unsafe { &*slot.cast::<AtomicPtr<c_void>>() }.store(std::ptr::null_mut(), Relaxed);
@@ -74,6 +75,8 @@ unsafe extern "C-unwind" fn qb_ipcc_sendv(
     sent
 }
 
+/// Calls `send`, which multicasts on a libqb connection. With a seeded schedule, first reports a
+/// race if another thread is in the middle of a multicast on the same connection.
 fn multicast(connection: *mut c_void, send: impl FnOnce() -> ssize_t + Copy) -> ssize_t {
     let Some(clock) = turns::regain() else {
         return send();
@@ -84,6 +87,7 @@ fn multicast(connection: *mut c_void, send: impl FnOnce() -> ssize_t + Copy) -> 
     {
         Connection::own(clock).inspect(|own| own.tell(WaitKind::SendsConcurrently, 0));
     }
+    // Enter the connection into a free entry of `SENDING` for as long as `send` runs.
     let null = std::ptr::null_mut();
     let mut slots = SENDING.iter();
     match slots.find(|slot| {

@@ -119,7 +119,8 @@ struct SocketPath {
 }
 
 impl SocketPath {
-    /// Bytes that do not fit are dropped, but callers stay within the capacity.
+    /// Appends bytes to the path. Bytes that do not fit are dropped, but callers stay within the
+    /// capacity.
     fn push(&mut self, bytes: &[u8]) {
         let room = &mut self.address.sun_path[self.len..PATH_LEN - 1];
         for (slot, byte) in room.iter_mut().zip(bytes) {

@@ -311,7 +311,8 @@ fn receive(
         .or_else(|| Some(unannounced::call(|| original(fd, flags))))
 }
 
-/// Checks the destination of a message with [`refuse_or_report`].
+/// Checks the destination of a message with [`refuse_or_report`]. Returns -1 with `errno` if the
+/// message must not be sent.
 ///
 /// # Safety
 ///

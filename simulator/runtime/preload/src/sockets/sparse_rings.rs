@@ -34,8 +34,8 @@ interpose! {
 interpose! {
     missing fail(libc::ENOSYS);
 
-    /// Adds `MCL_ONFAULT`, because the kernel would otherwise allocate all pages of every mapped
-    /// ring buffer.
+    /// Calls the original with `MCL_ONFAULT` added, so that each page is locked only at its first
+    /// use. The kernel would otherwise allocate all pages of every mapped ring buffer.
     fn mlockall(flags: c_int) -> c_int {
         let original = mlockall::original()?;
         // SAFETY: `mlockall` takes no pointers.

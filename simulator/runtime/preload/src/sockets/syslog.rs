@@ -106,6 +106,7 @@ fn send(socket: c_int, text: &[u8]) {
 fn fits(format: &CStr) -> bool {
     let is_modifier = |byte: &&u8| b"0123456789.-+ #'$*L".contains(byte);
     let conversions = format.to_bytes().split(|byte| *byte == b'%').skip(1);
+    // Count one word for each `%`, and two more for each `*` or `L` among its modifiers.
     let words = conversions.map(|rest| {
         1 + 2 * rest
             .iter()
