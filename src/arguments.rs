@@ -32,8 +32,9 @@ pub type IterationType = u32;
 /// The C enum `cpg_flow_control_state_t`.
 pub type FlowControlState = u32;
 
-/// Does the work of a C function whose one output argument is `target`. If `target` is NULL,
-/// `compute` does not run.
+/// Does the work of a C function whose one output argument is `target`: runs `compute` and, if it
+/// succeeds, writes the result there. If `target` is NULL, `compute` does not run and the code is
+/// `CS_ERR_INVALID_PARAM`.
 ///
 /// # Safety
 ///

@@ -16,7 +16,8 @@ use std::borrow::Cow;
 use std::ffi::{CStr, OsString};
 use std::os::unix::ffi::OsStringExt;
 
-/// The options of the process's first connection. A `OnceBox` would abort if allocation fails.
+/// The options of the process's first connection, kept for later connections. This is no `OnceBox`,
+/// which would abort if allocation fails.
 static CACHED_OPTIONS: OnceRef<'static, Options> = OnceRef::new();
 
 /// Returns the options for a new connection.
@@ -37,13 +38,15 @@ pub(crate) fn options() -> Result<Cow<'static, Options>, Failure> {
     }
 }
 
+/// Makes the guard block signals, unless `QUORATE_BLOCK_SIGNALS` is 0.
 pub(crate) fn configure_guard() {
     let is_zero = with_variable(c"QUORATE_BLOCK_SIGNALS", |value| value == Some(b"0"));
     // SAFETY: the variable is documented as the program's promise that meets this contract.
     unsafe { quorate_ffi::set_blocks_signals(!is_zero) };
 }
 
-/// Also applies `QUORATE_BLOCK_SIGNALS`, which affects all calls of this library, in all threads.
+/// Reads a connection's options from the environment. Also applies `QUORATE_BLOCK_SIGNALS`, which
+/// affects all calls of this library, in all threads.
 fn read() -> Result<Options, Failure> {
     configure_guard();
     let run_dir = variable(c"QUORATE_RUN_DIR")?;

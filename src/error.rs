@@ -9,7 +9,8 @@ pub(crate) enum Failure {
     NoMemory,
     /// A variable such as `QUORATE_TIMEOUT_MS` has an invalid value.
     Environment,
-    /// This includes `IpcError::Pending`, which only means that the caller must wait and try again.
+    /// An error of the connection or of a request, from `quorate-client`. This includes
+    /// `IpcError::Pending`, which only means that the caller must wait and try again.
     Session(Error),
 }
 

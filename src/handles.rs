@@ -24,8 +24,9 @@
 //! 0000_0000    0            FREE
 //! ```
 //!
-//! Slots never move and are never freed, so their atomic fields can be read without a reference,
-//! and hence without the guard (see `guard.rs`).
+//! Slots never move and are never freed, so their atomic fields can be read without a reference.
+//! Such a read needs no guard (see `guard.rs`), whose job here is to keep a thread from vanishing
+//! while it holds a reference.
 //!
 //! The table is lock-free, because a forked child goes on using the table. A lock that another
 //! thread held during the fork would never be released in the child.
@@ -38,9 +39,11 @@ use std::ffi::c_void;
 use std::ops::Deref;
 use std::ptr;
 
-/// The table grows by *segments*: arrays of slots, each twice as long as the previous one.
+/// The number of slots that the table has before it allocates memory. The table grows by
+/// *segments*: arrays of slots, each twice as long as the previous one.
 const FIRST_SEGMENT_LEN: usize = if cfg!(loom) { 1 } else { 64 };
-/// This many segments hold about 2³² slots, which is as many as a handle's index can select.
+/// The most segments that the table allocates. They hold about 2³² slots, which is as many as a
+/// handle's index can select.
 const HEAP_SEGMENTS: usize = 25;
 
 pub(crate) struct Handles<T: 'static> {
@@ -50,11 +53,11 @@ pub(crate) struct Handles<T: 'static> {
     segments: [AtomicPtr<Slot<T>>; HEAP_SEGMENTS],
 }
 
-/// Besides its state and value, a slot holds the few fields of a session that a call reads without
-/// a reference.
+/// The table's entry for one handle: its state, its value, and the few fields of a session that a
+/// call reads without a reference.
 struct Slot<T> {
-    /// The upper half is the handle's check, or [`FREE`], [`RESERVED`] or [`CLOSING`]. The lower
-    /// half counts the [`HandleRef`]s.
+    /// The slot's state and reference count. The upper half is the handle's check, or [`FREE`],
+    /// [`RESERVED`] or [`CLOSING`]. The lower half counts the [`HandleRef`]s.
     word: AtomicU64,
     value: AtomicPtr<T>,
     /// The program's pointer, as from `cpg_context_set`. Callbacks often ask for it, so it is
@@ -68,9 +71,10 @@ struct Slot<T> {
 }
 
 const FREE: u64 = 0;
-/// One thread has exclusive access to the slot, to insert or drop a value.
+/// The state of a slot to which one thread has exclusive access, to insert or drop a value.
 const RESERVED: u64 = 1 << 63;
-/// The handle has been removed, but its value may still be in use.
+/// The state of a slot whose handle has been removed, but whose value may still be in use. The last
+/// [`HandleRef`] will drop the value.
 const CLOSING: u64 = RESERVED | 1 << 62;
 
 /// A counted reference, which keeps the value of a handle alive.
@@ -90,6 +94,7 @@ impl<T> Handles<T> {
         }
     }
 
+    /// Stores a value in the lowest free slot, and returns its new handle.
     pub(crate) fn insert(&'static self, value: Box<T>) -> Result<u64, Failure> {
         let (index, slot) = self.reserve()?;
         let check = random_check();
@@ -106,7 +111,10 @@ impl<T> Handles<T> {
         self.add_ref(handle, |word| word + 1)
     }
 
+    /// Makes a handle invalid, and returns a reference to its value. The value is dropped with its
+    /// last reference, which may be the returned one.
     pub(crate) fn remove(&'static self, handle: u64) -> Result<HandleRef<T>, Failure> {
+        // One atomic update replaces the check with `CLOSING` and adds 1 to the reference count.
         self.add_ref(handle, |word| CLOSING | (word as u32 + 1) as u64)
     }
 
@@ -126,7 +134,8 @@ impl<T> Handles<T> {
         self.read_slot(handle, |slot| slot.is_idle.load(Relaxed)) == Some(true)
     }
 
-    /// Returns `None` if the handle is not open. Takes no reference, and so needs no guard.
+    /// Applies `read` to the slot of a handle. Returns `None` if the handle is not open. Takes no
+    /// reference, and so needs no guard.
     #[inline(always)]
     fn read_slot<V>(&'static self, handle: u64, read: fn(&Slot<T>) -> V) -> Option<V> {
         let slot = self.find(handle)?;
@@ -140,7 +149,8 @@ impl<T> Handles<T> {
     pub(crate) fn remove_if(&'static self, condition: impl Fn(&T) -> bool) {
         for index in 0.. {
             let Some(slot) = self.slot(index) else { break };
-            // For a slot that is not open, this gives no valid handle, and `get` fails.
+            // Rebuild the slot's handle from the word's upper half and the index. For a slot that
+            // is not open, the result is no valid handle, and `get` fails.
             let check = slot.word.load(Relaxed) >> 32 << 32;
             let handle = check | u64::from(index);
             if self.get(handle).is_ok_and(|value| condition(&value)) {
@@ -155,11 +165,14 @@ impl<T> Handles<T> {
         for index in 0.. {
             let Some(slot) = self.slot(index) else { break };
             let word = slot.word.load(Relaxed);
+            // Keep the state in the upper half, and clear the count in the lower half.
             slot.word.store(word >> 32 << 32, Relaxed);
         }
     }
 
-    /// The handle may be stale, so the caller must still compare its check with the slot's.
+    /// Returns the slot that a handle's index selects, or `None` if there is no such slot or the
+    /// handle is malformed. The handle may be stale, so the caller must still compare its check
+    /// with the slot's.
     #[inline(always)]
     fn find(&'static self, handle: u64) -> Option<&'static Slot<T>> {
         // A handle whose upper half is 0 or has its top bit set could match a slot that is not
@@ -171,7 +184,8 @@ impl<T> Handles<T> {
         self.slot(handle as u32)
     }
 
-    /// `next` computes the slot's new `word`, and must add 1 to the reference count.
+    /// Returns a new reference to a handle's value, or fails if the handle is not open. `next`
+    /// computes the slot's new `word`, and must add 1 to the reference count.
     #[inline(always)]
     fn add_ref(&'static self, handle: u64, next: fn(u64) -> u64) -> Result<HandleRef<T>, Failure> {
         let slot = self.find(handle).ok_or(Failure::BadHandle)?;
@@ -208,6 +222,7 @@ impl<T> Handles<T> {
         Err(Failure::NoMemory)
     }
 
+    /// Returns the slot at `index`, or `None` if the table has not grown that far.
     #[inline(always)]
     fn slot(&'static self, index: u32) -> Option<&'static Slot<T>> {
         let (segment, offset) = position(index as usize);
@@ -223,6 +238,7 @@ impl<T> Handles<T> {
         Some(unsafe { &*slots.add(offset) })
     }
 
+    /// Allocates the segment that contains `index`, and returns the slot at `index`.
     #[cold]
     fn grow(&'static self, index: u32) -> Result<&'static Slot<T>, Failure> {
         let (segment, _) = position(index as usize);
@@ -272,7 +288,8 @@ impl<T> Slot<T> {
         }
     }
 
-    /// The calling thread must have set the slot's state to [`RESERVED`].
+    /// Drops the slot's value, if any. The calling thread must have set the slot's state to
+    /// [`RESERVED`].
     fn drop_value(&self) {
         let value = self.value.swap(ptr::null_mut(), Relaxed);
         if !value.is_null() {
@@ -336,8 +353,8 @@ pub(crate) fn try_box<T>(value: T) -> Result<Box<T>, Failure> {
     }
 }
 
-/// A check is not 0 and its top bit is clear, so that it differs from [`FREE`], [`RESERVED`] and
-/// [`CLOSING`].
+/// Returns the check for a new handle. It is not 0 and its top bit is clear, so that it differs
+/// from [`FREE`], [`RESERVED`] and [`CLOSING`].
 fn random_check() -> u32 {
     loop {
         let check = u32::from_ne_bytes(process::random()) & 0x7fff_ffff;

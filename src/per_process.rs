@@ -46,6 +46,8 @@ impl<T> Entry<T> {
 
 impl<T> PerProcess<T> {
     const_fn! {
+        /// Creates a variable whose value is `first` in the first process that uses it. Forked
+        /// children of that process get a new value from `make`.
         pub(crate) const fn new(first: T, make: fn() -> T) -> Self {
             Self {
                 first: Entry {
@@ -68,6 +70,8 @@ impl<T> PerProcess<T> {
         Ok(&self.of_child(generation)?.value)
     }
 
+    /// Returns the entry of the forked child with this `generation`, and allocates it on the
+    /// child's first call.
     #[cold]
     fn of_child(&'static self, generation: u32) -> Result<&'static Entry<T>, Failure> {
         let mut seen = self.child.load(Acquire);

@@ -44,8 +44,8 @@ use std::time::Duration;
 pub(crate) trait Service: Sized + 'static {
     /// The type of `quorate-client` that sends this library's requests, such as `Cpg`.
     type Client<L: Link>: From<L>;
-    /// A dispatch copies the program's callbacks, because the session may be freed while a callback
-    /// runs.
+    /// The function pointers that the program has registered. A dispatch copies them, because the
+    /// session may be freed while a callback runs.
     type Callbacks: Copy;
     /// A decoded event. It may borrow from a [`Self::Buffer`], or from the [`Batch`].
     type Event<'a>;
@@ -58,10 +58,12 @@ pub(crate) trait Service: Sized + 'static {
 
     const SERVICE: DaemonService;
 
-    /// Whether a dispatch that finds several events queued decodes them into the [`Batch`].
+    /// Whether a dispatch that finds several events queued decodes them in advance, into the
+    /// [`Batch`]. That saves two system calls for each further event.
     const HAS_BATCHES: bool;
 
-    /// Each library defines this static itself, because Rust has no generic statics.
+    /// Returns the library's table of open handles. Each library defines that static itself,
+    /// because Rust has no generic statics.
     fn sessions() -> &'static Sessions<Self>;
 
     /// Lists which of the program's callbacks are not NULL, so that a simulated node can tell
@@ -105,6 +107,7 @@ pub(crate) struct Batched<S: Service> {
     pub(crate) is_simulated: bool,
 }
 
+/// The global state of one C library.
 pub(crate) struct Sessions<S: Service> {
     handles: Handles<Session<S>>,
     pub(crate) batch: Batch<Batched<S>>,
@@ -122,6 +125,8 @@ impl<S: Service> Sessions<S> {
     }
 }
 
+/// Runs in each forked child, and forgets the references to this library's sessions that the
+/// parent's other threads held. Those threads do not exist in the child.
 extern "C" fn reset_ref_counts<S: Service>() {
     S::sessions().handles.reset_ref_counts();
 }
@@ -137,7 +142,8 @@ struct Opening {
 
 impl Opening {
     /// Continues the handshake and then the first request, as far as is possible without blocking.
-    /// `opening` is empty at the first call.
+    /// Returns the connection and the reply, or fails with `Pending` if the caller must wait and
+    /// call again. `opening` is empty at the first call, and then keeps the progress.
     fn advance<S: Service, T>(
         opening: &mut CleanupBox<Self>,
         callbacks: &S::Callbacks,
@@ -176,8 +182,10 @@ pub(crate) struct Session<S: Service> {
 }
 
 impl<S: Service> Session<S> {
-    /// Does the work of a `*_initialize` function, and returns the reply to the first request. A
-    /// library that needs no first request passes `|_| Ok(())` as `send_request`.
+    /// Does the work of a `*_initialize` function: connects, sends a first request by
+    /// `send_request`, and stores the new session's handle in `*handle`. Returns the reply. A
+    /// library that needs no first request passes `|_| Ok(())`. `context` is the pointer that
+    /// `*_context_get` will return.
     ///
     /// # Safety
     ///
@@ -225,6 +233,7 @@ impl<S: Service> Session<S> {
         let mut opening = CleanupBox::none();
         guarded(|| {
             let opened = Opening::advance::<S, T>(&mut opening, callbacks, &send_request);
+            // After success or a real failure, no further step needs the progress.
             if !matches!(&opened, Err(failure) if failure.is_pending()) {
                 opening.clear();
             }
@@ -248,7 +257,7 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// Needs no guard.
+    /// Returns whether the handle is open. Needs no guard.
     pub(crate) fn exists(handle: u64) -> bool {
         S::sessions().handles.contains(handle)
     }
@@ -268,7 +277,8 @@ impl<S: Service> Session<S> {
         (!polled.is_nothing()).then_some(polled)
     }
 
-    /// Needs the guard. Drop the reference before the step ends.
+    /// Returns a counted reference to the session of a handle. Needs the guard. Drop the reference
+    /// before the step ends.
     #[inline(always)]
     pub(crate) fn of(handle: u64) -> Result<HandleRef<Self>, Failure> {
         S::sessions().handles.get(handle)
@@ -302,11 +312,15 @@ impl<S: Service> Session<S> {
         }
     }
 
+    /// Returns the descriptor that the program polls, as from `cpg_fd_get`. It is readable when an
+    /// event is queued for the handle.
     #[inline(always)]
     pub(crate) fn fd(handle: u64) -> Result<c_int, CsError> {
         guarded(|| Ok(S::event_connection(&*Self::of(handle)?).fd().as_raw_fd()))
     }
 
+    /// Returns the pointer that the program has attached to the handle, as by `cpg_context_set`, or
+    /// NULL if there is none.
     #[inline(always)]
     pub(crate) fn context(handle: u64) -> Result<*mut c_void, CsError> {
         let context = S::sessions().handles.context(handle);

@@ -1,8 +1,9 @@
 //! libcfg's C functions. Their doc comments become `corosync/cfg.h`.
 //!
-//! Each function checks the program's pointers, and leaves the rest to `Session`. A method such as
-//! `with_link_status` lends the daemon's reply to a closure, which copies it to the program's
-//! memory.
+//! Each function checks the program's pointers, and leaves the rest to `Session`. The closure that
+//! `Session::request` or `Session::status` takes runs again after each wait, but its request is
+//! sent once. A method such as `with_link_status` lends the daemon's reply to a closure, which
+//! copies it to the program's memory.
 
 use super::service::{LibCfg, Session};
 use super::types::{
@@ -201,6 +202,8 @@ fn copy_texts(
     Ok(array)
 }
 
+/// Frees a C array of `len` strings, and the strings in it.
+///
 /// # Safety
 ///
 /// `array` must come from [`copy_texts`] with `len` links.

@@ -1,4 +1,7 @@
 //! Decodes libcfg's only event, the shutdown request, and passes it to the program's callback.
+//!
+//! The shared loop in `dispatch.rs` does the work of `corosync_cfg_dispatch`, and calls this file's
+//! `Service` for each event.
 
 use super::types::corosync_cfg_shutdown_callback_t;
 use crate::session::{self, Service, Sessions};
@@ -7,6 +10,7 @@ use quorate_client::raw::{
 };
 use quorate_client::{Cfg, Error};
 
+/// Stands for libcfg in the code that the libraries share.
 pub(super) struct LibCfg;
 
 pub(super) type Session = session::Session<LibCfg>;
@@ -19,7 +23,8 @@ impl Service for LibCfg {
     type State = ();
 
     const SERVICE: DaemonService = DaemonService::Cfg;
-    /// A batch would gain nothing, because corosync sends one event at a time.
+    /// libcfg decodes no batches. They would gain nothing, because corosync sends one event at a
+    /// time.
     const HAS_BATCHES: bool = false;
 
     fn sessions() -> &'static Sessions<Self> {

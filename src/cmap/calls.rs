@@ -1,8 +1,13 @@
 //! libcmap's C functions that connect, and that get, set and list keys. Their doc comments become
 //! `corosync/cmap.h`.
 //!
+//! Each function checks the program's pointers, and leaves the rest to `Session`. The closure that
+//! `Session::request` or `Session::status` takes runs again after each wait, but its request is
+//! sent once.
+//!
 //! `with_value` asks the daemon for a key's value of at most a given length, and lends the reply to
-//! a closure. With the length 0, it fetches only the value's type and length.
+//! a closure. With the length 0, it fetches only the value's type and length. In
+//! `with_value(...)?`, the `?` handles the request's error, and leaves the closure's own `Result`.
 
 use super::numbers::Number;
 use super::service::{LibCmap, Session};
@@ -158,7 +163,8 @@ pub(super) enum KeyArg {
     Optional,
 }
 
-/// Returns a key's name or prefix, without the NUL.
+/// Returns a key's name or prefix, without the NUL. Fails if it has more than 255 bytes, or is NULL
+/// although `kind` requires it.
 ///
 /// # Safety
 ///
@@ -337,7 +343,7 @@ pub unsafe extern "C-unwind" fn cmap_get(
     value_len: *mut usize,
     r#type: *mut ValueType,
 ) -> cs_error_t {
-    // Without a buffer, only the length and the type are fetched.
+    // Find the size of the program's buffer. Without a buffer, only length and type are fetched.
     let capacity = match (value.is_null(), value_len.is_null()) {
         (true, _) => 0,
         (false, true) => return CsError::CS_ERR_INVALID_PARAM,
@@ -369,6 +375,8 @@ pub unsafe extern "C-unwind" fn cmap_get(
     unsafe { with_key(handle, key_name, get) }
 }
 
+/// Copies a key's value into the C program's buffer `target`.
+///
 /// # Safety
 ///
 /// `target` must be writable for the length of `value`.

@@ -1,7 +1,7 @@
 //! libcmap, for corosync's configuration map; the source of `corosync/cmap.h`.
 //!
-//! Besides the map of the configuration and runtime state, each daemon has a second map, of
-//! statistics.
+//! The map is a store of keys and typed values in each node's daemon, such as `totem.token`. It
+//! holds the configuration and runtime state, and a second map holds statistics.
 //!
 //! * `calls` has the C functions that connect, and that get, set and list keys.
 //! * `numbers` has a getter and a setter for each numeric type, such as `cmap_get_uint32`.

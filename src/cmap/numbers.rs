@@ -1,7 +1,8 @@
 //! libcmap's C functions that get and set a key of one numeric type, such as `cmap_get_uint32`.
 //!
-//! The functions are written out, because cbindgen generates `corosync/cmap.h` from this file
-//! without expanding macros.
+//! All getters call `get_number` and all setters `set_number`, which take cmap's type code from the
+//! trait `Number`. The functions are written out, because cbindgen generates `corosync/cmap.h` from
+//! this file without expanding macros.
 
 use super::calls::{cmap_set, get_number};
 use super::types::cmap_handle_t;
@@ -10,6 +11,7 @@ use libc::c_char;
 use quorate_client::raw::value_type;
 use std::ptr;
 
+/// A Rust integer or floating-point type that a cmap key can hold, such as `u32`.
 pub(super) trait Number {
     /// The `cmap_value_types_t` that stands for this type.
     const TYPE: u8;
@@ -24,6 +26,8 @@ macro_rules! numbers {
 }
 numbers!(i8: I8, u8: U8, i16: I16, u16: U16, i32: I32, u32: U32, i64: I64, u64: U64, f32: F32, f64: F64);
 
+/// Does the work of `cmap_set_uint32` and its siblings.
+///
 /// # Safety
 ///
 /// `key_name` must be NULL or a string.

@@ -1,5 +1,8 @@
 //! Decodes libcmap's events, and passes each event to the callback of its tracker.
 //!
+//! The shared loop in `dispatch.rs` does the work of `cmap_dispatch`, and calls this file's
+//! `Service` for each event.
+//!
 //! An event's *cookie* is its tracker's handle in `TRACKERS`: see `trackers.rs`.
 
 use super::trackers::{Callback, TRACKERS};
@@ -10,6 +13,7 @@ use quorate_client::raw::{
 };
 use quorate_client::{Cmap, Error};
 
+/// Stands for libcmap in the code that the libraries share.
 pub(super) struct LibCmap;
 
 pub(super) type Session = session::Session<LibCmap>;
@@ -18,13 +22,15 @@ impl Service for LibCmap {
     type Client<L: Link> = Cmap<L>;
     /// libcmap has callbacks per tracker, not per handle.
     type Callbacks = ();
-    /// The callback is `None` if the program has deleted the tracker meanwhile.
+    /// A change of a key, and its tracker's callback. The callback is `None` if the program has
+    /// deleted the tracker meanwhile.
     type Event<'a> = (CmapEvent<'a>, Option<Callback>);
     type Buffer = CmapBuffer;
     type State = ();
 
     const SERVICE: DaemonService = DaemonService::Cmap;
-    /// An earlier event's callback may delete the tracker that a later event belongs to.
+    /// libcmap decodes no batches, because an earlier event's callback may delete the tracker that
+    /// a later event belongs to.
     const HAS_BATCHES: bool = false;
 
     fn sessions() -> &'static Sessions<Self> {
@@ -51,6 +57,7 @@ impl Service for LibCmap {
     }
 
     fn call_back(handle: u64, (): &(), (event, callback): Self::Event<'_>) {
+        // Discard the event if its tracker has been deleted, or belongs to another connection.
         let Some(callback) = callback.filter(|callback| callback.session == handle) else {
             return;
         };

@@ -4,6 +4,9 @@
 //! The library chooses a *cookie*, which corosync returns with each event so that `service.rs` can
 //! find the callback. The cookie is the tracker's handle in a table of this library, since a
 //! pointer from the daemon could not be trusted. The program gets the same handle.
+//!
+//! `guarded`, `status` and `Session::status` run a closure with signals and cancellation blocked,
+//! as each use of the table requires.
 
 use super::calls::{KeyArg, read_key};
 use super::service::Session;
@@ -20,7 +23,7 @@ pub(super) static TRACKERS: Handles<Tracker> = Handles::new();
 
 pub(super) struct Tracker {
     pub(super) callback: Callback,
-    /// The number is 0 until the daemon has replied to `cmap_track_add`.
+    /// The daemon's id for the tracker. It is 0 until the daemon has replied to `cmap_track_add`.
     number: AtomicU64,
 }
 
@@ -40,6 +43,8 @@ pub(super) struct Callback {
     pub(super) user_data: *mut c_void,
 }
 
+/// Runs in each forked child, and forgets the references into `TRACKERS` that the parent's other
+/// threads held. Those threads do not exist in the child.
 extern "C" fn reset_ref_counts() {
     TRACKERS.reset_ref_counts();
 }
@@ -96,6 +101,7 @@ pub unsafe extern "C-unwind" fn cmap_track_add(
         Ok(tracker) => tracker,
         Err(error) => return error,
     };
+    // Subscribe with the tracker's handle as the cookie, and record the daemon's number.
     let added = Session::status(handle, |cmap| {
         let number = cmap.track_add(key, TrackFlags(track_type as u32), tracker)?;
         if let Ok(tracker) = TRACKERS.get(tracker) {
@@ -105,6 +111,7 @@ pub unsafe extern "C-unwind" fn cmap_track_add(
         unsafe { cmap_track_handle.write(tracker) };
         Ok(())
     });
+    // The program has not received the handle, so remove the tracker from the table again.
     if added != CsError::CS_OK {
         status(|| TRACKERS.remove(tracker).map(drop));
     }
@@ -121,7 +128,7 @@ pub extern "C-unwind" fn cmap_track_delete(
     handle: cmap_handle_t,
     track_handle: cmap_track_handle_t,
 ) -> cs_error_t {
-    // The result is `None` for a tracker of another connection.
+    // Look up the daemon's number. The result is `None` for a tracker of another connection.
     let number = guarded(|| {
         let tracker = TRACKERS.get(track_handle)?;
         let is_own = tracker.callback.session == handle;

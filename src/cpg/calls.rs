@@ -1,6 +1,10 @@
 //! libcpg's C functions that connect, join and leave a group, query it, and run callbacks. Their
 //! doc comments become `corosync/cpg.h`.
 //!
+//! Each function checks the program's pointers, and leaves the rest to `Session`. The closure that
+//! `Session::request`, `Session::status` or `status` takes runs again after each wait, but its
+//! request is sent once.
+//!
 //! Joining, leaving and finalizing use a `GroupCall` in place of `Session::request`, because a
 //! handle can have a second connection after a fork: see `replacement.rs`.
 
@@ -198,6 +202,7 @@ pub unsafe extern "C-unwind" fn cpg_join(
         Err(error) => return error,
     };
     cancellation_point();
+    // Open a second connection if a forked child has made the first unable to join.
     if let Err(error) = replace_if_retired(handle) {
         return error;
     }
@@ -367,6 +372,9 @@ pub unsafe extern "C-unwind" fn cpg_context_get(
     unsafe { store(context, || Session::context(handle)) }
 }
 
+/// Returns the group name in a C program's `cpg_name` as a slice. Fails if the pointer is NULL, or
+/// the stated length exceeds 128 bytes.
+///
 /// # Safety
 ///
 /// `name` must be NULL or readable during `'a`.

@@ -3,6 +3,9 @@
 //! An *iteration* is such a list with a position in it. The daemon keeps the list, and returns one
 //! entry per request. `cpg_iteration_next` gets only the iteration's handle, so a table in this
 //! file maps that handle to the connection and to the daemon's id for the list.
+//!
+//! `guarded` and `status` run a closure with signals and cancellation blocked, as each use of the
+//! table requires.
 
 use super::calls::read_name;
 use super::service::{Session, name};
@@ -14,20 +17,23 @@ use crate::handles::{Handles, try_box};
 use quorate_client::process;
 use std::sync::atomic::AtomicBool;
 
-/// `CPG_ITERATION_ONE_GROUP`.
+/// C's `CPG_ITERATION_ONE_GROUP`, which asks for a list of one group's members.
 const ONE_GROUP: IterationType = 2;
-/// `CPG_ITERATION_ALL`.
+/// C's `CPG_ITERATION_ALL`, which asks for a list of all groups' members.
 const ALL_GROUPS: IterationType = 3;
 
 static ITERATIONS: Handles<Iteration> = Handles::new();
 
 #[derive(Clone, Copy)]
 struct Iteration {
+    /// The handle of the connection on which the list was requested.
     session: cpg_handle_t,
     /// The daemon's id for the list.
     number: u64,
 }
 
+/// Runs in each forked child, and forgets the references into `ITERATIONS` that the parent's other
+/// threads held. Those threads do not exist in the child.
 extern "C" fn reset_ref_counts() {
     ITERATIONS.reset_ref_counts();
 }
@@ -61,7 +67,7 @@ pub unsafe extern "C-unwind" fn cpg_iteration_initialize(
     group: *const cpg_name,
     cpg_iteration_handle: *mut cpg_iteration_handle_t,
 ) -> cs_error_t {
-    // Type 1 is `CPG_ITERATION_NAME_ONLY`.
+    // Type 1 is `CPG_ITERATION_NAME_ONLY`. `ONE_GROUP` requires a group, and the others forbid one.
     let is_known = (1..=ALL_GROUPS).contains(&iteration_type);
     let has_group = !group.is_null();
     if cpg_iteration_handle.is_null() || !is_known || has_group != (iteration_type == ONE_GROUP) {

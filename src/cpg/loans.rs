@@ -46,18 +46,20 @@ impl Borrower {
         Self { handle, address }
     }
 
-    /// Returns whether the dispatch `earlier` counts as over. A dispatch of another handle that is
-    /// still open never does, because it may be a suspended coroutine.
+    /// Returns whether the dispatch `earlier` counts as over, because this dispatch occupies the
+    /// same stack memory. A dispatch of another handle that is still open never does, because it
+    /// may be a suspended coroutine.
     fn replaces(self, earlier: Self, is_open: fn(u64) -> bool) -> bool {
         let overlaps = self.address.abs_diff(earlier.address) < size_of::<CpgSmallBuffer>();
         overlaps && (self.handle == earlier.handle || !is_open(earlier.handle))
     }
 }
 
+/// A heap buffer and its borrower. Dropping the loan frees the buffer.
 struct Loan {
     borrower: Borrower,
-    /// This is a raw pointer, because the loan may move while the borrower uses the buffer. Moving
-    /// a `Box` would invalidate the borrower's reference.
+    /// The buffer is held by a raw pointer, because the loan may move while the borrower uses the
+    /// buffer. Moving a `Box` would invalidate the borrower's reference.
     buffer: NonNull<CpgBuffer>,
 }
 
@@ -72,7 +74,7 @@ impl Drop for Loan {
 }
 
 /// Frees the buffers of the dispatches that `borrower` replaces, and lends it a new buffer. Returns
-/// `None` if allocation fails. Needs the guard.
+/// `None` if allocation fails. `is_open` tells whether a handle is open. Needs the guard.
 ///
 /// # Safety
 ///
@@ -95,7 +97,7 @@ pub(super) unsafe fn borrow<'a>(
     Some(unsafe { buffer.as_mut() })
 }
 
-/// Ends the borrower's loan. Needs the guard.
+/// Frees the buffer that `borrow` has lent to `borrower`. Needs the guard.
 ///
 /// # Safety
 ///

@@ -4,6 +4,9 @@
 //! message is sent in fragments, which the receivers' libraries put together again. Only one thread
 //! at a time may send fragments on a handle.
 //!
+//! `status` runs its closure again after each wait for the daemon. Progress that must survive a
+//! wait is therefore kept outside of the closure, in a `GroupCall` and a `Sending`.
+//!
 //! The `cpg_zcb_*` functions are corosync's "zero-copy buffer" interface. Here they use plain
 //! `malloc` memory and send it like any other message.
 
@@ -52,6 +55,7 @@ pub unsafe extern "C-unwind" fn cpg_mcast_joined(
     iovec: *const iovec,
     iov_len: c_uint,
 ) -> cs_error_t {
+    // Turn the C array into an iterator over byte slices, and add up their lengths.
     let parts = match iov_len {
         0 => &[],
         _ if iovec.is_null() => return CsError::CS_ERR_INVALID_PARAM,
@@ -95,7 +99,8 @@ impl Drop for Sending {
     }
 }
 
-/// Sends the concatenation of `parts` in fragments.
+/// Sends the concatenation of `parts` in fragments. First waits until no other thread sends
+/// fragments on this handle.
 #[inline(always)]
 fn multicast_large<'p>(
     handle: cpg_handle_t,
@@ -125,6 +130,7 @@ fn multicast_large<'p>(
         let Sending { message, .. } = sending.get().ok_or(Failure::NoMemory)?;
         Ok(Cpg::from(link).multicast_fragments(message, guarantee, parts.clone())?)
     });
+    // Drop `Sending`, and thereby unlock.
     sending.release();
     sent
 }

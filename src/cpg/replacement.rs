@@ -45,7 +45,8 @@ impl Replacement {
     }
 }
 
-/// Does nothing if the handle already has a replacement, or if that has been forbidden.
+/// Gives the handle a replacement if its connection is retired. Does nothing if the handle already
+/// has a replacement, or if that has been forbidden.
 #[inline(always)]
 pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
     let is_needed = guarded(|| {
@@ -57,9 +58,9 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
         return Ok(());
     }
     let callbacks = guarded(|| Ok(Session::of(handle)?.callbacks))?;
-    // The new connection is installed unless another thread has set `is_final` meanwhile. A
-    // dispatch must then poll the new descriptors, and deliver no more of the first connection's
-    // batch, which `withdraw_offer` invalidates.
+    // Connect without a first request. The last closure installs the new connection unless another
+    // thread has set `is_final` meanwhile. A dispatch must then poll the new descriptors, and
+    // deliver no more of the first connection's batch, which `withdraw_offer` invalidates.
     Session::connect(
         &callbacks,
         |_| Ok(()),
@@ -84,11 +85,13 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
 #[derive(Default)]
 pub(super) struct GroupCall {
     call: Call,
-    /// The first step decides this.
+    /// Whether the request goes over the replacement. The request's first step decides.
     uses_replacement: OnceCell<bool>,
 }
 
 impl GroupCall {
+    /// Returns the link for the request's next step: the replacement if that existed at the first
+    /// step, and otherwise the first connection.
     #[inline(always)]
     pub(super) fn link<'a>(&'a self, session: &'a Session) -> Resumable<'a> {
         let replacement = session.state.replacement.get();

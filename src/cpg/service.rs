@@ -1,8 +1,12 @@
 //! Decodes libcpg's events, reassembles large messages, and runs the program's callbacks.
 //!
+//! The shared loop in `dispatch.rs` does the work of `cpg_dispatch`, and calls this file's
+//! `Service` for each event.
+//!
 //! An event of up to about 8 KiB fits into the *small buffer* on the stack. A larger one goes into
-//! a heap buffer that `loans.rs` lends to the dispatch until the callback has returned. A message
-//! of more than about 1 MiB arrives as several *fragments*, and the last one delivers it.
+//! a heap buffer that `loans.rs` lends to the dispatch (the *borrower*) until the callback has
+//! returned. A message of more than about 1 MiB arrives as several *fragments*, and the last one
+//! delivers it.
 
 use super::loans::{self, Borrower};
 use super::replacement::Replacement;
@@ -27,10 +31,12 @@ const ZERO_ADDRESS: cpg_address = cpg_address {
     reason: 0,
 };
 
+/// Stands for libcpg in the code that the libraries share.
 pub(super) struct LibCpg;
 
 pub(super) type Session = session::Session<LibCpg>;
 
+/// What libcpg keeps for each handle, besides the connection and the program's callbacks.
 #[derive(Default)]
 pub(super) struct State {
     /// The group that the handle has joined, and the long messages that have arrived only in part.
@@ -45,7 +51,7 @@ pub(super) struct State {
 pub(super) struct SenderLock(AtomicU64);
 
 impl SenderLock {
-    /// Returns false if another thread of this process holds the lock.
+    /// Takes the lock without waiting. Returns false if another thread of this process holds it.
     pub(super) fn try_lock(&self) -> bool {
         let me = Self::this_thread();
         let owner = self.0.load(Relaxed);
@@ -66,7 +72,8 @@ impl SenderLock {
     }
 }
 
-/// A thread's address has 47 bits.
+/// The number of low bits that identify the thread in the owner id of a `SenderLock`. They hold the
+/// thread's address, which has 47 bits.
 const THREAD_BITS: u32 = 48;
 
 impl Service for LibCpg {
@@ -116,6 +123,7 @@ impl Service for LibCpg {
         };
         let call = Call::new();
         let cpg = Cpg::from(Resumable::new(Self::event_connection(session), &call));
+        // Take the event while holding the lock on the handle's partly received messages.
         let take = |fragments: &mut _| cpg.try_next_small_event(buffer, large_buffer, fragments);
         let taken = session.state.client.with_fragments(take);
         // Without an event there is no `call_back`, which would free the heap buffer.
@@ -170,8 +178,8 @@ fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>)
         } => {
             if let Some(change) = callbacks.cpg_confchg_fn {
                 let group = name(group);
-                // The arrays are on the stack, because a heap allocation would leak if the callback
-                // never returned.
+                // Convert the three lists to C arrays on the stack. A heap allocation would leak if
+                // the callback never returned.
                 let mut lists = [[ZERO_ADDRESS; MEMBERS_MAX]; 3];
                 for (to, from) in lists.iter_mut().zip([members, left, joined]) {
                     for (to, from) in to.iter_mut().zip(from) {

@@ -21,13 +21,14 @@ use quorate_ncs::{Callback, Code, Dispatch, Sdk, Wait};
 use std::ptr;
 use std::sync::OnceLock;
 
-/// This is as much as a program can expect in its main thread.
+/// The stack size of the callback thread, which is as much as a program can expect in its main
+/// thread.
 const STACK_SIZE: usize = 8 << 20;
 
 /// The signal mask with which a callback thread begins its first callback.
 static CALLBACK_MASK: PerProcess<OnceLock<u64>> = PerProcess::new(OnceLock::new(), OnceLock::new);
 
-/// Only the callback thread sets this mark.
+/// The mark that identifies the callback thread, and runs `on_thread_exit` when that thread ends.
 static MARK: ThreadMark = ThreadMark::new(on_thread_exit);
 
 /// Counts the caller of `NCS_Register` as a thread of the program, unless it is the callback
@@ -43,7 +44,8 @@ pub(super) fn add_caller(mask: u64) -> Result<(), Code> {
     Ok(())
 }
 
-/// The caller holds the SDK's lock.
+/// Starts the callback thread, with all signals blocked. Returns `None` on failure. The caller
+/// holds the SDK's lock.
 pub(super) fn start() -> Option<Thread> {
     MARK.key()?;
     // SAFETY: `main` ignores its argument.
@@ -98,12 +100,15 @@ extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
     ptr::null_mut()
 }
 
+/// What the callback thread does after a wait.
 enum Task {
     Run(Callback<EpochChange>),
-    /// From now on, the waiting thread blocks only these signals and those in `callback_mask`.
+    /// From now on, the waiting thread blocks only these signals and those in `callback_mask`. It
+    /// can so handle the process's signals after the program's own threads have ended.
     Reserve(u64),
 }
 
+/// Returns the next callback, or a change of the `reserved` signals, or else what to wait for.
 fn next_task(sdk: &'static Sdk<EpochChange>, reserved: u64) -> Result<Step<Task, Wait>, Code> {
     Ok(match sdk.next_callback(0, Dispatch::Library)? {
         Step::Done(callback) => Step::Done(Task::Run(callback)),
@@ -116,7 +121,7 @@ fn next_task(sdk: &'static Sdk<EpochChange>, reserved: u64) -> Result<Step<Task,
     })
 }
 
-/// Lets a new callback thread take over.
+/// Tells the SDK that the callback thread has ended, so that a new thread can take over.
 extern "C" fn on_thread_exit(mark: *mut c_void) {
     let _ = catch_panic(|| {
         if ThreadMark::is_of_this_process(mark) {

@@ -3,6 +3,10 @@
 //!
 //! A set of nodes is a bit mask, in which bit 0 stands for node 1. The *group* consists of all
 //! processes of the cluster that use the SDK.
+//!
+//! Each function checks its arguments, and passes a closure to `guarded` or `status`. The closure
+//! calls the process's `Sdk` without blocking, and returns `Step::Done` with a result, or
+//! `Step::Wait`. After a wait it runs again, so its progress is kept in a variable outside of it.
 
 use super::callback_thread;
 use super::codes::{NCS_BAD_PARAMETER, NCS_SUCCESS, NCS_TRYLOCK_HELD, return_code};
@@ -262,8 +266,9 @@ pub unsafe extern "C-unwind" fn NCS_UnLock(
     unsafe { lock_request(Handle, Key, KeyLen, LockCall::Unlock, None) }.0
 }
 
-/// `limit` is the longest wait, for `ncs_timed_lock`. The second result is the bit of the holder's
-/// node if the code is `NCS_TRYLOCK_HELD`, and otherwise 0.
+/// Locks, tries to lock or unlocks the lock named `Key`, as `call` selects. `limit` is the longest
+/// wait, for `ncs_timed_lock`. The second result is the bit of the holder's node if the code is
+/// `NCS_TRYLOCK_HELD`, and otherwise 0.
 ///
 /// # Safety
 ///

@@ -65,6 +65,8 @@ pub extern "C-unwind" fn ncs_dispatch(handle: NCS_HANDLE, flags: c_uint) -> NCS_
         return NCS_BAD_PARAMETER;
     }
     loop {
+        // Take the next due callback. If there is none, `NCS_DISPATCH_ALL` gets `None`, and the
+        // other modes wait.
         let next = guarded(|sdk| match sdk.next_callback(handle, Dispatch::Program)? {
             Step::Done(callback) => Ok(Step::Done(Some(callback))),
             Step::Wait(_) if flags == NCS_DISPATCH_ALL => Ok(Step::Done(None)),

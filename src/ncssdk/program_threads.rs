@@ -17,6 +17,7 @@ use quorate_ffi::{catch_panic, signal_mask};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::SeqCst};
 
 struct Threads {
+    /// The number of the program's threads that `add_current` has counted and that have not ended.
     living: AtomicU32,
     /// The signals that were blocked in the program's most recently ended thread.
     last_mask: AtomicU64,
@@ -34,8 +35,8 @@ impl Threads {
 static THREADS: PerProcess<Threads> = PerProcess::new(Threads::new(), Threads::new);
 static MARK: ThreadMark = ThreadMark::new(on_thread_exit);
 
-/// The dynamic linker calls this function when it loads a shared library that contains the SDK. The
-/// loading thread is usually the main thread.
+/// Silences panics, and counts the loading thread, usually the main thread. The dynamic linker
+/// calls this function when it loads a shared library that contains the SDK.
 #[unsafe(no_mangle)]
 extern "C" fn quorate_sdk_loaded() {
     quorate_ffi::silence_panics();

@@ -2,6 +2,8 @@
 //!
 //! cbindgen generates most of `ncssdk.h`, but can't generate these definitions. They are written by
 //! hand in `src/headers/ncssdk.h`, and the two files must agree.
+//!
+//! A *resource* is a service that Novell's cluster runs: see `types.rs`.
 
 use libc::c_void;
 

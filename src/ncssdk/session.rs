@@ -13,8 +13,12 @@ use quorate_ncs::{Callback, Code, Sdk, Wait};
 pub(super) type EpochChange =
     unsafe extern "C-unwind" fn(NCS_HANDLE, UINT32, UINT32, UINT32, UINT32);
 
+/// The state of libncssdk in this process, including the program's registrations and its queued
+/// callbacks.
 static SDK: PerProcess<Sdk<EpochChange>> = PerProcess::new(Sdk::new(), Sdk::new);
 
+/// The result of one step: the value `T`, something to wait for before the next step, or the error
+/// `E`.
 type Progress<T, E> = Result<Step<T, Wait>, E>;
 
 /// Runs `step` inside the guard, and repeats it after each wait that it asks for, until it returns
@@ -47,15 +51,17 @@ pub(super) fn status(
     }
 }
 
-/// Fails only in a forked child that cannot allocate its own state.
+/// Returns this process's state. Fails only in a forked child that cannot allocate its own.
 pub(super) fn sdk() -> Result<&'static Sdk<EpochChange>, Code> {
     SDK.get().map_err(|_| Code::AllocError)
 }
 
-/// Returns true, except in a child process that the callback has forked. Must be called outside of
-/// the guard, because the callback may throw an exception or end the thread.
+/// Calls the program's callback with a new epoch. Returns true, except in a child process that the
+/// callback has forked. Must be called outside of the guard, because the callback may throw an
+/// exception or end the thread.
 #[inline(always)]
 pub(super) fn run_callback(callback: Callback<EpochChange>) -> bool {
+    // The generation differs between a process and its children, and so reveals a fork.
     let before = catch_panic(process::generation);
     let view = callback.view;
     let function = callback.function;

@@ -26,8 +26,8 @@ impl ThreadMark {
         }
     }
 
-    /// Creates the key on first use, and returns `None` if that fails. Takes no lock, which a fork
-    /// could leave locked.
+    /// Returns the pthread key, and creates it on first use. Returns `None` if that fails. Takes no
+    /// lock, which a fork could leave locked.
     pub(super) fn key(&self) -> Option<pthread_key_t> {
         if self.key.load(SeqCst) == 0 {
             let mut key = 0;
@@ -36,7 +36,8 @@ impl ThreadMark {
             if unsafe { libc::pthread_key_create(&mut key, Some(self.on_thread_exit)) } != 0 {
                 return None;
             }
-            // 0 is a valid key, so 1 is added.
+            // 0 is a valid key, so 1 is added. If another thread has stored its key first, that key
+            // is used, and this one is deleted.
             let stored = self.key.compare_exchange(0, key + 1, SeqCst, SeqCst);
             if stored.is_err() {
                 // SAFETY: no other thread knows this key.
@@ -65,6 +66,8 @@ impl ThreadMark {
         mark.is_some_and(Self::is_of_this_process)
     }
 
+    /// Returns whether `mark`, a thread's value of the pthread key, was set in this process, and
+    /// not inherited through a fork.
     pub(super) fn is_of_this_process(mark: *mut c_void) -> bool {
         mark.addr() == process::generation() as usize
     }

@@ -1,6 +1,11 @@
 //! libquorum's C functions. Their doc comments become `corosync/quorum.h`.
 //!
-//! Model 0 is `QUORUM_MODEL_V0`, and model 1 is `QUORUM_MODEL_V1`.
+//! Each function checks the program's pointers, and leaves the rest to `Session`. The closure that
+//! `Session::request` or `Session::status` takes runs again after each wait, but its request is
+//! sent once.
+//!
+//! A *model* is a version of the set of callbacks: 0 is `QUORUM_MODEL_V0`, and 1 is
+//! `QUORUM_MODEL_V1`.
 
 use super::service::{Callbacks, LibQuorum, Session};
 use super::types::{
@@ -94,6 +99,9 @@ pub unsafe extern "C-unwind" fn quorum_model_initialize(
     unsafe { open(handle, model, callbacks, quorum_type, context) }
 }
 
+/// Connects to the quorum service, and selects `model`. On success, stores the new handle in
+/// `*handle`, and in `*quorum_type` whether a quorum provider is configured.
+///
 /// # Safety
 ///
 /// `handle` and `quorum_type` must be NULL or writable.

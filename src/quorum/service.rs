@@ -1,4 +1,7 @@
 //! Decodes libquorum's events, and passes them to the program's callbacks.
+//!
+//! The shared loop in `dispatch.rs` does the work of `quorum_dispatch`, and calls this file's
+//! `Service` for each event.
 
 use super::types::{
     quorum_notification_fn_t, quorum_ring_id, quorum_v1_nodelist_notification_fn_t,
@@ -10,12 +13,13 @@ use quorate_client::raw::{
 };
 use quorate_client::{Error, Quorum};
 
+/// Stands for libquorum in the code that the libraries share.
 pub(super) struct LibQuorum;
 
 pub(super) type Session = session::Session<LibQuorum>;
 
-/// `notification` belongs to model 0, and the other two callbacks to model 1. The daemon sends only
-/// the events of the model that the session has selected.
+/// The program's callbacks: `notification` for model 0, and the other two for model 1. The daemon
+/// sends only the events of the model that the session has selected.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Callbacks {
     pub(super) notification: quorum_notification_fn_t,
@@ -111,6 +115,7 @@ impl Service for LibQuorum {
     }
 }
 
+/// Splits a list of node ids into the count and the pointer that a C callback takes.
 fn list(nodes: &[u32]) -> (u32, *const u32) {
     (nodes.len() as u32, nodes.as_ptr())
 }

@@ -1,5 +1,9 @@
 //! libvotequorum's C functions that connect, read and change votes, and run callbacks. Their doc
 //! comments become `corosync/votequorum.h`.
+//!
+//! Each function checks the program's pointers, and leaves the rest to `Session`. The closure that
+//! `Session::request` or `Session::status` takes runs again after each wait, but its request is
+//! sent once.
 
 use super::service::{LibVoteQuorum, NO_CALLBACKS, Session};
 use super::types::{
@@ -65,6 +69,8 @@ pub unsafe extern "C-unwind" fn votequorum_model_initialize(
     unsafe { open(handle, callbacks) }
 }
 
+/// Connects to votequorum, and on success stores the new handle in `*handle`.
+///
 /// # Safety
 ///
 /// `handle` must be NULL or writable.

@@ -22,6 +22,7 @@ use quorate_client::raw::{
 };
 use quorate_client::{Error, VoteQuorum};
 
+/// Stands for libvotequorum in the code that the libraries share.
 pub(super) struct LibVoteQuorum;
 
 pub(super) type Session = session::Session<LibVoteQuorum>;

@@ -14,7 +14,8 @@ use std::time::Duration;
 
 use crate::timeline::{MOMENT, Row, RowKind};
 
-/// An identifier or a quotation that matches more lines than this is not rare.
+/// An identifier or a quotation that matches more lines than this is not rare, and names none of
+/// them.
 const MAX_OCCURRENCES: usize = 24;
 
 /// The most lines that one check can name. The rarest identifiers take precedence.
@@ -73,6 +74,7 @@ pub(crate) struct NamedLines {
     lines: VecDeque<OutputLine>,
     /// The memory that `lines` takes, in bytes.
     size: usize,
+    /// The lines that failed checks have named so far.
     named: BTreeSet<OutputLine>,
 }
 
@@ -84,6 +86,7 @@ struct OutputLine {
 }
 
 impl NamedLines {
+    /// Remembers a line of output, and forgets the oldest lines beyond `MAX_SIZE`.
     pub(crate) fn add_line(&mut self, at: Duration, node: u32, text: String) {
         if has_digit(&text) {
             self.size += size_of::<OutputLine>() + text.len();
@@ -97,7 +100,8 @@ impl NamedLines {
         }
     }
 
-    /// Keeps the lines that `message`, the output of a failed check, names.
+    /// Keeps the lines that `message`, the output of a failed check, names, so that `mark` can
+    /// highlight them.
     pub(crate) fn add_failure(&mut self, message: &str) {
         if self.named.len() < MAX_NAMED {
             let indexes = named(

@@ -36,7 +36,8 @@ impl NoveltyDetector {
         let words = line.split(|letter: char| !letter.is_alphanumeric());
         let template = words.filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
         let nodes = self.templates.entry(template.collect()).or_default();
-        // `count` includes this node.
+        // `count` is the number of nodes that have printed the template, including this one. The
+        // line is novel unless this node's previous line of that template stored the same count.
         let count = nodes.len() + usize::from(!nodes.contains_key(&node));
         nodes.insert(node, count) != Some(count)
     }

@@ -46,7 +46,7 @@ struct Position {
 /// A row for the programs of a single node, before equal rows of several nodes are merged.
 #[derive(Debug)]
 struct NodeRow {
-    /// The position of the first occurrence.
+    /// The position of the first occurrence of the row's output or calls.
     first: Position,
     kind: RowKind,
     text: String,
@@ -80,9 +80,11 @@ impl NodeRow {
 struct HeadAndTail<const N: usize> {
     /// The rows of the head, followed by those of the tail.
     items: VecDeque<NodeRow>,
+    /// The novel rows that are kept from between the head and the tail.
     novel: VecDeque<NodeRow>,
-    /// The position of the first dropped row, and the number of dropped rows, including their
-    /// repetitions.
+    /// The data for a notice such as `94 lines left out`: the position of the first dropped row,
+    /// and the number of dropped rows, including their repetitions. It is `None` if no row was
+    /// dropped.
     omitted: Option<(Position, usize)>,
 }
 
@@ -92,7 +94,8 @@ impl<const N: usize> HeadAndTail<N> {
         self.shorten(N);
     }
 
-    /// Shortens `items` to the first `kept` and the last `kept` rows.
+    /// Shortens `items` to the first `kept` and the last `kept` rows. A row between them moves to
+    /// `novel` if it is novel, and is otherwise only counted.
     fn shorten(&mut self, kept: usize) {
         // The notice about omitted rows takes a row too, so it never replaces a single row.
         let rows_with_notice = self.items.len() + usize::from(self.omitted.is_some());
@@ -143,7 +146,7 @@ struct MessageCounts {
     /// The position of the latest counted message, where the row with the counts is shown.
     last: Position,
     sent: usize,
-    /// The counts by the id of the sending node.
+    /// The number of received messages, by the id of the sending node.
     received: BTreeMap<u32, usize>,
 }
 
@@ -158,8 +161,8 @@ struct NodeActivity {
 }
 
 impl NodeActivity {
-    /// Adds a call or an event to the burst. A new burst begins after a pause, or if the old one is
-    /// full.
+    /// Adds a call or an event to the burst, as a `verb` such as `receives` and an `object` such as
+    /// `quorate`. A new burst begins after a pause, or if the old one is full.
     fn add_action(&mut self, now: Position, verb: &'static str, object: &str) {
         let is_over = self.burst.as_ref().is_some_and(|burst| {
             let objects = burst.actions.iter().map(|(_, objects)| objects.len());
@@ -183,6 +186,7 @@ impl NodeActivity {
         }
     }
 
+    /// Turns the burst, if there is one, into a row of `calls`.
     fn end_burst(&mut self) {
         let Some(burst) = self.burst.take() else {
             return;
@@ -231,6 +235,7 @@ impl NodeActivity {
     }
 }
 
+/// A line of output, with its sequence number in the log.
 #[derive(Debug, Default)]
 struct RecentLine {
     number: u64,
@@ -269,6 +274,8 @@ impl Activity {
         }
     }
 
+    /// Adds a row for a line that a program has printed, or counts the line as a repetition of the
+    /// node's previous line.
     fn record_output(&mut self, node: u32, program: &str, line: &str) {
         let mut text = event_text::line(line);
         let first_program = self.first_program.get_or_insert_with(|| program.to_owned());
@@ -310,6 +317,7 @@ impl Activity {
     /// `Option` only so that `?` can skip events of unknown connections.
     fn record_client(&mut self, id: u32, event: &LogEvent) -> Option<()> {
         let (now, clients) = (self.now, &mut self.clients);
+        // Word the event as a verb and an object. Events that need no such words return early.
         let (verb, object) = match event {
             // An iteration over cmap makes a request for each key, and always ends with
             // CS_ERR_NO_SECTIONS. Neither is worth showing.
@@ -359,6 +367,7 @@ impl Activity {
                 }
                 ("calls", event_text::request(request).to_owned())
             }
+            // A reply is shown only if it is an error, or if it was slow.
             LogEvent::Reply { client, reply } => {
                 let waited = now.at - *clients.get(&(id, *client))?;
                 if reply.starts_with("CS_ERR") {
@@ -373,6 +382,7 @@ impl Activity {
                 client,
                 notification,
             } => {
+                // Skip the notifications of an unknown connection.
                 clients.get(&(id, *client))?;
                 match event_text::received(notification) {
                     Received::Message(sender) => {
@@ -424,7 +434,8 @@ impl Activity {
     pub(crate) fn take_rows(&mut self, change: RowKind) -> Vec<Row> {
         let now = self.now.at;
         let mut items = Vec::new();
-        // A node keeps its entry only if its burst is held back.
+        // Move each node's rows into `items`. A node keeps its entry only if its burst is held
+        // back.
         self.nodes.retain(|&id, node| {
             let stays = node.burst.as_ref().is_some_and(|burst| {
                 let only_receives = matches!(burst.actions[..], [("receives", _)]);

@@ -10,6 +10,7 @@ use crate::text::{truncate, wrap};
 use crate::timeline::{Cell, ProgramState, RowKind, Timeline, names, time};
 use crate::xml::escape_xml as escape;
 
+/// The width of a picture without programs.
 const WIDTH: f64 = 1000.0;
 const WIDTH_WITH_PROGRAMS: f64 = 1200.0;
 /// The x coordinate at which the first column of nodes begins.
@@ -29,8 +30,8 @@ const CHAR_WIDTH: f64 = 6.7;
 
 const LEGEND: &str = "line beside a node: its program runs; dotted: stopped; cross: ended";
 
-/// Quorate nodes are dark blue and the others light orange, so the states also differ in grayscale
-/// and for color-blind readers.
+/// The picture's style sheet. Quorate nodes are dark blue and the others light orange, so the
+/// states also differ in grayscale and for color-blind readers.
 const SHEET: &str = "\
 text{font:12px 'DejaVu Sans',Verdana,sans-serif;fill:#1b1f24}
 .title{font-size:15px;font-weight:bold}
@@ -78,7 +79,7 @@ pub fn draw(timeline: &Timeline) -> String {
     body.text((MARGIN, 24.0), "title", &timeline.title);
     // The rows come first, because their wrapped text decides the height of the boxes.
     let edges = draw_rows(&mut body, timeline, text_left, right);
-    // In a narrow column, the gap and the lifeline shrink too.
+    // Draw the columns of nodes. In a narrow column, the gap and the lifeline shrink too.
     let gap = GAP.min(step / 4.0);
     let lifeline = lifeline.min(step / 4.0);
     if has_programs {
@@ -94,6 +95,7 @@ pub fn draw(timeline: &Timeline) -> String {
         body.text((x, TOP - 10.0), "node", &heading);
         let cells = timeline.rows.iter().map(|row| row.cells[column]);
         let cells: Vec<(Cell, &Edges)> = cells.zip(&edges).collect();
+        // Draw one box for each period in which the column's state stays the same.
         for period in cells.chunk_by(|(one, _), (next, _)| one.looks_like(next)) {
             let (cell, &(top, _)) = period[0];
             let (_, &(_, bottom)) = period[period.len() - 1];
@@ -127,8 +129,8 @@ pub fn draw(timeline: &Timeline) -> String {
     )
 }
 
-/// Draws the time and the text of each row. The text is wrapped between the x coordinates
-/// `text_left` and `right`, so rows differ in height.
+/// Draws the time and the text of each row, and returns the edges of the rows. The text is wrapped
+/// between the x coordinates `text_left` and `right`, so rows differ in height.
 fn draw_rows(body: &mut Canvas, timeline: &Timeline, text_left: f64, right: f64) -> Vec<Edges> {
     let mut edges = Vec::new();
     let mut y = TOP;

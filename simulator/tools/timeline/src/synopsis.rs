@@ -7,7 +7,7 @@ use quorate_scenario::{ClusterEvent, ConditionKind, NodeId, Operation, Since, St
 
 use crate::timeline::names;
 
-/// The terminal and the web pages both show this summary.
+/// The summary of a find, which the terminal and the web pages both show.
 #[derive(Clone, Debug, Default)]
 pub struct Synopsis {
     pub steps: Vec<ListedStep>,
@@ -18,7 +18,8 @@ pub struct Synopsis {
     pub last_words: String,
 }
 
-/// A table `[[step]]`, or a repair that the run has made after the last step.
+/// One entry in the printed list of a scenario's steps: a table `[[step]]`, or a repair that the
+/// run has made after the last step.
 #[derive(Clone, Debug)]
 pub struct ListedStep {
     /// When the step runs and what it does: `after 2s, kill corosync on node 1`.
@@ -112,6 +113,8 @@ fn trigger_text(when: &When) -> String {
     }
 }
 
+/// Returns a phrase for each thing that a step does: its operation, its expectations and its
+/// conditions.
 fn actions(step: &Step) -> Vec<String> {
     let mut actions = Vec::from_iter(step.operation.iter().map(operation));
     if !(step.expect.is_empty() && step.received.is_empty()) {

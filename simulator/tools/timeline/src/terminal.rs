@@ -65,6 +65,7 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
     let (cell, gap) = choose_layout(timeline, style.width);
     let has_programs = timeline.has_programs() && cell > 1;
     let mut drawing = Text::default();
+    // Each part of a line is a pair of a color and a text. The color "" means plain text.
     let mut add = |line| add_line(&mut drawing, line, style);
     add(vec![("", truncate(&timeline.title, style.width))]);
     if has_programs {
@@ -77,6 +78,7 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
         add(vec![("", line.trim_end().to_owned())]);
         title = "";
     }
+    // Draw the rows. A row shows its time only if that differs from the previous row's.
     let mut before: Option<&Row> = None;
     for row in &timeline.rows {
         let mut now = time(row.at);
@@ -105,7 +107,8 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
     drawing
 }
 
-/// Returns the width of a column and the gap after it. Both are 0 if there is no room for bars.
+/// Returns the width of a column and the gap after it: the widest layout whose bars take at most
+/// half of `terminal_width` beside the times. Both are 0 if there is no room for bars.
 fn choose_layout(timeline: &Timeline, terminal_width: usize) -> (usize, usize) {
     let has_programs = timeline.has_programs();
     let room = (terminal_width - TIME) / 2;
@@ -116,6 +119,8 @@ fn choose_layout(timeline: &Timeline, terminal_width: usize) -> (usize, usize) {
     layouts.find(fits).unwrap_or((0, 0))
 }
 
+/// Adds a line that consists of pairs of a color and a text. Drops the colors and replaces the
+/// special characters if `style` requires it.
 fn add_line(drawing: &mut Text, mut line: Vec<(&'static str, String)>, style: Style) {
     for (color, part) in &mut line {
         if !style.color || part.is_empty() {
@@ -142,6 +147,7 @@ fn draw_cells(
     let width = width - usize::from(has_programs);
     let mut parts = Vec::new();
     for (column, cell) in row.cells.iter().enumerate() {
+        // Label the bar only if the state has changed, and fill the rest with the state's symbol.
         let is_old = before.is_some_and(|before| before.cells[column].looks_like(cell));
         let label = cell.label(if is_old { 0 } else { width }, 1).concat();
         let (symbol, label_color, color) = symbol(cell.state());

@@ -21,6 +21,7 @@ pub(crate) const MOMENT: Duration = Duration::from_millis(100);
 /// The highest number of nodes that a log may mention.
 pub(crate) const MAX_NODES: usize = 4096;
 
+/// A table of what has happened in a cluster, ready to be drawn.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Timeline {
     pub(crate) title: String,
@@ -62,6 +63,7 @@ pub(crate) struct Row {
     pub(crate) nodes: Vec<u32>,
     /// The description of the event, without the names of the nodes.
     pub(crate) text: String,
+    /// The state of each column after the event.
     pub(crate) cells: Vec<Cell>,
 }
 
@@ -110,9 +112,11 @@ impl RowKind {
     }
 }
 
+/// The state of a node's corosync, network and programs at one row of the timeline.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Cell {
-    /// A paused corosync keeps its earlier value here; `Cell::state` also considers `paused`.
+    /// The state of the node's corosync. A paused corosync keeps its earlier value here;
+    /// `Cell::state` also considers `paused`.
     pub(crate) quorum: NodeState,
     pub(crate) paused: bool,
     /// The total and the expected votes, or `None` if the node has not reported any since its

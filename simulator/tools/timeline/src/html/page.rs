@@ -29,13 +29,15 @@ use crate::timeline::{Cell, NodeState, RowKind, time};
 /// The number of lines that a page keeps before the first failure. A browser opens a page of this
 /// size within a few seconds.
 const MAX_BEFORE_FAILURE: usize = 20_000;
-/// The number of further lines that a full page accepts after the first failure.
+/// The number of further lines that a full page accepts after the first failure, to show what
+/// follows it. Later lines are left out.
 const MAX_AFTER_FAILURE: usize = 2000;
 
 /// The number of dropped lines of output that are remembered, in case a failed check names them.
 const MAX_EARLIER_OUTPUT: usize = 50_000;
 
-/// In a larger cluster, the nodes that the log mentions first get the lanes.
+/// The highest number of lanes. In a larger cluster, the nodes that the log mentions first get
+/// them.
 const MAX_LANES: usize = 16;
 
 /// The length at which the text of an event is truncated.
@@ -56,7 +58,8 @@ pub(super) struct PageLine {
     pub(super) is_routine: bool,
     /// The number of the scenario's step, counted from 1, if the line marks a step.
     pub(super) step: Option<usize>,
-    /// The event of a refused call, and how often it has occurred.
+    /// The event of a refused call, and how often it has occurred. Equal refusals raise the count
+    /// instead of getting lines of their own.
     refusals: Option<(LogEvent, usize)>,
     pub(super) message: Option<(Direction, MessageId)>,
     /// The state of each lane after the event, by node id.
@@ -72,16 +75,19 @@ pub(super) enum Direction {
 /// A web page under construction. Pass each record to [`Self::add`], and then call [`Self::draw`].
 #[derive(Debug)]
 pub struct Page {
+    /// The period whose events get lines.
     shown: RangeInclusive<Duration>,
     pub(super) lines: VecDeque<PageLine>,
-    /// The lines of output that have left the window.
+    /// The lines of output that have left the window. They are put back if a failed check names
+    /// them.
     earlier_output: VecDeque<PageLine>,
+    /// The number of lines that have been dropped because the page is full.
     pub(super) left_out: usize,
     has_failed: bool,
     /// The current state of each node that has a lane, by node id.
     pub(super) lanes: BTreeMap<u32, Cell>,
     pub(super) messages: MessageTracker,
-    /// Decides which lines of output are routine.
+    /// Decides which lines of output are routine. It starts anew at each change of the cluster.
     novelty: NoveltyDetector,
     /// The lines of steps that are not on the page yet.
     steps: VecDeque<PageLine>,
@@ -241,6 +247,7 @@ impl Page {
         if !line.is_routine && kind != RowKind::Output {
             self.novelty = NoveltyDetector::default();
         }
+        // Adjust the lines of program output, and follow cpg messages from sender to receivers.
         match &record.event {
             LogEvent::Output { program, text } => {
                 line.program.clone_from(program);
@@ -300,6 +307,8 @@ impl Page {
         self.lines.push_back(line);
     }
 
+    /// Unfolds the last few lines of each node's output, because they immediately precede the first
+    /// failure.
     fn unfold_last_output(&mut self) {
         let mut counts = BTreeMap::<_, usize>::new();
         let newest_first = self.lines.iter_mut().rev();

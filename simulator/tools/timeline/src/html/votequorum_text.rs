@@ -78,6 +78,7 @@ fn words(text: &str) -> Vec<&str> {
     text.split(' ').collect()
 }
 
+/// Spells out a notification about quorum, the node list or the expected votes.
 fn notification(text: &str) -> Option<String> {
     Some(match &words(text)[..] {
         ["quorum", "1:", nodes @ ..] => format!("a quorum event: quorate{}", by_state(nodes)?),
@@ -97,8 +98,8 @@ fn notification(text: &str) -> Option<String> {
     })
 }
 
-/// Turns `2/2 3/2 1/1` into `; member: node 1; dead: nodes 2 3`. The id 0 stands for the quorum
-/// device.
+/// Groups pairs of a node id and a state by the state: turns `2/2 3/2 1/1` into `; member: node 1;
+/// dead: nodes 2 3`. The id 0 stands for the quorum device.
 fn by_state(nodes: &[&str]) -> Option<String> {
     let mut text = String::new();
     let pairs = nodes.iter().filter_map(|node| node.split_once('/'));
@@ -121,6 +122,7 @@ fn node_list<'a>(ids: impl Iterator<Item = &'a str>) -> Option<String> {
     Some(names(&ids))
 }
 
+/// Spells out a request such as `getinfo 2` as the library call that has sent it.
 fn request(text: &str) -> Option<String> {
     Some(match words(text)[..] {
         ["getinfo", "0"] => "votequorum_getinfo for its own node".to_owned(),
