@@ -19,13 +19,14 @@ static HAS_NO_NEW_PRIVILEGES: AtomicBool = AtomicBool::new(false);
 /// The kind of Unix sockets on which the machine's real corosync listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sockets {
-    /// Landlock can shut programs out from these sockets.
+    /// Sockets in the abstract namespace, from which Landlock can shut programs out.
     Abstract,
     /// Sockets in the file system, which [`restrict`] cannot block.
     Files,
 }
 
-/// Returns the kind of sockets on which a real corosync listens, without connecting to them.
+/// Returns the kind of sockets on which a real corosync listens, or `None` if none is found. Does
+/// not connect to the sockets.
 pub fn corosync() -> Option<Sockets> {
     let table = std::fs::read("/proc/net/unix").ok()?;
     find_listeners(&String::from_utf8_lossy(&table))
@@ -42,6 +43,7 @@ fn find_listeners(table: &str) -> Option<Sockets> {
     const ACCEPTS_CONNECTIONS: &str = "00010000";
     let sockets = table.lines().filter_map(|line| {
         let mut fields = line.split_whitespace();
+        // The flags are the fourth column, and the path is the eighth.
         let (flags, path) = (fields.nth(3)?, fields.nth(3)?);
         // The table shows a NUL as '@'.
         let (sockets, name) = match path.strip_prefix('@') {

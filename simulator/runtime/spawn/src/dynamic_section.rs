@@ -16,7 +16,8 @@ pub(crate) struct DynamicSection {
 }
 
 impl DynamicSection {
-    /// Returns `None` for a script, a static program, or a file that cannot be read.
+    /// Reads the dynamic section of a program. Returns `None` for a script, a static program, or a
+    /// file that cannot be read.
     pub(crate) fn of(program: &Path) -> Option<Self> {
         let mut elf = ElfStream::<NativeEndian, _>::open_stream(File::open(program).ok()?).ok()?;
         let entries = Vec::from_iter(elf.dynamic().ok()??);

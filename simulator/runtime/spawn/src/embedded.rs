@@ -72,7 +72,8 @@ pub fn optimization_warning() -> Option<&'static str> {
     }
 }
 
-/// The hash keeps the cached files of different builds apart.
+/// Returns a hash of the embedded libraries, which keeps the cached files of different builds
+/// apart.
 pub(crate) fn hash() -> u64 {
     BUILD.0
 }

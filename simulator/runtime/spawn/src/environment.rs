@@ -30,7 +30,8 @@ pub type Variable = (&'static str, OsString);
 /// The directories that contain corosync's tools, and that the `PATH` of ordinary users lacks.
 const SYSTEM_PROGRAMS: [&str; 2] = ["/usr/sbin", "/sbin"];
 
-/// Returns the two essential variables. `library` is the path of the preload library.
+/// Returns the two variables that put a program on the node whose sockets are in `run_dir`.
+/// `library` is the path of the preload library.
 pub fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
     let mut libraries = other_preloads();
     libraries.insert(0, library.into());

@@ -4,10 +4,12 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// The error can be cloned, because each library is looked up only once and the result is kept.
+/// The reason why a library is not available as a file that programs can load. The error can be
+/// cloned, because each library is looked up only once and the result is kept.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum LibraryError {
-    /// None of the cache directories can hold the library.
+    /// None of the cache directories can hold the library. `attempts` has the error of each
+    /// directory.
     #[error("no directory can hold {soname}: {}", list(.attempts))]
     NoDirectory {
         soname: String,

@@ -47,7 +47,7 @@ pub const NCSSDK: &str = "libncssdk.so.1";
 /// The SONAMEs of the libraries that corosync does not have, and so no distribution provides.
 const ONLY_OURS: [&str; 2] = [NCSSDK, "libquorate.so.0"];
 
-/// The directory of links to [`ONLY_OURS`].
+/// The cluster's directory of links to [`ONLY_OURS`].
 const OWN: &str = "lib-own";
 /// The directory of links to those [`REPLACEMENTS`] that are not installed on this machine.
 const MISSING: &str = "lib-missing";
@@ -114,10 +114,10 @@ pub fn search_path(
     Ok(parts.join(OsStr::new(":")))
 }
 
-/// Returns `search_path`, a value of `LD_LIBRARY_PATH`, without the directories of Quorate's
-/// fallback copies of libraries that `program` has in its own `DT_RUNPATH`. The variable would
-/// otherwise take precedence. A directory stays if the program needs another library from it.
-/// Returns `None` if there is nothing to remove.
+/// Lets `program` load the libraries in its own `DT_RUNPATH` instead of Quorate's fallback copies.
+/// Returns `search_path`, a value of `LD_LIBRARY_PATH`, without the directories of those copies,
+/// because the variable takes precedence over `DT_RUNPATH`. A directory stays if the program needs
+/// another library from it. Returns `None` if there is nothing to remove.
 pub fn yield_to_run_path(program: &Path, search_path: &OsStr) -> Option<OsString> {
     let program = DynamicSection::of(program)?;
     let is_superfluous = |directory: &PathBuf| {
@@ -168,6 +168,8 @@ fn variable_of<'a>(command: &'a Command, name: &str) -> Option<&'a OsStr> {
     command.get_envs().find(|(own, _)| *own == name)?.1
 }
 
+/// Returns the file that a command will run, according to the command's own `PATH` and working
+/// directory.
 fn program_of(command: &Command) -> Option<PathBuf> {
     let here = command.get_current_dir().unwrap_or(Path::new("."));
     let program = find_program(command.get_program(), variable_of(command, "PATH")?);
@@ -184,7 +186,8 @@ pub fn file_of(soname: &'static str) -> Result<PathBuf, LibraryError> {
     files.entry(soname).or_insert_with(find).clone()
 }
 
-/// Returns `directory`, or an empty path if `sonames` is empty.
+/// Creates `directory` with links to Quorate's libraries, and returns its path. Returns an empty
+/// path if `sonames` is empty.
 fn make_links(directory: &Path, sonames: &[&'static str]) -> io::Result<OsString> {
     if sonames.is_empty() {
         return Ok(OsString::new());

@@ -12,14 +12,15 @@ use quorate_preload_protocol::programs::LIBRARY;
 use crate::cache;
 use crate::error::LibraryError;
 
-/// The path is valid for at least as long as this process runs.
+/// Returns the path of the preload library, which is valid for at least as long as this process
+/// runs.
 pub fn library() -> Result<&'static Path, LibraryError> {
     static PATH: LazyLock<Result<PathBuf, LibraryError>> =
         LazyLock::new(|| installed().map_or_else(|| cache::file(LIBRARY), Ok));
     PATH.as_deref().map_err(Clone::clone)
 }
 
-/// The path stays valid after this process has ended.
+/// Returns a path of the preload library that stays valid after this process has ended.
 pub fn lasting_library() -> Result<PathBuf, LibraryError> {
     installed().map_or_else(|| cache::lasting_file(LIBRARY), Ok)
 }

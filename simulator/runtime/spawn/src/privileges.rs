@@ -13,12 +13,12 @@ use rustix::thread::{
 
 const DROPPED: CapabilitySet = CapabilitySet::SYS_TIME.union(CapabilitySet::SYS_BOOT);
 
-/// Returns whether this thread could pass one of the capabilities on to a program.
+/// Returns whether this thread could pass `CAP_SYS_TIME` or `CAP_SYS_BOOT` on to a program.
 fn are_held() -> bool {
     capabilities(None).is_ok_and(|sets| (sets.permitted | sets.inheritable).intersects(DROPPED))
 }
 
-/// Drops the capabilities for this thread and its future children.
+/// Drops `CAP_SYS_TIME` and `CAP_SYS_BOOT` for this thread and its future children.
 pub fn drop_clock_and_reboot() -> io::Result<()> {
     if !are_held() {
         return Ok(());

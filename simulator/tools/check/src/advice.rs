@@ -43,7 +43,8 @@ const MISSING_VOTES_KEYS: [&str; 4] = [
     "quorum.device.net.force_ip_version",
 ];
 
-/// The most nodes for which recommended changes are checked for side effects.
+/// The most nodes for which recommended changes are checked for side effects. Larger clusters get
+/// no such warnings.
 const MAX_NODES_FOR_FIXES: usize = 8;
 /// How many recommended changes are checked for side effects. Each takes a further simulation of
 /// all failures.
@@ -51,7 +52,7 @@ const MAX_FIXES: usize = 8;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Watchdog {
-    /// The value of `--watchdog`.
+    /// The timeout that the user has passed with `--watchdog`.
     pub(crate) timeout: Option<u64>,
     /// Whether the cluster seems to run Proxmox, which has its own watchdog and does not use sbd.
     pub(crate) is_proxmox: bool,
@@ -124,6 +125,7 @@ fn weaknesses(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) -
     if has_two_sides && !known.iter().any(|advice| advice.split_brain) {
         found.push(cause_of_split_brain(config));
     }
+    // Blame the loss of one node only if missing votes do not already explain it.
     let lacks_votes = failures.nodes.iter().any(|node| !node.joins)
         || !config.device_refusals().is_empty()
         || known
@@ -164,9 +166,10 @@ fn cause_of_split_brain(config: &ClusterConfig) -> Advice {
     Advice::removal(key, reason, "remove it").splitting()
 }
 
+/// Returns advice if the quorum device's `sync_timeout` exceeds the `watchdog` timeout of sbd.
+///
 /// A node that waits for its device's vote reports nothing, so sbd could reset the node later than
-/// the other nodes assume. sbd compares `sync_timeout` with the `watchdog` timeout in whole
-/// seconds.
+/// the other nodes assume. sbd compares the two timeouts in whole seconds.
 fn sync_timeout_for_sbd(config: &ClusterConfig, watchdog: u64) -> Option<Advice> {
     const KEY: &str = "quorum.device.sync_timeout";
     let timeout = u64::from(quorum_config(config.keys()).device?.sync_timeout);
@@ -191,7 +194,8 @@ fn longest_stall(failures: &Failures) -> u64 {
         .unwrap_or(0)
 }
 
-/// `whose` is the word before "watchdog timeout", such as `Proxmox's`.
+/// Words the warning that a stall comes near or exceeds the watchdog's `timeout`. `whose` is the
+/// word before "watchdog timeout", such as `Proxmox's`.
 fn stall_reason(stall: u64, whose: &str, timeout: u64) -> String {
     let relation = if stall > timeout { "above" } else { "near" };
     let (stall, timeout) = (seconds(stall), seconds(timeout));
@@ -253,7 +257,8 @@ fn shorter_timeouts(config: &ClusterConfig, reason: String, watchdog: u64) -> Ad
         let coefficient = u64::from(coefficient.unwrap_or(DEFAULT_COEFFICIENT));
         let nodes_beyond_two = config.nodes().len().saturating_sub(2) as u64;
         changes.extend((token > highest).then_some(("totem.token", Some(highest))));
-        // Each node beyond the second adds the coefficient to the token timeout.
+        // Each node beyond the second adds the coefficient to the token timeout. Compute the
+        // highest coefficient that fits.
         let lower = highest
             .saturating_sub(token)
             .checked_div(nodes_beyond_two)

@@ -39,6 +39,7 @@ pub struct Assessment {
     corosync: &'static str,
     /// The major version of corosync that the file is written for.
     pub written_for: u8,
+    /// Whether corosync starts with the file.
     pub valid: bool,
     pub errors: Vec<FileError>,
     /// Warnings about dangerous settings.
@@ -50,10 +51,11 @@ pub struct Assessment {
     pub summary: Vec<Statement>,
     /// The rows of the table of failures.
     pub rows: Vec<Row>,
-    /// `None` if neither corosync 2 nor corosync 3 starts with the file, or if the cluster does not
-    /// use votequorum.
+    /// The results of the simulated failures. `None` if neither corosync 2 nor corosync 3 starts
+    /// with the file, or if the cluster does not use votequorum.
     pub failures: Option<Failures>,
-    /// `None` without `--from`, or if corosync refuses the new file.
+    /// The recommended procedure for the edit. `None` without `--from`, or if corosync refuses the
+    /// new file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit: Option<EditVerdict>,
     /// The text of an equivalent file for corosync 3, if only corosync 2 runs the user's file.
@@ -87,7 +89,7 @@ impl From<&ConfigError> for FileError {
 }
 
 impl Assessment {
-    /// `machine` must come from `Question::machine`.
+    /// Does the work of `quorate check`. `machine` must come from `Question::machine`.
     ///
     /// # Errors
     ///
@@ -120,6 +122,7 @@ impl Assessment {
                 is_proxmox: question.file.name.starts_with("/etc/pve/") || is_of_proxmox(&config),
             };
             assessment.cluster_name = config.cluster_name().map(str::to_owned);
+            // Simulate the failures of the new cluster, on top of those that the edit does not end.
             if config.has_votequorum() {
                 assessment.add_failures(
                     &mut review,
@@ -143,12 +146,15 @@ impl Assessment {
         Ok(assessment)
     }
 
-    /// Returns whether `--strict` accepts the file.
+    /// Returns whether `--strict` accepts the file: there is no advice, and any edit is known to
+    /// keep quorum.
     #[must_use]
     pub fn is_safe(&self) -> bool {
         self.advice.is_empty() && self.edit.as_ref().is_none_or(EditVerdict::is_safe)
     }
 
+    /// Returns whether `--scenarios` has anything to write: a row of the table, or the steps of an
+    /// edit.
     #[must_use]
     pub fn has_scenarios(&self) -> bool {
         !self.rows.is_empty()

@@ -21,7 +21,7 @@ pub enum DownError {
     Simulation(#[from] quorate_cluster::OperationError),
 }
 
-/// Returns the failures sorted and without duplicates.
+/// Turns the arguments of `--down` into a sorted list of failures without duplicates.
 pub(crate) fn parse(
     config: &ClusterConfig,
     words: &[String],
@@ -44,7 +44,8 @@ pub(crate) fn parse(
     Ok(failures)
 }
 
-/// A node's name takes precedence over the words for the quorum device, a link or a node id.
+/// Interprets one argument of `--down` as a node's name, a word for the quorum device, a link such
+/// as `link1`, or a node id, in this order of precedence.
 fn resolve(config: &ClusterConfig, word: &str) -> Option<SimulatedFailure> {
     let mut nodes = config.nodes().iter();
     if let Some(node) = nodes.find(|node| node.name.eq_ignore_ascii_case(word)) {
@@ -78,9 +79,9 @@ fn unknown_name_message(config: &ClusterConfig, word: &str) -> String {
     .to_string()
 }
 
-/// Returns the failures that remain. An edit ends a failure if it removes the failed part, names
-/// another server for the quorum device, or follows [machines that have moved](moved_links) to new
-/// addresses.
+/// Returns the failures of `down` that remain after an edit from `old` to `new`. An edit ends a
+/// failure if it removes the failed part, names another server for the quorum device, or follows
+/// [machines that have moved](moved_links) to new addresses.
 pub(crate) fn after_edit(
     down: &[SimulatedFailure],
     old: &ClusterConfig,

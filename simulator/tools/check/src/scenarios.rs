@@ -37,8 +37,8 @@ pub fn write_scenarios(
             "not empty; expected a new or empty directory",
         ));
     }
-    // A file for corosync 2 is written in its translation for corosync 3, with which it was
-    // simulated.
+    // Copy the files that the scenarios name. A file for corosync 2 is written in its translation
+    // for corosync 3, with which it was simulated.
     let config = assessment
         .upgraded
         .as_ref()
@@ -71,7 +71,8 @@ pub fn write_scenarios(
     Ok(())
 }
 
-/// Only the owner may read the copy if the text may contain the cluster's encryption key.
+/// Creates a copy of a corosync.conf. Only the owner may read the copy if the text may contain the
+/// cluster's encryption key.
 fn write_config(file: &Path, text: &[u8]) -> io::Result<()> {
     let has_key = text.windows(4).any(|bytes| bytes == b"key:");
     let mut options = OpenOptions::new();
@@ -82,7 +83,8 @@ fn write_config(file: &Path, text: &[u8]) -> io::Result<()> {
     options.open(file)?.write_all(text)
 }
 
-/// The text ends in the table `[cluster]`, so the caller may append further keys of that table.
+/// Returns the beginning of a scenario: its name, and a table `[cluster]` that uses the file
+/// `config`. The caller may append further keys of that table.
 fn header(question: &Question, name: &str, config: &str) -> String {
     let mut text = format!(
         "name = {}\n\n[cluster]\nconfig = \"{config}\"\n",
@@ -110,6 +112,7 @@ pub(crate) fn setup(operations: &[Operation], nodes: usize) -> String {
     format!("start = false\n{}", tables.collect::<String>())
 }
 
+/// Returns a scenario that causes the failures of a table's row, and expects the simulated outcome.
 fn scenario(question: &Question, assessment: &Assessment, row: &Row) -> String {
     let name = format!("{}; quorate: {}", row.failure, row.quorate);
     let mut text = header(question, &name, CONFIG);

@@ -105,8 +105,9 @@ pub fn set_main(table: &mut Table, main: Option<&Main>) {
     }
 }
 
-/// Leaves the key out where it is needless: if `node` is the cluster's first node, or if a table
-/// `[main]` names the node.
+/// Sets the key `default_node`, which says where checks and properties run. The key is removed
+/// instead where it is needless: if `node` is the cluster's first node, or if `has_main` says that
+/// a table `[main]` names the node.
 pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, has_main: bool) {
     table.remove("default_node");
     if !has_main && scenario.nodes().first() != Some(&node) {
@@ -180,6 +181,7 @@ fn append<T: Clone + Into<Value>>(table: &mut Table, key: &str, values: &[T]) {
 /// Adds the programs of the command line. If a node already has a program of the same name, the new
 /// name gets a number.
 pub fn add_programs(table: &mut Table, scenario: &Scenario, programs: &[Program]) {
+    // The pairs of a node and a program's name that are in use.
     let mut taken: BTreeSet<(NodeId, String)> = BTreeSet::new();
     for own in &scenario.programs {
         taken.extend(own.nodes.iter().map(|node| (*node, own.name.clone())));
@@ -238,6 +240,7 @@ pub(crate) fn command(words: &[OsString]) -> Value {
 fn file_names(table: &mut Table) -> Vec<&mut String> {
     let mut names = Vec::new();
     for (key, value) in table.iter_mut() {
+        // `file_keys` are the keys that hold a file name, and `tables` are where those keys occur.
         let (file_keys, tables) = match (key.as_str(), value) {
             ("cluster", cluster) => (&["config", "hosts"][..], vec![cluster]),
             ("step" | "setup" | "before", Value::Array(steps)) => {

@@ -1,7 +1,8 @@
 //! Recognizes a command after its file has moved or its arguments have changed.
 //!
-//! When a find runs again, each of its stored commands must be matched with the present command
-//! that replaces it.
+//! A find contains the commands with which it once ran. When it runs again, each of these *stored*
+//! commands must be matched with the *present* command, from the current command line, that
+//! replaces it.
 //!
 //! Two commands are versions of each other if they start a program or script with the same file
 //! name. For example, `sh /old/rule.sh` and `checks/rule.sh --strict` both start `rule.sh`.
@@ -22,12 +23,14 @@ const INTERPRETERS: [&str; 6] = ["awk", "gawk", "node", "perl", "python", "ruby"
 
 const SCRIPT_EXTENSIONS: [&str; 6] = ["awk", "js", "pl", "py", "rb", "sh"];
 
-/// Interpreters count too, because their names do not identify the command's program either.
+/// Returns whether a file name is that of a wrapper or an interpreter, and so does not identify the
+/// command's program.
 pub(crate) fn is_wrapper(name: &str) -> bool {
     WRAPPERS.contains(&name) || is_interpreter(name)
 }
 
-/// The name may include a version, as in `python3.12`.
+/// Returns whether a file name is that of a script interpreter, with any version, as in
+/// `python3.12`.
 fn is_interpreter(name: &str) -> bool {
     INTERPRETERS.contains(&name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.'))
 }
@@ -67,7 +70,7 @@ fn subject(command: &str) -> Option<&str> {
     None
 }
 
-/// Returns the file name of the command's subject.
+/// Returns the file name of the program or script that a command starts.
 pub(crate) fn name(command: &str) -> Option<&str> {
     subject(command).map(file_name)
 }

@@ -20,6 +20,7 @@ use crate::reduce::SLOW_REPLAYS;
 /// The least time that a run on real daemons gets before it counts as hanging.
 const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 
+/// The result of trying a find on real daemons.
 #[derive(Clone, Debug)]
 pub enum Confirmation {
     Tried {

@@ -50,11 +50,12 @@ struct Workers<'a> {
     deadline: Option<Instant>,
     progress: Box<dyn Progress>,
     shared: Mutex<Exploration<'a>>,
-    /// Signalled when a run ends or an error stops the search.
+    /// Signalled when a run ends or an error stops the search. A worker sleeps on it in `next`.
     has_changed: Condvar,
 }
 
-/// Runs histories until `--runs` or `--duration` is used up.
+/// Runs histories until `--runs` or `--duration` is used up, and returns their statistics. Calls
+/// `on_failure` for each failed run.
 ///
 /// With `ends_at_failure`, the first failure ends the runs, although runs that had begun may still
 /// report further failures.
@@ -127,6 +128,8 @@ impl Workers<'_> {
     fn work(&self, order: &Mutex<ReorderBuffer>) {
         while let Some(planned) = self.next() {
             let run = planned.run;
+            // The closure cancels the run if a failure or an error has lowered `end` to its number
+            // or below.
             let verdict = self
                 .cx
                 .runner
@@ -136,6 +139,7 @@ impl Workers<'_> {
                 Err(SearchError::Cancelled) => return,
                 Err(error) => return self.stop(error),
             };
+            // Pass on all results that no longer wait for an earlier run.
             let order = &mut *order.lock();
             order.ended.insert(run, found);
             while let Some(found) = order.ended.remove(&order.next) {
@@ -153,8 +157,9 @@ impl Workers<'_> {
         options.seed.wrapping_add(options.shard.number(run))
     }
 
-    /// Returns `None` if no further run may start. The choice of the next history depends on the
-    /// results of some earlier runs, so the worker sleeps until those runs have ended.
+    /// Chooses the history for the next run, or returns `None` if no further run may start. The
+    /// choice depends on the results of some earlier runs, so the calling worker sleeps until those
+    /// have ended.
     fn next(&self) -> Option<Planned> {
         let mut shared = self.shared.lock();
         loop {

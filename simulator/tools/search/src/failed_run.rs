@@ -28,7 +28,7 @@ pub struct FailedRun {
 }
 
 impl FailedRun {
-    /// Returns `None` if the run has passed.
+    /// Pairs a history with its verdict, or returns `None` if the run has passed.
     pub(crate) fn of(history: &History, verdict: &Verdict, origin: &str) -> Option<Self> {
         Some(Self {
             failure: failure_of(verdict.failures_by_cause().first()?, history)?,
@@ -80,7 +80,7 @@ impl FailedRun {
     }
 
     /// Returns the message of the failed program or command, without the words that differ from run
-    /// to run.
+    /// to run, such as process ids. The search compares these texts to recognize the same bug.
     pub(crate) fn signature(&self) -> String {
         signature(self.failed_output())
     }
@@ -99,6 +99,7 @@ impl FailedRun {
         self.signature() == known.signature() && self.crash_site() == known.crash_site()
     }
 
+    /// Returns the failure and the first line of its message.
     pub(crate) fn headline(&self) -> String {
         match message(self.failed_output()).lines().next() {
             Some(line) => format!("{}: {}", self.failure, line.trim()),
@@ -253,8 +254,8 @@ impl FailedRun {
     }
 }
 
-/// Returns `None` if `check` has not failed. A program that is started through a wrapper such as
-/// `sh` gets the name of the real program, which says more.
+/// Returns what has gone wrong in `check`, or `None` if it has not failed. A program that is
+/// started through a wrapper such as `sh` gets the name of the real program, which says more.
 fn failure_of(check: &Check, history: &History) -> Option<Failure> {
     let mut failure = check.as_failure()?;
     if let Failure::Program { name, .. } | Failure::Misuse { name, .. } = &mut failure {
@@ -265,8 +266,9 @@ fn failure_of(check: &Check, history: &History) -> Option<Failure> {
     Some(failure)
 }
 
-/// Returns the file name of the real program, if the scenario's program `name` is only a wrapper.
-/// Returns `None` if several programs are called `name`.
+/// Returns the file name of the real program, if the scenario's program `name` is only a wrapper:
+/// `server` for `env A=1 ./server`. Returns `None` for an ordinary program, and if several programs
+/// are called `name`.
 fn wrapped_name(name: &str, scenario: &Scenario) -> Option<String> {
     let mut namesakes = scenario.programs.iter().filter(|it| it.name == name);
     let words = match (namesakes.next(), namesakes.next()) {

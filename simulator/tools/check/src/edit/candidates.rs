@@ -31,6 +31,7 @@ const MAX_LINKS: usize = 8;
 /// with new addresses. The limit of two lets two nodes swap their addresses.
 const MAX_UNLISTED_NODES: usize = 2;
 
+/// Collects the candidates for the next intermediate file. Each is `current` with one small change.
 struct Proposals<'a> {
     task: &'a EditTask<'a>,
     current: &'a ConfigFile,
@@ -39,6 +40,7 @@ struct Proposals<'a> {
     texts: Vec<ConfigText>,
 }
 
+/// Returns the candidates for the file to install after `current`, the preferred ones first.
 pub(super) fn candidates(task: &EditTask<'_>, current: &ConfigFile) -> Vec<ConfigText> {
     let mut proposals = Proposals {
         task,
@@ -126,7 +128,8 @@ impl Proposals<'_> {
         }
     }
 
-    /// An added node gets only the links that the cluster has so far.
+    /// Proposes to add one node of the new file. The node gets only the links that the cluster has
+    /// so far.
     fn add_nodes(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let target = &self.task.new.text;
@@ -165,8 +168,8 @@ impl Proposals<'_> {
         }
     }
 
-    /// Keeps one of each group of `nodes` that affect quorum alike, so that fewer files are
-    /// simulated.
+    /// Thins out `nodes`, so that fewer files are simulated. Nodes affect quorum alike if they have
+    /// the same votes, and are both running or both down. Only one of each such group is kept.
     fn representatives<'a>(
         &self,
         config: &ClusterConfig,

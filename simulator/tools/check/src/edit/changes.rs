@@ -121,6 +121,8 @@ impl<'a> Edit<'a> {
         found
     }
 
+    /// Records a change of `key`. Its `need` determines the effect of a reload and the usual
+    /// procedure.
     fn add(&mut self, key: &str, text: String, need: Need) {
         use ReloadEffect::{Applied, Ignored, Refused, Unknown};
         let (reload, procedure) = match need {
@@ -173,6 +175,7 @@ impl<'a> Edit<'a> {
         }
     }
 
+    /// Records each changed key, such as `quorum_votes`, of the nodes that both files have.
     /// Addresses are left to `compare_link`.
     fn compare_node_keys(&mut self) {
         let keys = |config: &ClusterConfig, node: &NodeConfig| {
@@ -224,6 +227,8 @@ impl<'a> Edit<'a> {
         }
     }
 
+    /// Records the cluster-wide differences, such as a changed `totem.token` or an added quorum
+    /// device.
     fn compare_settings(&mut self) {
         if self.old.has_device() != self.new.has_device() {
             let verb = if self.new.has_device() {
@@ -253,8 +258,9 @@ impl<'a> Edit<'a> {
         }
     }
 
-    /// Returns `None` if the key needs no entry in the list of changes: it has no effect, or is
-    /// part of a change that is listed separately, such as a new link or quorum device.
+    /// Returns what a change of `key` needs to take effect, or `None` if the key needs no entry in
+    /// the list of changes: it has no effect, or is part of a change that is listed separately,
+    /// such as a new link or quorum device.
     fn need_of_setting(&self, key: &str) -> Option<Need> {
         let is_listed = is_within(key, "nodelist.node")
             || [CONFIG_VERSION, "totem.transport"].contains(&key)
@@ -280,7 +286,8 @@ impl<'a> Edit<'a> {
     }
 }
 
-/// The set is empty if the file does not have the node.
+/// Returns the addresses of a node on all links. The set is empty if the file does not have the
+/// node.
 pub(super) fn addresses(config: &ClusterConfig, node: NodeId) -> BTreeSet<Address> {
     let links = config.links().into_iter();
     links
@@ -305,13 +312,15 @@ fn only_in<'a>(one: &'a ClusterConfig, other: &ClusterConfig) -> Vec<&'a NodeCon
     nodes.filter(|node| other.node(node.id).is_none()).collect()
 }
 
-/// The returned keys lack `prefix`.
+/// Returns the values of the keys that begin with `prefix`, as text, by the rest of their key.
 fn values_below(config: &ClusterConfig, prefix: &str) -> BTreeMap<String, String> {
     let keys = config.keys().below(prefix);
     keys.map(|(name, value)| (name.to_owned(), value.to_string()))
         .collect()
 }
 
+/// Returns each key whose value differs between `old` and `new`, with a phrase that describes the
+/// [`difference`].
 fn differences(
     old: &BTreeMap<String, String>,
     new: &BTreeMap<String, String>,

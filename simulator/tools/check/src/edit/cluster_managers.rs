@@ -22,21 +22,25 @@ use super::dry_run::DryRun;
 use super::settings::CLUSTER_NAME;
 use super::step::{EditStep, names};
 
+/// The warning for a procedure that stops corosync on any node.
 pub(super) const FENCING_NOTE: &str = "Pacemaker or Proxmox HA can fence a node while its corosync is down or without quorum. \
     The steps say when to stop and start Pacemaker; 'pcs cluster stop' or 'crm cluster stop' stops it and then corosync, and \
     'start' starts both. With Proxmox HA, first stop pve-ha-lrm on all nodes and then pve-ha-crm, \
     and start both after the last step; skip that if the cluster has no quorum, which a clean stop needs";
 
-/// In a reload that changes the encryption, a node discards the old settings when its own message
-/// returns, without waiting for the other nodes. It then cannot read a node that has not yet
-/// switched (`exec/cfg.c` of corosync).
+/// The warning for a reload that changes the encryption. A node discards the old settings when its
+/// own message returns, without waiting for the other nodes. It then cannot read a node that has
+/// not yet switched (`exec/cfg.c` of corosync).
 pub(super) const ENCRYPTION_NOTE: &str = "in rare cases, a reload that changes the encryption \
     drops a node for some seconds, which the simulation does not show. That node loses quorum, and \
     can be fenced. To be safe, stop Pacemaker or Proxmox HA on all nodes during that reload";
 
+/// The warning for an edit of a cluster in which a node, or the whole network, is down.
 pub(super) const UNCLEAN_NOTE: &str = "Pacemaker fences a lost node before it starts resources or stops. If fencing fails, 'crm_mon -1' \
     keeps showing that node as UNCLEAN: power the node off yourself, and only then run 'stonith_admin --confirm NODE'";
 
+/// The warning for an edit of a cluster whose links are all down, as after a move to another
+/// subnet.
 pub(super) const ADDRESSES_NOTE: &str = "these steps change only corosync's addresses; also check /etc/hosts, and with Pacemaker the \
     floating addresses and fence devices";
 
@@ -65,7 +69,8 @@ pub(super) fn changes_identity(edit: &Edit<'_>) -> bool {
         || edit.removed().into_iter().any(has_new_id)
 }
 
-/// Proxmox cannot work with a file that has no `config_version`.
+/// Returns whether a file could belong to a Proxmox cluster. Proxmox cannot work with a file that
+/// has no `config_version`.
 pub(super) fn may_be_proxmox(file: &ConfigFile) -> bool {
     file.version().is_some()
 }
@@ -93,6 +98,7 @@ pub(super) fn before_reload(dry_run: &mut DryRun, file: &ConfigFile, node: NodeI
     ));
 }
 
+/// Tells Proxmox users to copy `file` directly to `/etc/corosync` if the cluster has no quorum.
 pub(super) fn before_copy(dry_run: &mut DryRun, file: &ConfigFile) {
     if !dry_run.has_quorum() && may_be_proxmox(file) {
         dry_run.has_bypassed_pmxcfs = true;
@@ -103,7 +109,8 @@ pub(super) fn before_copy(dry_run: &mut DryRun, file: &ConfigFile) {
     }
 }
 
-/// Adds the steps that remain once corosync runs with the new file.
+/// Adds the steps that remain once corosync runs with the new file: Proxmox must get the file if
+/// earlier steps have bypassed `/etc/pve`, and Pacemaker must forget the removed nodes.
 pub(super) fn after_edit(dry_run: &mut DryRun, edit: &Edit<'_>, new: &ConfigFile) {
     if dry_run.has_bypassed_pmxcfs {
         dry_run.add_manual_step(format!(

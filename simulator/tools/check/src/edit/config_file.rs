@@ -18,7 +18,7 @@ pub(super) struct ConfigFile {
 }
 
 impl ConfigFile {
-    /// `config` must be the result of parsing `source`.
+    /// Wraps a file that the user has named. `config` must be the result of parsing `source`.
     pub(super) fn of_user(source: &SourceFile, config: &ClusterConfig, stored_name: &str) -> Self {
         Self {
             name: source.name.clone(),
@@ -28,7 +28,8 @@ impl ConfigFile {
         }
     }
 
-    /// `stage` counts from 1. Returns `None` if corosync would refuse the file.
+    /// Makes the intermediate file number `stage`, counted from 1, on the way from `old` to `new`.
+    /// Returns `None` if corosync would refuse the file.
     pub(super) fn of_stage(
         stage: usize,
         mut text: ConfigText,

@@ -27,7 +27,7 @@ use super::settings::is_within;
 #[derive(Clone, Debug)]
 struct ConfigLine {
     path: String,
-    /// `None` for braces, comments and empty lines.
+    /// The value of the line's key. `None` for braces, comments and empty lines.
     value: Option<String>,
     /// The bytes of the line, without the line feed.
     text: Vec<u8>,
@@ -48,7 +48,8 @@ impl ConfigLine {
 pub(super) struct ConfigText(Vec<ConfigLine>);
 
 impl ConfigText {
-    /// `config` must be the result of parsing `text`.
+    /// Divides `text` into lines, and gives each line its path. `config` must be the result of
+    /// parsing `text`.
     pub(super) fn new(text: &[u8], config: &ClusterConfig) -> Self {
         let mut lines: Vec<ConfigLine> = Vec::new();
         // The index of the first line of each section that is still open.
@@ -107,7 +108,7 @@ impl ConfigText {
             .collect()
     }
 
-    /// If the key is repeated, the last value counts.
+    /// Returns the value of the key at `path`. If the key is repeated, the last value counts.
     pub(super) fn get(&self, path: &str) -> Option<&str> {
         self.0
             .iter()
@@ -135,7 +136,7 @@ impl ConfigText {
         self.replace(path, vec![line]);
     }
 
-    /// Creates a section `interface` if the link has none.
+    /// Sets a link's `knet_link_priority`, and creates a section `interface` if the link has none.
     pub(super) fn set_link_priority(&mut self, link: usize, priority: u8) {
         let section = format!("totem.interface.{link}");
         if !self.0.iter().any(|line| line.path == section) {

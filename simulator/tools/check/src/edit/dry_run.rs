@@ -38,6 +38,7 @@ pub(super) enum Rejection {
     Operation(#[from] OperationError),
 }
 
+/// A simulated cluster, and the steps that have been carried out in it so far.
 #[derive(Clone, Debug)]
 pub(super) struct DryRun {
     pub(super) cluster: Cluster,
@@ -91,6 +92,8 @@ impl DryRun {
         self.steps.iter().map(|(step, _)| step)
     }
 
+    /// Adds an instruction that the user carries out by hand, and that changes nothing in the
+    /// simulated cluster.
     pub(super) fn add_manual_step(&mut self, text: impl AsRef<str>) {
         self.steps
             .push((EditStep::manual(text), NodeStatuses::new()));
@@ -210,6 +213,7 @@ fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), Operat
     Ok(())
 }
 
+/// Applies operations, and fails if they are not safe or if votequorum disables the quorum device.
 /// `step` is the instruction that an error quotes.
 fn operate_safely(
     cluster: &mut Cluster,
@@ -235,6 +239,7 @@ fn operate_safely(
     {
         return Err(Rejection::DisablesDevice);
     }
+    // Each started node must run, and all running nodes must share one ring and agree on quorum.
     let has_started = operations.iter().all(|operation| match operation {
         Operation::Up(nodes) => nodes.iter().all(|node| after.contains_key(node)),
         _ => true,

@@ -66,7 +66,8 @@ pub enum Procedure {
     Unknown,
 }
 
-/// The input of the planner.
+/// The input of the planner: the two files, what is already down, and the simulated clusters at the
+/// start and at the goal.
 struct EditTask<'a> {
     old: &'a ConfigFile,
     new: &'a ConfigFile,

@@ -34,6 +34,7 @@ pub(super) struct Plan {
     pub(super) stages: Vec<ConfigFile>,
 }
 
+/// The reason why no plan that keeps quorum was found.
 pub(super) enum NoPlan {
     /// No sequence of proposed files leads safely to the new file. The value says why that file
     /// cannot be installed directly.
@@ -42,6 +43,8 @@ pub(super) enum NoPlan {
     TooManyFiles,
 }
 
+/// Returns a plan that applies the edit without losing quorum, with as few intermediate files as
+/// the search can find.
 pub(super) fn keeping_quorum(task: &EditTask<'_>) -> Result<Plan, NoPlan> {
     let direct = Stage::new(task, task.old, task.new);
     let edit = Edit::new(&task.old.config, &task.new.config);
@@ -65,8 +68,8 @@ pub(super) fn keeping_quorum(task: &EditTask<'_>) -> Result<Plan, NoPlan> {
     plan.or_else(|rejection| in_stages(task, rejection))
 }
 
-/// `rejection` says why the new file cannot be installed directly, and is returned if no stages
-/// help.
+/// Searches for intermediate files that lead to the new file. `rejection` says why the new file
+/// cannot be installed directly, and is returned if no stages help.
 fn in_stages(task: &EditTask<'_>, rejection: Rejection) -> Result<Plan, NoPlan> {
     // Files that differ only in their version or layout count as the same file.
     let identity = |text: &ConfigText| {
@@ -96,6 +99,8 @@ fn in_stages(task: &EditTask<'_>, rejection: Rejection) -> Result<Plan, NoPlan> 
             // The file counts as reached only here: a file that fails from one predecessor may work
             // from another.
             reached.insert(identity(&file.text));
+            // Try to finish from this file. If that fails, queue the file, so that a further one
+            // can follow it.
             let last = Stage::new(task, &file, task.new).by_reload(&dry_run);
             let stages = [&earlier[..], &[file]].concat();
             let plan = last.map(|dry_run| Plan {
@@ -156,8 +161,9 @@ fn is_sound(task: &EditTask<'_>, config: &ClusterConfig) -> bool {
 /// Extends `plan` so that the edited cluster behaves as if it had started with the new file, as the
 /// table of failures assumes.
 ///
-/// A second reload updates knet's ping timers. A restart of each node is added only if it is safe
-/// and removes the remaining difference.
+/// Adds a second reload if knet's ping timers are still outdated. If the behavior then still
+/// differs, adds a restart of each node in turn, provided that this is safe and removes the
+/// difference.
 fn add_final_steps(task: &EditTask<'_>, mut plan: Plan) -> Result<Plan, Rejection> {
     let new = &task.new.config;
     let running = plan.dry_run.running();

@@ -13,7 +13,8 @@ use super::settings::CLUSTER_NAME;
 use super::step::names;
 use crate::down::has_same_server;
 
-/// Returns the steps that come before the first stage.
+/// Returns the steps that come before the first stage, such as distributing a key. `down` lists the
+/// nodes that have failed.
 pub(super) fn of_edit(edit: &Edit<'_>, down: &[NodeId]) -> Vec<String> {
     let mut steps = Vec::new();
     if !down.is_empty() {
@@ -64,6 +65,8 @@ fn key(edit: &Edit<'_>) -> Option<String> {
     }
 }
 
+/// Returns the steps that prepare the server, the certificates and the heuristics of the quorum
+/// device, as far as the edit affects them.
 fn device(edit: &Edit<'_>) -> Vec<String> {
     let mut steps = Vec::new();
     let Some(device) = edit.new.device() else {
@@ -101,8 +104,8 @@ fn device(edit: &Edit<'_>) -> Vec<String> {
     steps
 }
 
-/// Returns the steps that prepare one stage. They come after stopping the nodes that the stage
-/// removes.
+/// Returns the steps that prepare one stage, such as adding an address or opening a port. They come
+/// after stopping the nodes that the stage removes.
 ///
 /// `edit` is the stage's own edit. `first` is the original configuration, whose addresses and ports
 /// need no preparation.
@@ -132,7 +135,8 @@ pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
             _ => {}
         }
     }
-    // Without link 0, corosync finds its own entry by the host name.
+    // Without link 0, corosync finds its own entry by the host name. Mention that if this stage
+    // removes link 0, or renames a node while there is none.
     let is_renamed = edit.changes_key("nodelist.node.name");
     let lacks_link_0 = edit.new.transport() == Transport::Knet && !edit.new.links().contains(&0);
     if lacks_link_0 && (is_renamed || edit.old.links().contains(&0)) {

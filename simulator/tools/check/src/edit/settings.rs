@@ -37,7 +37,7 @@ pub(super) enum Need {
 pub(super) const CONFIG_VERSION: &str = "totem.config_version";
 pub(super) const CLUSTER_NAME: &str = "totem.cluster_name";
 
-/// A reload applies changes of these keys.
+/// The keys that decide how packets are encrypted. A reload applies changes of these keys.
 pub(super) const ENCRYPTION: [&str; 6] = [
     "totem.secauth",
     "totem.crypto_cipher",

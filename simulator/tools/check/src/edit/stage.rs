@@ -22,6 +22,7 @@ pub(super) struct Stage<'a> {
     task: &'a EditTask<'a>,
     /// The changes of this stage alone.
     edit: Edit<'a>,
+    /// The file that this stage installs.
     to: &'a ConfigFile,
 }
 
@@ -31,8 +32,9 @@ impl<'a> Stage<'a> {
         Self { task, edit, to }
     }
 
-    /// Removed nodes stop before the reload, and added nodes start after it. If corosync reads a
-    /// changed key only at its start, the nodes then restart one at a time.
+    /// Installs the stage's file by a reload. Removed nodes stop before the reload, and added nodes
+    /// start after it. If corosync reads a changed key only at its start, the nodes then restart
+    /// one at a time.
     pub(super) fn by_reload(&self, before: &DryRun) -> Result<DryRun, Rejection> {
         self.check_feasible(|need| {
             matches!(need, Need::Reload | Need::DeviceRestart | Need::Restart)
@@ -63,6 +65,7 @@ impl<'a> Stage<'a> {
             dry_run.run(EditStep::enable_devices(&running))?;
             await_votes(&mut dry_run);
         }
+        // Start the added nodes, one at a time.
         for node in self.task.startable_nodes(new) {
             if !running.contains(&node) {
                 dry_run.run(EditStep::start(new, &[node]))?;
@@ -74,9 +77,9 @@ impl<'a> Stage<'a> {
         Ok(dry_run)
     }
 
-    /// Installs a file that corosync would refuse to reload. Nodes with the old and the new file
-    /// run side by side meanwhile, so the files may differ only in addresses and in keys that
-    /// corosync reads at its start.
+    /// Installs a file that corosync would refuse to reload, by restarting one node at a time.
+    /// Nodes with the old and the new file run side by side meanwhile, so the files may differ only
+    /// in addresses and in keys that corosync reads at its start.
     pub(super) fn by_restarts(&self, before: &DryRun) -> Result<DryRun, Rejection> {
         self.check_feasible(|need| matches!(need, Need::NewAddress { .. } | Need::Restart))?;
         let mut dry_run = before.clone();
@@ -88,7 +91,8 @@ impl<'a> Stage<'a> {
         Ok(dry_run)
     }
 
-    /// This method works for any change.
+    /// Installs the stage's file while the whole cluster is stopped. This method works for any
+    /// change.
     pub(super) fn by_stop(&self, before: &DryRun) -> Result<DryRun, OperationError> {
         let Edit { old, new, .. } = self.edit;
         let mut dry_run = before.clone();
@@ -157,7 +161,8 @@ impl<'a> Stage<'a> {
         Err(Rejection::Impossible(obstacle))
     }
 
-    /// A node that the user's new file lacks too is stopped for good.
+    /// Stops corosync on each running node that the stage's file does not list. A node that the
+    /// user's new file lacks too is stopped for good.
     fn stop_removed_nodes(&self, dry_run: &mut DryRun) -> Result<(), Rejection> {
         let Edit { old, new, .. } = self.edit;
         let mut removed = dry_run.running();
@@ -177,8 +182,8 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// A later stage may rely on a new or changed link, so the user must wait until the link is
-    /// connected.
+    /// Adds a step that waits for each new or changed link to connect, because a later stage may
+    /// rely on the link.
     fn await_links(&self, dry_run: &mut DryRun) {
         for link in &self.edit.new.links() - &self.edit.lasting_links() {
             if !self.task.is_link_down(link) && dry_run.running().len() > 1 {
@@ -187,12 +192,14 @@ impl<'a> Stage<'a> {
         }
     }
 
+    /// Returns whether corosync-qdevice must stop, because the stage removes the quorum device or
+    /// has to start it anew.
     fn stops_devices(&self) -> bool {
         self.edit.old.has_device() && (!self.edit.new.has_device() || self.starts_devices())
     }
 
-    /// corosync-qdevice must start if the stage adds or repairs the quorum device, or changes a
-    /// setting that the device reads only at its start.
+    /// Returns whether corosync-qdevice must start, because the stage adds or repairs the quorum
+    /// device, or changes a setting that the device reads only at its start.
     fn starts_devices(&self) -> bool {
         let is_new = self.edit.old.device().is_none() || self.edit.needs(Need::DeviceRestart);
         self.edit.new.device().is_some() && is_new
@@ -219,8 +226,8 @@ pub(super) fn restart(
     Ok(())
 }
 
-/// The next step may need the quorum device's vote, and a device that has just started does not
-/// cast it at once.
+/// Adds a step that waits for the quorum device's vote, if the simulated device votes on all nodes.
+/// The next step may need that vote, and a device that has just started does not cast it at once.
 fn await_votes(dry_run: &mut DryRun) {
     let mut devices = dry_run.state().into_values().map(|status| status.qdevice);
     if devices.all(|device| device.is_some_and(|device| device.casts_vote)) {

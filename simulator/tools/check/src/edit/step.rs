@@ -12,9 +12,10 @@ use super::config_file::ConfigFile;
 
 #[derive(Clone, Debug)]
 pub(super) struct EditStep {
-    /// If the instruction lists commands, each command has its own line.
+    /// The instruction for the user. If it lists commands, each command has its own line.
     pub(super) text: String,
-    /// The operations run together, once the cluster is idle after the previous step.
+    /// The operations that simulate the step. They run together, once the cluster is idle after the
+    /// previous step.
     pub(super) operations: Vec<Operation>,
 }
 
@@ -50,8 +51,9 @@ impl EditStep {
         step
     }
 
-    /// The text names each daemon, because systemd stops corosync-qdevice and Pacemaker with
-    /// corosync, but starts neither with corosync.
+    /// Returns the step that starts corosync on `nodes`, with corosync-qdevice if the cluster has a
+    /// quorum device. The text names each daemon, because systemd stops corosync-qdevice and
+    /// Pacemaker with corosync, but starts neither with corosync.
     pub(super) fn start(config: &ClusterConfig, nodes: &[NodeId]) -> Self {
         let mut operations = vec![Operation::Up(nodes.to_vec())];
         let mut daemons = "corosync";
@@ -72,6 +74,7 @@ impl EditStep {
         Self::new(text, operations)
     }
 
+    /// Returns the step that copies a file to all nodes, and requests a reload on the node `on`.
     pub(super) fn reload(file: &ConfigFile, on: NodeId) -> Self {
         let text = format!(
             "{}, then run 'corosync-cfgtool -R' on one running node",
@@ -86,12 +89,14 @@ impl EditStep {
         Self::new(text, [install(file, on)])
     }
 
+    /// Returns the step that copies a file to all nodes while corosync runs on none of them.
     /// `stopped` is any node of the cluster.
     pub(super) fn copy_while_stopped(file: &ConfigFile, stopped: NodeId) -> Self {
         Self::new(copy(file), [install(file, stopped)])
     }
 
-    /// Each node reads the file only at its next start.
+    /// Returns the step that copies a file to all nodes of a running cluster. Each node reads the
+    /// file only at its next start.
     pub(super) fn copy_without_reload(file: &ConfigFile) -> Self {
         let operations = file.config.nodes().iter().map(|node| {
             Operation::OwnConfig(OwnConfig {
@@ -123,8 +128,9 @@ impl EditStep {
         )
     }
 
-    /// The link was down only because the machines had left the old addresses, so the simulation
-    /// brings it up on all nodes.
+    /// Returns the step in which the user makes sure that `link` works with its new addresses. The
+    /// link was down only because the machines had left the old addresses, so the simulation brings
+    /// it up on all nodes.
     pub(super) fn move_link(config: &ClusterConfig, link: u8) -> Self {
         let nodes = config.nodes().iter().map(|node| node.id);
         Self::new(
@@ -163,6 +169,8 @@ fn set_devices(nodes: &[NodeId], is_enabled: bool) -> impl Iterator<Item = Opera
         .map(move |&node| Operation::Qdevice(Device { node, action }))
 }
 
+/// Lists the names of nodes, such as `pve1, pve2`, or returns `all nodes` for a whole cluster of
+/// several nodes.
 pub(super) fn names(config: &ClusterConfig, nodes: &[NodeId]) -> String {
     if nodes.len() > 1 && nodes.len() == config.nodes().len() {
         return "all nodes".to_owned();

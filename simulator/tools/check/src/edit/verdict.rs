@@ -81,6 +81,8 @@ pub(crate) struct IntermediateFile {
 }
 
 impl EditVerdict {
+    /// Compares the old and the new file, and plans the edit for a cluster that has the failures
+    /// `down`. Each file is passed with its parsed configuration.
     pub(crate) fn new(
         old: (&SourceFile, &ClusterConfig),
         new: (&SourceFile, &ClusterConfig),
@@ -109,6 +111,7 @@ impl EditVerdict {
         if is_unchanged {
             return verdict;
         }
+        // Plan the steps in a simulated cluster, or tell the user why that is not possible.
         if let Some(reason) = why_not_simulated(&edit, down) {
             verdict.say_not_simulated(reason);
         } else if let Err(error) =
@@ -133,7 +136,8 @@ impl EditVerdict {
         verdict
     }
 
-    /// Returns whether `--strict` accepts the edit.
+    /// Returns whether `--strict` accepts the edit. Unless nothing changes, the steps must keep
+    /// quorum, and leave the cluster behaving as if it had started with the new file.
     pub(crate) fn is_safe(&self) -> bool {
         self.procedure == Procedure::Nothing
             || (self.keeps_quorum == Some(true) && self.reaches_table)
@@ -179,7 +183,8 @@ impl EditVerdict {
         Some(old.saturating_add(self.stages.len() as u64 + 1))
     }
 
-    /// Returns `None` if the old file has no version.
+    /// Returns the advice to raise `config_version` to a number that leaves room for all
+    /// intermediate files, or `None` if the old file has no version.
     fn raise_version(&self, reason: &str) -> Option<Advice> {
         let version = self.lowest_version()?;
         Some(
@@ -292,6 +297,7 @@ impl EditVerdict {
         self.scenario =
             Some(scenarios::setup(&task.setup, edit.old.nodes().len()) + &plan.dry_run.scenario());
         self.describe_stages(task.old, &plan.stages);
+        // Say what the procedure promises, and add the warnings to read before the first step.
         let may_drop_node = plan.procedure != Procedure::Stop && edit.changes_encryption();
         self.describe_quorum(task, &plan, may_drop_node);
         if plan.procedure != Procedure::Stop && cluster_managers::may_be_proxmox(task.old) {
@@ -366,9 +372,11 @@ impl EditVerdict {
         }
     }
 
-    /// Also sets `keeps_quorum`. `may_drop_node` is true if a reload changes the encryption, which
-    /// can drop a node although the simulation does not show that.
+    /// Says whether the nodes have quorum during and after the steps of `plan`, and sets
+    /// `keeps_quorum`. `may_drop_node` is true if a reload changes the encryption, which can drop a
+    /// node although the simulation does not show that.
     fn describe_quorum(&mut self, task: &EditTask<'_>, plan: &Plan, may_drop_node: bool) {
+        // Find the nodes that should be quorate after the last step, but are down or inquorate.
         let state = plan.dry_run.state();
         let mut missing = task.startable_nodes(&task.new.config);
         missing.retain(|node| state.get(node).is_none_or(|status| !status.quorate));
@@ -376,7 +384,7 @@ impl EditVerdict {
         self.keeps_quorum = Some(
             had_quorum && missing.is_empty() && plan.procedure != Procedure::Stop && !may_drop_node,
         );
-        // Of the risks during the steps, only the most serious is mentioned.
+        // Describe the time during the steps. Only the most serious case is mentioned.
         if plan.procedure == Procedure::Stop {
             self.say(Sign::Weakness, "the whole cluster is down meanwhile");
         } else if !had_quorum {
@@ -395,6 +403,7 @@ impl EditVerdict {
                 format!("quorum holds throughout, if nothing fails besides {down}"),
             );
         }
+        // Describe the cluster after the steps, and whether the table of failures applies to it.
         if !missing.is_empty() {
             self.say_before_steps(
                 Sign::Weakness,
@@ -420,6 +429,7 @@ fn why_not_simulated(edit: &Edit<'_>, down: &[SimulatedFailure]) -> Option<&'sta
     let has_dead_link = [old, new]
         .iter()
         .any(|config| !config.addresses().dead_links.is_empty());
+    // The file configures a quorum device, but the device cannot run.
     let is_broken = |config: &ClusterConfig| config.has_device() && config.device().is_none();
     let runs_a_node = |config: &ClusterConfig| {
         let absent = config.addresses().absent;

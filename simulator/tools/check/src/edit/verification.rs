@@ -58,7 +58,8 @@ impl fmt::Display for Verification {
     }
 }
 
-/// `state` is what the simulated nodes report after the edit.
+/// Returns the commands that verify the edit. `state` is what the simulated nodes report after the
+/// edit.
 pub(super) fn verifications(edit: &Edit<'_>, state: &NodeStatuses) -> Vec<Verification> {
     let status = state.values().next();
     let mut all = Vec::from_iter(status.map(quorum));
@@ -105,9 +106,9 @@ fn changed_keys(edit: &Edit<'_>) -> Vec<String> {
     keys
 }
 
-/// knet's ping timeout is worth verifying, because a single reload computes it from the previous
-/// token timeout. The command asks for the timeout of the first link. Returns `None` if the token
-/// timeout stays the same, and no link is new or has changed its addresses, port or protocol.
+/// Verifies knet's ping timeout on the first link, because a single reload computes that timeout
+/// from the previous token timeout. Returns `None` if the token timeout stays the same, and no link
+/// is new or has changed its addresses, port or protocol.
 fn ping_timeout(edit: &Edit<'_>) -> Option<Verification> {
     let link = *edit.new.links().first()?;
     let timeout = edit.new.pings(link)?.timeout.as_millis();
@@ -119,7 +120,8 @@ fn ping_timeout(edit: &Edit<'_>) -> Option<Verification> {
     may_have_changed.then(|| Verification::new(command, [format!("= {timeout}")]))
 }
 
-/// Returns `None` if `corosync-cfgtool -n` would show no new address of a running node.
+/// Verifies that knet uses the nodes' new addresses. Returns `None` if `corosync-cfgtool -n` would
+/// show no new address of a running node.
 fn addresses(edit: &Edit<'_>, state: &NodeStatuses) -> Option<Verification> {
     let mut new = edit.new_addresses();
     new.retain(|(node, address)| {

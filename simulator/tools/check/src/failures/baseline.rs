@@ -25,7 +25,7 @@ pub(crate) struct Baseline<'a> {
     /// The defects that follow from the file's addresses. The dead links include those that
     /// `--down` names.
     pub(super) addresses: Addresses,
-    /// `None` if there is no quorum device, or if the device or its server does not run.
+    /// The quorum device, or `None` if there is none, or if the device or its server does not run.
     pub(super) device: Option<Device>,
     /// The votes of each member, by node id. A node whose links fail only because of `--down` stays
     /// a member.
@@ -53,6 +53,7 @@ fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), Operat
 }
 
 impl<'a> Baseline<'a> {
+    /// Starts the whole cluster, and then causes the failures that `down` names.
     pub(crate) fn start(
         config: &'a ClusterConfig,
         down: &[SimulatedFailure],
@@ -91,6 +92,8 @@ impl<'a> Baseline<'a> {
         Ok(baseline)
     }
 
+    /// Starts all nodes and links, and the quorum device, as far as the configuration lets them
+    /// work.
     fn start_whole(config: &'a ClusterConfig) -> Result<Self, OperationError> {
         let addresses = config.addresses();
         let device = config.device();
@@ -109,6 +112,7 @@ impl<'a> Baseline<'a> {
             setup.push(Operation::Up(started.iter().map(|node| node.id).collect()));
         }
         operate(&mut cluster, &setup)?;
+        // A node that runs without any working link is no member.
         let is_dead = |node, link: usize| addresses.dead_links.contains(&(node, link as u8));
         started.retain(|node| node.links().any(|(link, _)| !is_dead(node.id, link)));
         Ok(Baseline {
@@ -207,6 +211,8 @@ impl<'a> Baseline<'a> {
         link.is_some_and(|link| failures.contains(&SimulatedFailure::Link(link)))
     }
 
+    /// Returns whether `failures` stop the quorum device's server, directly or with the node that
+    /// runs the server.
     fn loses_server(&self, failures: &[SimulatedFailure]) -> bool {
         let server = self.server().map(SimulatedFailure::Node);
         failures
@@ -278,6 +284,7 @@ impl<'a> Baseline<'a> {
     }
 
     /// Applies `failure` to a copy of `cluster`, in which the failures of `case` have happened.
+    /// Returns the same pair for the longer sequence.
     pub(super) fn then(
         &self,
         (case, cluster): &(Case, Cluster),
@@ -310,6 +317,7 @@ impl<'a> Baseline<'a> {
         Ok((case, cluster))
     }
 
+    /// Calculates for how long `failures` stall the cluster in the worst case.
     fn stall(&self, failures: &[SimulatedFailure]) -> Duration {
         let has = |predicate: fn(&SimulatedFailure) -> bool| failures.iter().any(predicate);
         let loses_node = has(SimulatedFailure::is_node);
@@ -349,6 +357,7 @@ impl<'a> Baseline<'a> {
         vote_delay.clamp(membership, membership + sync_timeout)
     }
 
+    /// Returns for how long the failure of a link stalls the cluster, or zero for other failures.
     /// In passive mode, knet keeps using a failed link until its pings time out. In the other modes
     /// the stall counts as zero.
     fn link_stall(&self, failure: &SimulatedFailure) -> Duration {

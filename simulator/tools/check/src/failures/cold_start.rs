@@ -20,6 +20,8 @@ pub struct ColdStart {
     pub essential: Vec<u32>,
 }
 
+/// Finds the nodes that must boot. Of each class, only one node is tested for being essential.
+///
 /// Booting the nodes with the most votes first gives the best case, and the reverse order gives the
 /// worst case. The node that runs the quorum device's server may count for more than its votes, so
 /// an order that begins with that node is tried too.

@@ -38,13 +38,15 @@ pub struct ListedNode {
     pub joins: bool,
 }
 
-/// `--json` prints this structure as `failures`.
+/// The results of simulating a cluster's failures: the outcome of each case, and how many nodes and
+/// links may fail. `--json` prints this structure as `failures`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Failures {
     /// The total votes before any simulated failure, including those of the quorum device.
     pub votes: u32,
+    /// The votes that are required for quorum.
     pub quorum: u32,
-    /// The value is 0 if there is no quorum device, or if the device cannot run.
+    /// The votes of the quorum device, or 0 if there is no device or the device cannot run.
     pub device_votes: u32,
     /// All nodes of the node list, in the order of the file.
     pub nodes: Vec<ListedNode>,
@@ -71,7 +73,8 @@ pub struct Failures {
     pub has_all_links: bool,
     /// Whether `cases` includes every split of the network into two sides.
     pub has_all_splits: bool,
-    /// The first case has no failure. The list is empty if not even that case could be simulated.
+    /// The outcome of each simulated combination of failures. The first case has no failure. The
+    /// list is empty if not even that case could be simulated.
     pub cases: Vec<Case>,
     /// The operations that start the cluster and cause the failures of `down`.
     #[serde(skip)]
@@ -80,12 +83,15 @@ pub struct Failures {
     /// all restarted.
     #[serde(skip)]
     pub is_restart_fatal: bool,
-    /// `None` if something is down, or if a cold start was not simulated.
+    /// The nodes that must boot before the cluster has quorum. `None` if something is down, or if a
+    /// cold start was not simulated.
     #[serde(skip)]
     pub cold_start: Option<ColdStart>,
 }
 
-/// Simulates the cluster's failures on top of those in `down`.
+/// Simulates the failures of nodes, links and the quorum device, alone and in pairs, and the splits
+/// into two sides. Also finds the number of nodes that may fail. The failures in `down` have
+/// happened before.
 ///
 /// # Errors
 ///
@@ -95,6 +101,7 @@ pub(crate) fn simulate_failures(
     down: &[SimulatedFailure],
 ) -> Result<Failures, OperationError> {
     let baseline = Baseline::start(config, down)?;
+    // Read the votes from a member of the cluster, or else from any node that runs.
     let first = baseline.members.keys().map(|id| NodeId(*id));
     let mut ids = first.chain(baseline.cluster.nodes());
     let info = ids.find_map(|node| baseline.cluster.engine(node)?.node_info(node));
@@ -105,6 +112,7 @@ pub(crate) fn simulate_failures(
         joins: baseline.members.contains_key(&node.id.0)
             || down.contains(&SimulatedFailure::Node(node.id.0)),
     });
+    // Describe the cluster before any simulated failure. `add_cases` fills in the results.
     let mut failures = Failures {
         votes: info.as_ref().map_or(0, |info| info.total_votes),
         quorum: info.as_ref().map_or(0, |info| info.quorum),
@@ -141,8 +149,8 @@ impl Failures {
         self.not_simulated.insert(what.into());
     }
 
-    /// Returns whether `failures` can be simulated. If they cannot, marks the results as
-    /// incomplete.
+    /// Returns whether `failures` can be simulated. If they cannot, adds the reason to
+    /// `not_simulated`, and clears `has_all_links`.
     fn admit(&mut self, baseline: &Baseline<'_>, failures: &[SimulatedFailure]) -> bool {
         let obstacle = baseline.obstacle(failures);
         self.not_simulated.extend(obstacle.map(str::to_owned));
@@ -150,6 +158,8 @@ impl Failures {
         obstacle.is_none()
     }
 
+    /// Runs all simulations, each on a copy of the baseline. Besides the cases, they cover a
+    /// restart or cold start, and how many nodes and links may fail.
     fn add_cases(&mut self, baseline: &Baseline<'_>) -> Result<(), OperationError> {
         self.cases.push(baseline.at_once(Vec::new())?.0);
         if !self.down.is_empty() {
@@ -177,7 +187,8 @@ impl Failures {
         Ok(())
     }
 
-    /// A pair fails at once, and one after another in both orders.
+    /// Simulates the failures of nodes, links and the quorum device, alone and in pairs. A pair
+    /// fails at once, and one after another in both orders.
     fn add_singles_and_pairs(&mut self, baseline: &Baseline<'_>) -> Result<(), OperationError> {
         let classes = sampling::simulated_classes(baseline, &self.classes);
         self.has_all_nodes = classes.len() == self.classes.len();
@@ -190,7 +201,8 @@ impl Failures {
         let singles = Vec::from_iter(nodes.chain(links).chain(device));
         for (index, first) in singles.iter().enumerate() {
             let one = vec![first.clone()];
-            // A second failure that comes later continues from this case and its cluster.
+            // The outcome and the cluster after the first failure alone, from which a later second
+            // failure continues.
             let mut failed = None;
             if self.admit(baseline, &one) {
                 let (case, cluster) = baseline.at_once(one)?;
@@ -220,9 +232,10 @@ impl Failures {
         Ok(())
     }
 
-    /// The file does not say where a quorum device's external server is located, or what its
-    /// heuristics return. So each split is also simulated with either side cut off from the server,
-    /// and with failing heuristics on either side.
+    /// Simulates the splits of the network into two sides. The file does not say where a quorum
+    /// device's external server is located, or what its heuristics return. So each split is also
+    /// simulated with either side cut off from the server, and with failing heuristics on either
+    /// side.
     fn add_splits(&mut self, baseline: &Baseline<'_>) -> Result<(), OperationError> {
         let all = sampling::all_splits(&self.classes);
         self.has_all_splits = all.is_some();

@@ -22,7 +22,8 @@ use super::baseline::Baseline;
 /// The size of the largest cluster in which all combinations of nodes are simulated, so that no
 /// node stands for another.
 pub(super) const MAX_EXHAUSTIVE: usize = 8;
-/// The most classes of a large cluster that each lose a node in the simulation.
+/// The most classes of a large cluster that each lose a node in the simulation. With more classes,
+/// `simulated_classes` chooses a few.
 const MAX_CLASSES: usize = 6;
 /// The most splits that are all simulated in a large cluster. Each split counts twice, once for
 /// either side.
@@ -56,8 +57,8 @@ pub(super) fn heaviest_first(baseline: &Baseline<'_>) -> Vec<u32> {
     nodes
 }
 
-/// A node is a class of its own if it decides ties, if it runs the quorum device's server, or if
-/// the cluster is small.
+/// Divides the members into classes. A node is a class of its own if it decides ties, if it runs
+/// the quorum device's server, or if the cluster is small.
 pub(super) fn classes(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
     let quorum = quorum_config(baseline.config.keys());
     let (nodes, named) = tie_break_order(baseline);
@@ -68,6 +69,8 @@ pub(super) fn classes(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
     for (rank, &id) in nodes.iter().enumerate() {
         let is_unique =
             nodes.len() <= MAX_EXHAUSTIVE || rank < deciding || baseline.server() == Some(id);
+        // Nodes with the same key form a class. A special node has its id in the key, and so stays
+        // alone.
         let key = (
             is_unique.then_some(id),
             baseline.members[&id],
@@ -80,7 +83,9 @@ pub(super) fn classes(baseline: &Baseline<'_>) -> Vec<Vec<u32>> {
     classes
 }
 
-/// Returns the classes from which the loss of a node is simulated.
+/// Returns the classes from which the loss of a node is simulated. If there are too many classes,
+/// these are only the classes of the two nodes with the most votes, of the node with the fewest,
+/// and of the node that runs the quorum device's server or else decides a tie.
 pub(super) fn simulated_classes(baseline: &Baseline<'_>, classes: &[Vec<u32>]) -> Vec<Vec<u32>> {
     if baseline.members.len() <= MAX_EXHAUSTIVE || classes.len() <= MAX_CLASSES {
         return classes.to_vec();

@@ -31,18 +31,20 @@ pub struct Limit {
     pub fatal: Option<Case>,
 }
 
+/// How many nodes a cluster may lose at once, and how many one after another.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Survives {
-    /// The nodes fail before the cluster has detected the first loss.
+    /// The limit if all nodes fail before the cluster has detected the first loss.
     pub at_once: Limit,
-    /// The cluster has time to adapt to each loss before the next. `None` if that was not
-    /// simulated.
+    /// The limit if the cluster has time to adapt to each loss before the next. `None` if that was
+    /// not simulated.
     pub one_after_another: Option<Limit>,
 }
 
 impl Limit {
-    /// Records `case` as an example on either side of the limit, and returns whether any node has
-    /// kept quorum in it.
+    /// Updates the limit with `case`, and returns whether any node has kept quorum in it. If so,
+    /// the limit rises to the number of nodes that the case loses, unless it is that high already.
+    /// Otherwise the case is stored in `fatal`.
     fn add(&mut self, case: &Case) -> bool {
         let lost = case.failures.len();
         let survives = !case.quorate.is_empty();
@@ -68,6 +70,7 @@ impl Limit {
     }
 }
 
+/// Returns how many nodes may fail at the same moment, whichever they are.
 pub(super) fn at_once(baseline: &Baseline<'_>) -> Result<Limit, OperationError> {
     let mut nodes = heaviest_first(baseline);
     if nodes.len() <= MAX_EXHAUSTIVE {
@@ -135,6 +138,7 @@ fn lose(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Case, OperationError> 
 fn limit_by_all_sets(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, OperationError> {
     let mut limit = Limit::default();
     while limit.fatal.is_none() && limit.nodes + 1 < nodes.len() {
+        // Each set of nodes is a bit mask. Take the sets with one node more than the limit.
         let sets =
             (0..1_u32 << nodes.len()).filter(|set| set.count_ones() as usize == limit.nodes + 1);
         let case = |set| lose(baseline, &subset(nodes, set));
@@ -190,8 +194,8 @@ fn limit_in_turn(
     Ok(limit)
 }
 
-/// Two clusters with equal fingerprints react alike to further failures, so only one of them needs
-/// to be simulated further.
+/// Summarizes votequorum's state on each of `nodes`. Two clusters with equal fingerprints react
+/// alike to further failures, so only one of them needs to be simulated further.
 fn quorum_fingerprint(cluster: &Cluster, nodes: &[u32]) -> Vec<String> {
     let of = |&node: &u32| {
         let engine = cluster.engine(NodeId(node))?;

@@ -60,13 +60,14 @@ fn failed_nodes(failures: &Failures, case: &Case) -> Vec<u32> {
     split(failures, case).map_or_else(|| lost(case), |split| split.sides[1].clone())
 }
 
-/// `cases` must not be empty.
+/// Returns whether the table would show the same outcome for all `cases`, which must not be empty.
 fn has_one_outcome(failures: &Failures, cases: &[&Case]) -> bool {
     let first = outcome(failures, cases[0]);
     cases.iter().all(|case| outcome(failures, case) == first)
 }
 
-/// If all cases have the same outcome, the only group has no rules.
+/// Divides cases into groups that each have one outcome. If all cases have the same outcome, the
+/// only group has no rules.
 pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group<'a>> {
     if has_one_outcome(failures, &cases) {
         return vec![(Vec::new(), cases)];
@@ -103,6 +104,7 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
         let alone = |case| (vec![rule], vec![case]);
         return cases.into_iter().map(alone).collect();
     };
+    // Divide each group further, and put its rule before the rules of its subgroups.
     let mut groups = Vec::new();
     for (rule, cases) in best {
         for (mut rules, subgroup) in divide(failures, cases) {
@@ -113,7 +115,8 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
     groups
 }
 
-/// Adjacent values of `property` share a group if all their cases have the same outcome.
+/// Divides cases by their value of `property`. Adjacent values share a group if all their cases
+/// have the same outcome.
 fn group_by<'a>(
     failures: &Failures,
     property: Property,

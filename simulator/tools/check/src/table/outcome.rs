@@ -35,7 +35,7 @@ impl Effect {
     }
 }
 
-/// The table lists the kinds in this order.
+/// The kind of a simulated failure. The table lists the kinds in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FailureKind {
     Node,
@@ -75,7 +75,7 @@ pub fn seconds(milliseconds: u64) -> String {
     }
 }
 
-/// Control characters in the name are escaped.
+/// Returns the name of the node `id`, with control characters escaped.
 pub(crate) fn name(failures: &Failures, id: u32) -> String {
     let node = failures.nodes.iter().find(|node| node.id == id);
     node.map_or(id.to_string(), |node| {
@@ -127,6 +127,7 @@ pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
         });
         favored.unwrap_or(Favored::Neither)
     };
+    // Put the side with more votes first, or of equal halves the favored one.
     let order = votes(failures, &part).cmp(&votes(failures, &rest));
     let mut sides = [part, rest];
     if order.is_lt()
@@ -134,6 +135,7 @@ pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
     {
         sides.reverse();
     }
+    // Choose the variant here, and give it the favored side below.
     let kind = if order.is_eq() {
         FailureKind::Halves
     } else {
@@ -143,8 +145,8 @@ pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
     Some(Split { sides, kind })
 }
 
-/// A split gives a single entry, even if one side also loses the device's server or fails its
-/// heuristics.
+/// Returns the kind of each failure of `case`. A split gives a single entry, even if one side also
+/// loses the device's server or fails its heuristics.
 pub(super) fn kinds(failures: &Failures, case: &Case) -> Vec<FailureKind> {
     let kind = |failure: &SimulatedFailure| match failure {
         SimulatedFailure::Node(_) => FailureKind::Node,

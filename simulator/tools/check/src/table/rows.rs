@@ -17,6 +17,7 @@ use super::outcome::{
 };
 use crate::failures::{Case, Failures, Limit, SimulatedFailure};
 
+/// A row of the table, which stands for cases of one kind that have the same outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Row {
     /// The failure, such as `any 1 node`.
@@ -40,7 +41,7 @@ struct Table<'a> {
     rows: Vec<Row>,
 }
 
-/// A cluster with a single node has no table.
+/// Returns the rows of the table of failures. A cluster with a single node has no table.
 pub(crate) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
     let mut table = Table {
         failures,
@@ -51,8 +52,8 @@ pub(crate) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
     if failures.nodes.len() < 2 {
         return table.rows;
     }
-    // Single failures come first. The first case has no failure, and a case in which no node runs
-    // needs no row.
+    // Group the cases by the kinds of their failures, regardless of order. Single failures come
+    // first. The first case has no failure, and a case in which no node runs needs no row.
     let mut groups: BTreeMap<_, Vec<&Case>> = BTreeMap::new();
     let runs = |case: &&Case| !case.quorate.is_empty() || !case.inquorate.is_empty();
     for case in failures.cases.iter().skip(1).filter(runs) {
@@ -141,6 +142,8 @@ impl Table<'_> {
             let own = outcome(self.failures, case);
             let mut set = case.failures.clone();
             set.sort();
+            // Remember the first outcome for each set of failures, and compare later outcomes with
+            // it.
             *outcomes.entry(set).or_insert(own.clone()) != own
         })
     }
@@ -177,7 +180,8 @@ impl Table<'_> {
     }
 
     /// Adds rows such as `any 3 nodes at once`, which the cluster survives, and
-    /// `the worst 4 nodes at once`, which stop it. Losses of one or two nodes have rows already.
+    /// `the worst 4 nodes at once`, which stop it. Losses of one or two nodes are skipped, because
+    /// they have rows already. `how` is `at once` or `one after another`.
     fn add_limit(&mut self, limit: &Limit, how: &str) {
         let is_new = |case: &&Case| case.failures.len() > 2;
         if let Some(case) = limit.survived.as_ref().filter(is_new) {
@@ -194,8 +198,8 @@ impl Table<'_> {
         }
     }
 
-    /// `cases` must have the same outcome. If they are splits into halves that the same node's side
-    /// always wins, the row names that node.
+    /// Adds one row, with the label `failure`, for `cases` that have the same outcome. If they are
+    /// splits into halves that the same node's side always wins, the row names that node.
     fn add_row(&mut self, failure: String, cases: &[&Case]) {
         let [mut quorate, inquorate] = outcome(self.failures, cases[0]);
         match always_quorate(self.failures, cases) {

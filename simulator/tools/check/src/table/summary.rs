@@ -49,7 +49,8 @@ struct Summary<'a> {
     statements: Vec<Statement>,
 }
 
-/// `token` is the sentence that explains the token timeout.
+/// Returns the sentences of the summary. `token` is the sentence that explains the token timeout,
+/// and is included as it is.
 pub(crate) fn summary(
     config: &ClusterConfig,
     failures: &Failures,
@@ -180,6 +181,7 @@ impl<'a> Summary<'a> {
                 names(self.failures, ids, "and")
             )
         };
+        // With five or more different numbers of votes, state only their range.
         let shares = match Vec::from_iter(by_votes.keys())[..] {
             [] | [_] => None,
             [least, _, _, _, .., most] => Some(format!("a node has {least} to {most} votes")),
@@ -249,6 +251,7 @@ impl<'a> Summary<'a> {
         self.add(Sign::Fact, text);
     }
 
+    /// Says how many nodes may fail, and for how long the loss of a node stalls the cluster.
     fn add_nodes(&mut self) {
         let Some(survives) = &self.failures.survives else {
             return;
@@ -280,6 +283,8 @@ impl<'a> Summary<'a> {
         }
     }
 
+    /// Says which side keeps quorum if the network splits, and how that depends on the quorum
+    /// device's server and heuristics.
     fn add_splits(&mut self, config: &ClusterConfig) {
         let failures = self.failures;
         let device = if failures.device_votes > 0 {
@@ -327,6 +332,7 @@ impl<'a> Summary<'a> {
             }
             _ => {}
         }
+        // Warn if the location of the server decides which side of a split keeps quorum.
         let halves = self.select(&[FailureKind::Halves(Favored::Server(0))]);
         let needs_server = |case: &&Case| keeps_first_side(failures, case);
         if halves.iter().any(needs_server) || !keeps_larger(&at_sites) && keeps_larger(&uneven) {
@@ -339,7 +345,8 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// `premise` is appended if one side survives, to say under which condition.
+    /// Says what happens in `halves`, the splits into two sides with equal votes. `premise` is
+    /// appended if one side survives, to say under which condition.
     fn add_halves(&mut self, halves: &[&Case], premise: &str) {
         let failures = self.failures;
         let Some(first) = halves.first().and_then(|case| split(failures, case)) else {
@@ -369,6 +376,7 @@ impl<'a> Summary<'a> {
         }
     }
 
+    /// Says how many links may fail, or which link the cluster cannot do without.
     fn add_links(&mut self) {
         let links = self.select(&[FailureKind::Link]);
         let has_several = self.failures.links.len() > 1;
@@ -391,6 +399,8 @@ impl<'a> Summary<'a> {
         }
     }
 
+    /// Says what the cluster survives while the quorum device is lost, and what the simulation
+    /// assumes about the device.
     fn add_device(&mut self, config: &ClusterConfig) {
         let Some(effect) = worst(&self.select(&[FailureKind::Device])) else {
             return;

@@ -17,8 +17,8 @@ use crate::find::directory::{self, Draft, FILES, PAGE, PICTURE, replace_file};
 use crate::find::overview::OVERVIEW_LINK;
 use crate::find_text;
 
-/// `campaign` is the directory of `--finds`. The artifacts are prepared there, and then moved into
-/// the directory of `find`.
+/// Runs the history of `found`, and moves its artifacts into the directory of `find`. They are
+/// prepared in `campaign`, the directory of `--finds`.
 pub(super) fn create(
     cx: Context<'_>,
     campaign: &Path,

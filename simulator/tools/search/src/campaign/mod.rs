@@ -102,7 +102,8 @@ impl Campaign {
         cx: Context<'_>,
         generator: &Generator,
     ) -> Result<(), SearchError> {
-        // `others` are the runs in which a stored find has shown another failure than its own.
+        // `others` are the runs in which a stored find has shown another failure than its own. They
+        // are added as new failures at the end.
         let others = recheck::recheck(cx, &self.given, &mut self.finds);
         // Store the variants that have failed before returning an error, so that an interrupted
         // search keeps them.
@@ -185,7 +186,7 @@ impl Campaign {
     }
 
     /// Continues with an unshrunk find, which has just failed again in `found`. If a shrunk find
-    /// shows the same bug, that find supersedes the unshrunk one.
+    /// shows the same bug, that find supersedes the unshrunk one. Otherwise the find is shrunk now.
     fn resume(
         &mut self,
         cx: Context<'_>,
@@ -259,6 +260,7 @@ impl Campaign {
         // `replays` is `None` if an error or the time limit has cut the shrinking short.
         let replays = result.as_ref().ok().copied().flatten();
         let longer = self.finds[index].directory.clone();
+        // Withdraw a find that was only a timeout on a busy machine.
         if replays.is_some_and(|it| reduce::is_explained_by_load(&found, it)) {
             cx.observer.notify(Event::Slow {
                 origin: &found.origin,
@@ -298,8 +300,9 @@ impl Campaign {
         successor.map_or(Ok(()), |successor| directory::supersede(find, successor))
     }
 
-    /// Stores `found` in a new subdirectory, as an unshrunk find if `replays` is `None`. If another
-    /// search has just stored the same shrunk find, that directory is used instead.
+    /// Stores `found` in a new subdirectory. `replays` says how reliably the shrunk history fails;
+    /// with `None`, the find is marked as unshrunk. If another search has just stored the same
+    /// shrunk find, that directory is used instead.
     fn store(
         &self,
         cx: Context<'_>,
@@ -374,7 +377,8 @@ impl Campaign {
     }
 }
 
-/// Finds of other programs than those now under test are ignored.
+/// Returns the find that shows the same bug as `found`. Finds of other programs than those now
+/// under test are ignored.
 fn find_of_same_bug<'a>(
     finds: impl Iterator<Item = &'a mut Find>,
     found: &FailedRun,
@@ -383,6 +387,7 @@ fn find_of_same_bug<'a>(
     Identity::of(found).explained_by(own.filter_map(|find| Some((find.identity()?, find))))
 }
 
+/// Returns a function that converts an I/O error to a search error which names the find.
 fn broken(find: &Path) -> impl Fn(io::Error) -> SearchError {
     move |error| SearchError::Broken(anyhow!(error).context(format!("--finds: {}", find.display())))
 }

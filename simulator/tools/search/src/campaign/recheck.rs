@@ -31,7 +31,8 @@ const FRESH_VARIANTS: usize = 3;
 struct Candidate<'a> {
     find: &'a mut Find,
     history: History,
-    /// A run that matches this description shows that the bug is still there.
+    /// The description of the stored failure. A run that matches it shows that the bug is still
+    /// there.
     expected: Description,
     record: PassRecord,
 }
@@ -58,8 +59,8 @@ pub(super) fn recheck(
     Ok(others)
 }
 
-/// Returns a candidate if `find` passes, and otherwise sets its status. A run with another failure
-/// than the find's is added to `others`.
+/// Runs `find` with its own seed. Returns a candidate if it passes, and otherwise sets its status.
+/// A run with another failure than the find's is added to `others`.
 fn run_own_seed<'a>(
     cx: Context<'_>,
     given: &Given,
@@ -71,6 +72,7 @@ fn run_own_seed<'a>(
         cx.observer.notify(Event::Tried(find));
         Ok(None)
     };
+    // Put the present programs and properties into the stored scenario.
     let adopted = match find.stored.adopt_or_keep(given) {
         Ok(adopted) => adopted,
         Err(error) => return decide(find, FindStatus::NotExamined(error.to_string())),
@@ -106,6 +108,8 @@ fn run_own_seed<'a>(
     };
     record.forget();
 
+    // The run has failed. Decide whether that is a command that cannot be executed, another bug, or
+    // the stored bug.
     let status = match found.usage_error() {
         Some(error) if !expected.describes(&found) => FindStatus::NotExamined(error),
         _ if expected.excludes(&found) && !find.is_of_other_programs() => {
@@ -117,7 +121,8 @@ fn run_own_seed<'a>(
     decide(find, status)
 }
 
-/// Runs that show another failure than the find's are added to `others`.
+/// Runs the variants of a candidate, and returns the find's status. Runs that show another failure
+/// than the find's are added to `others`.
 fn run_variants(
     cx: Context<'_>,
     candidate: &Candidate<'_>,

@@ -36,6 +36,7 @@ pub struct Find {
     pub runs: u64,
 }
 
+/// The result that a search reports for one find, such as "still fails" or "no longer fails".
 #[derive(Debug)]
 pub enum FindStatus {
     /// An earlier search has stored the find, and this search has not finished running it.
@@ -113,6 +114,8 @@ impl Find {
         }
     }
 
+    /// Returns whether the find makes the search report a failure. A find that could not be
+    /// examined does so too.
     #[must_use]
     pub fn fails_search(&self) -> bool {
         !matches!(self.status, FindStatus::Untried | FindStatus::Passes(_))
@@ -148,7 +151,9 @@ impl Find {
         matches!(self.remarks[..], [Remark::OtherPrograms(_), ..])
     }
 
-    /// Returns `None` unless the find's own failure has appeared in this search.
+    /// Returns what a new failure must share with the find to count as the same bug, such as the
+    /// message and the crash site. Returns `None` unless the find's own failure has appeared in
+    /// this search.
     pub(crate) fn identity(&self) -> Option<Identity> {
         if matches!(self.status, FindStatus::FailsOtherwise(_)) {
             return None;
