@@ -30,7 +30,8 @@ use crate::options::Options;
 /// The value of a find's key `found_by`.
 pub const RELEASE: &str = concat!("quorate ", env!("CARGO_PKG_VERSION"));
 
-/// Every release writes this line, so it also marks a file as a find.
+/// The comment line that says how to replay a find. Every release writes it, so it also marks a
+/// file as a find.
 const RUN: &str = "#   quorate run --scenario FILE";
 
 /// Returns the release that has written a find, or `None` if the scenario is no find. Release 0.1.0
@@ -60,6 +61,8 @@ pub fn text(
     found: Option<&FailedRun>,
     file: Option<&Path>,
 ) -> String {
+    // Begin with the keys that a replay needs besides the history: the release, the working
+    // directory and, for a hang, the timeout.
     let hangs = found.is_some_and(|it| it.verdict.has_timed_out());
     let mut text = format!("found_by = \"{RELEASE}\"\n");
     if let Some(directory) = working_directory(history, file) {
@@ -94,6 +97,8 @@ pub fn text(
     )
 }
 
+/// Returns the comment lines that explain a failure at the top of its find: which threads or child
+/// processes the run delays on purpose, and the backtrace or a sanitizer's report.
 fn report_comment(found: &FailedRun) -> String {
     let delays = found.synopsis().delays;
     let crash = found.crash_report().trim_end().lines();
@@ -118,7 +123,7 @@ pub fn replay_command(options: &Options, file: &Path) -> String {
     )
 }
 
-/// Each option is preceded by a space.
+/// Returns the options that a replay needs, each quoted for the shell and preceded by a space.
 fn replay_options(options: &Options) -> String {
     options
         .replay_options
@@ -137,6 +142,7 @@ fn working_directory(history: &History, file: Option<&Path>) -> Option<String> {
         None => here.clone(),
     };
     let here = history.settings().directory.as_deref().unwrap_or(&here);
+    // Climb from the find's directory to the common ancestor, and descend from there.
     let common = from
         .ancestors()
         .find(|ancestor| here.starts_with(ancestor))?;
@@ -154,6 +160,7 @@ fn working_directory(history: &History, file: Option<&Path>) -> Option<String> {
 /// printing to a terminal would alter those strings, and a printed find would not mean the same as
 /// a saved find.
 fn printable(mut text: String) -> String {
+    // Collects every key and string below `value`, with its position in the text.
     fn strings(value: &DeValue<'_>, span: Range<usize>, all: &mut Vec<(Range<usize>, String)>) {
         match value {
             DeValue::String(string) => all.push((span, string.to_string())),

@@ -34,6 +34,7 @@ pub(crate) struct Identity {
     pub(crate) failure: Failure,
     pub(crate) signature: String,
     pub(crate) crash_site: Option<String>,
+    /// The effects of the history, such as `lost_member`.
     pub(crate) effects: BTreeSet<String>,
 }
 
@@ -75,6 +76,8 @@ impl Identity {
         // End each part with a zero byte, so that the boundaries affect the hash too.
         let bytes = parts.into_iter().flat_map(|text| text.bytes().chain([0]));
         let hash = hash(bytes);
+        // Take the words from the place of the crash or the message, or else from the kind of
+        // failure.
         let detail = self.crash_site.as_deref().unwrap_or(&self.signature);
         let text = match (&self.failure, detail) {
             (Failure::Program { name, end }, "") => format!("{name} {end}"),

@@ -26,11 +26,11 @@ pub trait Progress: Sync {
 #[derive(Clone, Copy, Debug)]
 pub enum Activity {
     Exploring,
-    /// The value is the number of steps of the history that is being shrunk.
+    /// The run tries to shrink a history that has this number of steps.
     Shrinking(usize),
-    /// The value is the total number of replays.
+    /// The run is one of this number of replays of a failure.
     Replaying(usize),
-    /// The value is the total number of variants.
+    /// The run is one of this number of variants of a find.
     Retrying(usize),
 }
 
@@ -52,7 +52,8 @@ pub enum Event<'a> {
     },
     /// The random histories have ended.
     Explored(&'a Explored),
-    /// Follows `Explored` if no failure has stopped the search.
+    /// Follows `Explored` if no failure has stopped the search, so that the overall result can be
+    /// shown.
     Completed(&'a Explored, &'a Generator),
     /// A run has shown a failure that is not known yet, and will now be shrunk.
     Failed(&'a FailedRun),
@@ -66,6 +67,7 @@ pub enum Event<'a> {
         runs: usize,
     },
     Replayed(Replays),
+    /// The shrunk history has been tried on real daemons.
     Confirmed(&'a Confirmation),
     /// The failure that ends the search has been shrunk and replayed, and can be shown.
     Reduced(&'a FailedRun),

@@ -16,12 +16,14 @@ pub struct Options {
     /// The number of runs of all shards together, or `None` for no limit.
     pub runs: Option<u64>,
     pub shard: Shard,
+    /// The limit of the search's real time, from `--duration`.
     pub time: Option<TimeLimit>,
     pub jobs: usize,
     /// The real time without progress after which a run counts as hanging.
     pub timeout: Duration,
     pub is_real: bool,
-    /// Whether `--confirm` is given.
+    /// Whether a history that fails in the simulation is also tried on real daemons, as `--confirm`
+    /// asks.
     pub confirms: bool,
     /// The options that `quorate run` needs to replay a find.
     pub replay_options: Vec<OsString>,
@@ -35,12 +37,14 @@ impl Options {
         self.runs != Some(0)
     }
 
-    /// Returns the limit of `--duration` if it must be divided between new histories and finds, and
-    /// otherwise `None`.
+    /// Returns the limit of `--duration` if it must be divided between new histories and the work
+    /// on finds. Returns `None` if `--duration` is absent, or if `--runs 0` asks for no new
+    /// histories.
     pub(crate) fn shared_time(&self) -> Option<TimeLimit> {
         if self.explores() { self.time } else { None }
     }
 
+    /// Returns the number of runs that this shard makes, or `None` if the runs are unlimited.
     #[must_use]
     pub fn own_runs(&self) -> Option<u64> {
         self.runs.map(|runs| self.shard.share(runs))

@@ -4,8 +4,8 @@
 //! fail only by chance, and would then be useless as a find. So the result is always replayed. A
 //! history with a seeded schedule nearly always repeats, so it is first shrunk with one run for
 //! each proposal. If fewer than half of the replays fail, shrinking starts over from the original
-//! history: first without shortcuts, if it has taken any, and then demanding two failures of each
-//! proposal.
+//! history: first without the shortcuts that skip properties, if it has taken any, and then
+//! demanding two failures of each proposal.
 
 use std::ffi::OsString;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -35,7 +35,8 @@ pub(crate) enum Likeness {
     Symptom,
 }
 
-/// How often a shorter history must fail, and within how many runs, to be accepted.
+/// How often a shorter history must fail, and within how many runs, to be accepted. A history that
+/// has failed only by chance would not replay.
 #[derive(Clone, Copy)]
 struct Evidence {
     failures: usize,
@@ -43,23 +44,24 @@ struct Evidence {
 }
 
 impl Evidence {
-    /// For histories whose runs repeat exactly or take very long.
+    /// The evidence for histories whose runs repeat exactly or take very long.
     const EXACT: Self = Self {
         failures: 1,
         runs: 1,
     };
-    /// For histories that fail reliably but not deterministically.
+    /// The evidence for histories that fail reliably but not deterministically.
     const REPEATED: Self = Self {
         failures: 2,
         runs: 2,
     };
-    /// For histories that fail only sometimes.
+    /// The evidence for histories that fail only sometimes.
     const FLAKY: Self = Self {
         failures: 2,
         runs: 5,
     };
 }
 
+/// Runs shorter versions of a failing history, and keeps the shortest version that still fails.
 struct Shrinker<'a> {
     cx: Context<'a>,
     /// The best result so far. Each simpler history that fails replaces it.
@@ -77,6 +79,8 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
+    /// Runs shorter histories, keeps the first that shows the original failure, and returns its
+    /// index.
     fn first_failing(&mut self, histories: &[History]) -> Option<usize> {
         if self.error.is_some() {
             return None;
@@ -159,8 +163,8 @@ impl Shrinker<'_> {
     }
 }
 
-/// Replaces `found` by the shortest history that still fails in the same way, and replays it. After
-/// an error, `found` is the shortest history so far.
+/// Replaces `found` by the shortest history that still fails in the same way, and replays it.
+/// Returns how often it has failed again. After an error, `found` is the shortest history so far.
 pub(crate) fn shrink_and_replay(
     cx: Context<'_>,
     found: &mut FailedRun,
@@ -173,6 +177,8 @@ pub(crate) fn shrink_and_replay(
     // it hangs, and so takes the whole timeout.
     if found.hangs() || (found.history.is_seeded() && !cx.options.is_real) {
         let original = found.clone();
+        // Shrink with shortcuts first, if there are invariants to skip. If the result does not
+        // replay well, shrink the original again without them.
         let may_skip = found.history.has_invariants() && !found.hangs();
         let trial = may_skip.then_some(Shortcuts::OnTrial);
         for shortcuts in trial.into_iter().chain([Shortcuts::Off]) {
@@ -234,7 +240,9 @@ pub(crate) fn run_and_rule_out_load(
     Ok(verdict)
 }
 
-/// Replaces `found` by a simpler run that still fails, and returns the final state of `shortcuts`.
+/// Replaces `found` by a simpler run that still fails. Removes needless steps, lets fewer files
+/// lose writes, and replaces waits for calls or events by fixed delays if it can. Returns the final
+/// state of `shortcuts`.
 fn shrink_failure(
     mut cx: Context<'_>,
     found: &mut FailedRun,
@@ -287,6 +295,7 @@ fn shrink_failure(
     shrinker.error.map_or(Ok(shrinker.shortcuts), Err)
 }
 
+/// Runs a history, and returns the run if one of its failures is like the `known` failure.
 fn fails_like(
     cx: Context<'_>,
     history: &History,

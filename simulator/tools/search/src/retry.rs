@@ -21,11 +21,11 @@ use crate::{parallel, reduce};
 /// The number of variants that must pass if the find has stalls. Races that only appear with stalls
 /// are the rarest.
 const STALLED_VARIANTS: usize = 500;
-/// The number for a seeded schedule without stalls.
+/// The number of variants for a seeded schedule without stalls.
 const SEEDED_VARIANTS: usize = 100;
-/// The number for a plain schedule, where the seed decides little.
+/// The number of variants for a plain schedule, where the seed decides little.
 const PLAIN_VARIANTS: usize = 20;
-/// The number on real daemons, where the seed decides nothing.
+/// The number of variants on real daemons, where the seed decides nothing.
 const REAL_VARIANTS: usize = 3;
 
 /// The name by which messages refer to the run of a find with its own seed.
@@ -105,6 +105,7 @@ pub(crate) fn run_variants(
     Ok(variants)
 }
 
+/// A series of variants of one find. The first failure that `is_wanted` accepts ends the series.
 struct Series<'a> {
     cx: Context<'a>,
     history: &'a History,

@@ -23,7 +23,7 @@ pub struct Search<'a> {
     /// The directory of `--finds`, if given. The search then stores each distinct failure and
     /// continues.
     campaign: Option<Campaign>,
-    /// `None` if the search has not got as far as the random histories.
+    /// The statistics of the random histories, or `None` if the search has not got that far.
     pub explored: Option<Explored>,
     /// The failure that has ended a search without `--finds`, as far as it has been shrunk.
     pub found: Option<FailedRun>,
@@ -66,8 +66,8 @@ impl<'a> Search<'a> {
         self.cx.runner.long_runs()
     }
 
-    /// A stored find that could not be examined counts as a failure, and so do random histories
-    /// that have tested nothing.
+    /// Returns whether the search must report a failure: a history has failed, a stored find still
+    /// fails or could not be examined, or the random histories have tested nothing.
     #[must_use]
     pub fn has_failure(&self) -> bool {
         self.found.is_some()
@@ -92,6 +92,7 @@ impl<'a> Search<'a> {
         if let Some(campaign) = &mut self.campaign {
             campaign.try_stored(cx, &generator)?;
         }
+        // If the programs fail without any random step, there is nothing to explore or to shrink.
         if let Some(found) = without_steps {
             if let Some(campaign) = &mut self.campaign {
                 return campaign.add(cx, found);
@@ -146,8 +147,8 @@ impl<'a> Search<'a> {
         save_node_files(cx, found)
     }
 
-    /// Returns the run if it fails. If it passes, the generator learns which calls the programs
-    /// make.
+    /// Runs the programs without random steps, and returns the run if it fails. If it passes, the
+    /// generator learns which calls the programs make.
     fn run_without_steps(
         &self,
         generator: &mut Generator,
@@ -194,8 +195,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// With `--finds`, every distinct failure is stored and the runs continue. Otherwise the first
-    /// failure ends the runs.
+    /// Runs random histories, and reports their statistics. With `--finds`, every distinct failure
+    /// is stored and the runs continue. Otherwise the first failure ends the runs.
     fn explore(&mut self, generator: &Generator) -> Result<(), SearchError> {
         let cx = self.cx;
         cx.observer.notify(Event::Exploring);
@@ -233,6 +234,7 @@ impl<'a> Search<'a> {
     }
 }
 
+/// Runs the failing history once more to save the nodes' files, if `--keep` asks for them.
 fn save_node_files(cx: Context<'_>, found: &FailedRun) -> Result<(), SearchError> {
     if let Some(directory) = &cx.options.keep {
         let options = ["--keep".into(), directory.into()];

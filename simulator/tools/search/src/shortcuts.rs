@@ -17,7 +17,8 @@ use crate::histories::History;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shortcuts {
     Off,
-    /// Shortcuts are taken, but it is not known yet whether they are harmless.
+    /// Shortcuts are taken, but it is not known yet whether they are harmless. If `are_harmless`
+    /// denies that, the runs are repeated without them.
     OnTrial,
     On,
 }

@@ -33,7 +33,8 @@ pub(crate) fn signature(text: &str) -> String {
     words[..words.len().min(MAX_WORDS)].join(" ")
 }
 
-/// A bare `AssertionError` says nothing, so the failed statement is returned in its place.
+/// Extracts the message from a Python traceback. A bare `AssertionError` says nothing, so the
+/// failed statement is returned in its place.
 fn python_message(text: &str) -> Option<&str> {
     // A traceback ends like this, and `last_frame` begins after the last opening quote of a file
     // name:

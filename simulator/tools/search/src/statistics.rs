@@ -25,6 +25,7 @@ pub struct Explored {
     /// The number of runs that have timed out while parallel runs loaded the machine, and have
     /// passed when repeated alone.
     pub(crate) slow: usize,
+    /// The operations, errors and events to which the programs were exposed, summed over all runs.
     pub coverage: Coverage,
     pub novelty: Novelty,
     /// For each check that runs have skipped, the number of those runs.

@@ -8,8 +8,8 @@
 
 use std::time::{Duration, Instant};
 
-/// The *overtime* is the extra time that a search gets after `--duration` to shrink and replay a
-/// failure.
+/// The lower bound of the *overtime*: the extra time that a search gets after `--duration` to
+/// shrink and replay a failure.
 const LEAST_OVERTIME: Duration = Duration::from_secs(10);
 const MOST_OVERTIME: Duration = Duration::from_secs(300);
 
@@ -29,6 +29,7 @@ impl TimeLimit {
         }
     }
 
+    /// Returns how long a search may spend on the variants of stored finds.
     pub(crate) fn for_stored_finds(self) -> Duration {
         self.duration / 4
     }

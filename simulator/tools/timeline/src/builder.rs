@@ -1,7 +1,8 @@
 //! Builds a timeline from the records of an event log, one record at a time.
 //!
-//! A *change* is an event that gets a row of its own, such as the start of a node, a partition or
-//! the end of a program.
+//! A *cell* is the state of one node at one row: its quorum and votes, its side of a partition, and
+//! whether its programs run. A *change* is an event that gets a row of its own, such as the start
+//! of a node, a partition or the end of a program.
 //!
 //! The log has a record for each node and for each call of a program, which is too much to read.
 //! The builder condenses the log in three ways:
@@ -46,10 +47,12 @@ pub enum TooLarge {
         MAX_SIZE >> 20,
         time(*.0)
     )]
-    /// The value is the time in the log at which the limit was exceeded.
+    /// The rows need too much memory. The value is the time in the log at which the limit was
+    /// exceeded.
     Size(Duration),
 }
 
+/// Condenses an event log into a [`Timeline`], a table with a row for each change of the cluster.
 /// Pass each record of the log to [`Self::add`], and then call [`Self::finish`].
 #[derive(Debug)]
 pub struct Builder {
@@ -110,7 +113,7 @@ impl Builder {
             self.activity.take_rows(RowKind::Cluster);
             self.is_shown = true;
         }
-        // The id 0 is no node.
+        // Give each new node a cell, as a copy of cell 0. The id 0 is no node.
         for node in mentioned_nodes(record).filter(|node| *node != 0) {
             if !self.nodes.contains_key(&node) {
                 self.nodes.insert(node, self.current.len());
@@ -136,6 +139,8 @@ impl Builder {
             self.activity.record(at, node.unwrap_or(0), event);
         }
         let nodes = node.as_slice();
+        // Remember a power cut for exactly one record, to recognize the kill of corosync that it
+        // causes.
         let powered_off = self.powered_off.take();
         if *event == LogEvent::PoweredOff {
             self.powered_off = node;
@@ -205,7 +210,7 @@ impl Builder {
     }
 
     /// Adds rows for the last lines of a failed check's `output`, and notes which lines of the
-    /// programs it names.
+    /// programs it names, so that they are highlighted later.
     fn add_check_output(&mut self, at: Duration, output: &str) {
         if !self.is_shown {
             return;
@@ -222,8 +227,8 @@ impl Builder {
         }
     }
 
-    /// `state` is the new state of the program `name`, or `None` if the event does not change that
-    /// state.
+    /// Adds the row for a program's start, end or signal. `state` is the new state of the program
+    /// `name`, or `None` if the event does not change that state.
     fn program_event(&mut self, record: &Record, name: &str, state: Option<ProgramState>) {
         let node = record.node.map_or(0, |node| node.0);
         let kind = match record.event {
@@ -278,8 +283,9 @@ impl Builder {
         self.current[self.nodes.get(&node).copied().unwrap_or(0)]
     }
 
-    /// `votes` are the total and the expected votes. The report gets a row only if it changes a
-    /// node's state, or if `force_row` is set.
+    /// Applies a report of `nodes` on whether they are `quorate`. `votes` are the total and the
+    /// expected votes. The report gets a row only if it changes a node's state, or if `force_row`
+    /// is set.
     fn set_quorum(
         &mut self,
         at: Duration,
@@ -314,8 +320,8 @@ impl Builder {
         });
     }
 
-    /// `view` is what the recorded node reports. The members get its quorum and votes, and the
-    /// state of all other nodes becomes unknown.
+    /// Updates the cells from `view`, the membership and quorum that the recorded node reports. The
+    /// members get its quorum and votes, and the state of all other nodes becomes unknown.
     fn apply_view(&mut self, at: Duration, view: &View) {
         let members: BTreeSet<u32> = view.members.iter().copied().collect();
         let mut lost: Vec<u32> = self.nodes.keys().copied().collect();
@@ -326,7 +332,8 @@ impl Builder {
         self.change(last, &lost, |cell| *cell = Cell::UNSEEN);
     }
 
-    /// The nodes that are in none of the `named` groups form one more side.
+    /// Adds the row of a network partition, and assigns each node to its side. The nodes that are
+    /// in none of the `named` groups form one more side.
     fn apply_partition(&mut self, at: Duration, named: &[Vec<u32>]) {
         let mut sides = named.to_vec();
         sides.iter_mut().for_each(|side| side.sort_unstable());
@@ -367,6 +374,7 @@ impl Builder {
         let has_pending = |node: &u32| {
             matches!(kind, RowKind::Process | RowKind::Crash) && self.activity.has_rows(*node)
         };
+        // Search backwards through the rows of the last moment, up to the same change or a barrier.
         let recent = self.rows.iter().enumerate().rev().take(LOOK_BACK);
         let mut recent = recent.take_while(|(_, row)| at - row.at < MOMENT);
         match recent.find(|(_, row)| is_same(row) || is_barrier(row)) {
@@ -382,7 +390,8 @@ impl Builder {
         }
     }
 
-    /// `change` is the kind of the row that will follow. More output is kept before a failure.
+    /// Appends the rows of the pending activity. `change` is the kind of the row that will follow.
+    /// More output is kept before a failure.
     fn add_activity(&mut self, change: RowKind) {
         for row in self.activity.take_rows(change) {
             self.push(row);
@@ -399,7 +408,8 @@ impl Builder {
         self.rows.push(row);
     }
 
-    /// `name` is the name of the log, with which the title begins.
+    /// Completes the timeline, and merges nodes that have gone through the same states into one
+    /// column. `name` is the name of the log, with which the title begins.
     pub fn finish(mut self, name: &str) -> Timeline {
         if self.is_shown {
             self.add_activity(RowKind::Cluster);

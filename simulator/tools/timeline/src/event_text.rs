@@ -40,8 +40,8 @@ pub(crate) fn kind_of(event: &LogEvent) -> RowKind {
     }
 }
 
-/// A function that only reads or tracks loses its arguments, so that a series of such calls is
-/// shown once.
+/// Shortens the logged text of a request, which is a function's name and its arguments. A function
+/// that only reads or tracks loses its arguments, so that a series of such calls is shown once.
 pub(crate) fn request(request: &str) -> &str {
     let name = request.split(' ').next().unwrap_or_default();
     let reads = ["get", "iter", "track"]
@@ -62,6 +62,8 @@ pub(crate) enum Received {
     Other(String),
 }
 
+/// Classifies the text of a notification in the log. Texts about membership and quorum are
+/// shortened, and all others stay as they are.
 pub(crate) fn received(notification: &str) -> Received {
     shorten(notification).unwrap_or_else(|| Received::Other(notification.to_owned()))
 }
@@ -111,6 +113,7 @@ fn nodes(list: &str) -> String {
     ranges(&ids)
 }
 
+/// Prepares a text that comes from a program for a row: truncates it, and replaces tabs by spaces.
 pub(crate) fn line(text: &str) -> String {
     truncate(text, MAX_CHARACTERS).replace('\t', " ")
 }

@@ -38,6 +38,8 @@ const LAST_WORDS_OF_PROGRAM: usize = 3;
 /// The most lines that `last_words` returns in all.
 const LAST_WORDS: usize = 9;
 
+/// Collects the records of a run up to its first failure, and selects those that help to explain
+/// the failure.
 #[derive(Debug, Default)]
 pub struct FailureExcerpt {
     /// The latest changes of the cluster and lines of program output, oldest first.
@@ -120,7 +122,7 @@ impl FailureExcerpt {
         lines.into_iter().take(LAST_WORDS).rev().collect()
     }
 
-    /// Returns indexes into `records`.
+    /// Chooses the records of the excerpt, and returns their indexes in `records`.
     fn selection(&self) -> BTreeSet<usize> {
         let lines = self
             .records

@@ -20,12 +20,13 @@ pub struct Description {
     /// The release that has stored the find, such as `quorate 0.1.0`.
     pub release: String,
     pub failure: String,
-    /// The signature of the failure.
+    /// The signature of the failure: its message, with the words that vary between runs masked.
     pub gist: String,
     /// The function and source line at which the program has crashed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_site: Option<String>,
-    /// The effects of the generated steps, such as `lost_member`.
+    /// The effects of the generated steps, such as `lost_member`. They help to decide whether a new
+    /// failure is the same bug.
     pub(crate) effects: BTreeSet<String>,
     /// How reliably the find fails, such as `9 of 10 replays failed`. `None` until it has been
     /// shrunk.
@@ -35,7 +36,8 @@ pub struct Description {
     /// The last lines that programs have printed before the failure.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) last_words: String,
-    /// Releases up to 0.1.1 did not write this key.
+    /// How many steps the find has, and how many of them the user wrote. Releases up to 0.1.1 did
+    /// not write this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) step_counts: Option<StepCounts>,
     /// The keys that the user or a later release has added to `find.json`. They are preserved.
@@ -77,7 +79,8 @@ impl Description {
     }
 
     /// Returns a copy in which the failure's text names the present command of the failed property
-    /// or check, so that new runs can still match it. `scenario` is the stored scenario.
+    /// or check, so that new runs can still match it. `scenario` is the stored scenario, and
+    /// `remarks` say which commands the user has changed since.
     pub(crate) fn with_present_commands(&self, scenario: &Scenario, remarks: &[Remark]) -> Self {
         let mut description = self.clone();
         for remark in remarks {
@@ -97,6 +100,8 @@ impl Description {
         self.failure.ends_with(" does not hold")
     }
 
+    /// Returns the command of the property or check that has failed in the stored find, if the
+    /// failure is of that kind.
     pub(crate) fn failed_command<'a>(&self, stored: &'a Scenario) -> Option<&'a str> {
         for (key, properties) in stored.properties.lists() {
             for property in properties {

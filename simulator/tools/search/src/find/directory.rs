@@ -1,7 +1,8 @@
 //! Reads and writes the files in the directory of a find.
 //!
-//! The parameter `campaign` is always the directory of `--finds`, which has a subdirectory for each
-//! find.
+//! The artifacts of a find are the event log, the nodes' files and the timelines, which an
+//! additional run produces. The parameter `campaign` is always the directory of `--finds`, which
+//! has a subdirectory for each find.
 //!
 //! A search may be killed between any two writes, so directories and files appear by a rename.
 //! Several searches may share the directory of `--finds`, so they [`lock`] it for each change.
@@ -28,7 +29,8 @@ pub(crate) const FILES: &str = "files";
 pub(crate) const PAGE: &str = "timeline.html";
 const EARLIER: &str = "earlier";
 
-/// This file is written last, so a find that contains it has all its artifacts.
+/// The picture of the timeline. This file is written last, so a find that contains it has all its
+/// artifacts.
 pub(crate) const PICTURE: &str = "timeline.svg";
 
 /// The backup of the scenario, made when a variant first replaces it.
@@ -50,7 +52,7 @@ pub(crate) fn list(campaign: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(finds)
 }
 
-/// Leaves out hidden directories, such as drafts.
+/// Lists the subdirectories of `campaign`, except for hidden ones, such as drafts.
 pub(crate) fn subdirectories(campaign: &Path) -> io::Result<Vec<PathBuf>> {
     let mut paths = entries(campaign)?;
     paths.retain(|path| path.is_dir() && !name_of(path).as_encoded_bytes().starts_with(b"."));
@@ -101,6 +103,7 @@ pub(crate) fn create(
     Ok(directory)
 }
 
+/// Returns the first unused path among `name`, `name-2`, `name-3` and so on in `parent`.
 fn free_path(parent: &Path, name: &str) -> PathBuf {
     let numbered = (2..).map(|number| format!("{name}-{number}"));
     first_free(parent, [name.to_owned()].into_iter().chain(numbered))
@@ -232,7 +235,7 @@ fn move_artifacts(find: &Path, to: &Path) -> io::Result<()> {
         .try_for_each(|name| move_if_present(&find.join(name), &to.join(name)))
 }
 
-/// Returns relative paths, with the picture first.
+/// Lists the relative paths of a find's artifacts, with the picture first.
 fn list_artifacts(find: &Path) -> io::Result<Vec<PathBuf>> {
     let mut names = Vec::from([PICTURE, PAGE, LOG].map(PathBuf::from));
     for path in entries(&find.join(FILES))? {

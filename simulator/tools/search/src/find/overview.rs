@@ -72,12 +72,13 @@ impl PassRecord {
         }
     }
 
+    /// Returns how many variants have passed in earlier searches since the find last failed.
     pub(crate) fn passed(&self) -> usize {
         let counts = self.read().remove(&self.find).unwrap_or_default();
         counts.get(&self.scenario).copied().unwrap_or(0)
     }
 
-    /// `passed` is the new total, including the variants of earlier searches.
+    /// Records that a total of `passed` variants have passed, including those of earlier searches.
     pub(crate) fn remember(&self, passed: usize) {
         self.change(|counts| {
             let own = counts.entry(self.find.clone()).or_default();
@@ -85,6 +86,7 @@ impl PassRecord {
         });
     }
 
+    /// Discards all recorded passes of the find, because the find has failed again.
     pub(crate) fn forget(&self) {
         self.change(|counts| _ = counts.remove(&self.find));
     }

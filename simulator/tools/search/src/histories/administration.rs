@@ -8,8 +8,9 @@ use super::base::ADDED_NODE;
 use super::kind::StepKind;
 use super::state::PredictedState;
 
-/// `kind` must be `Reload`, `SetVotes` or `SetExpected`. Any node failure in the procedure is of a
-/// kind listed in `kinds`. Returns `None` if `state` has no suitable node.
+/// Draws a procedure of the given `kind`, which must be `Reload`, `SetVotes` or `SetExpected`. Any
+/// node failure in the procedure is of a kind listed in `kinds`. Returns `None` if `state` has no
+/// suitable node.
 ///
 /// Corosync refuses a change of votes that takes quorum away. So most procedures for votes first
 /// make the cluster need more of its nodes, then fail some nodes, and then restore quorum by a
@@ -24,6 +25,7 @@ pub(super) fn procedure(
         let start = Operation::PowerOn(vec![state.node_to_add?]);
         return Some(vec![Operation::Reload(Reload::of(ADDED_NODE)), start]);
     }
+    // `node` is the target of the change of votes, and only the `others` may fail.
     let mut others = state.nodes_in(DaemonState::Up);
     let node = take_random(rng, &mut others)?;
     let total = state.nodes.len() as u32;
@@ -35,6 +37,7 @@ pub(super) fn procedure(
             on: None,
         })
     };
+    // Draws a failure of up to `count` of the other nodes.
     let fail = |rng: &mut Rng, count| {
         let mut left = others.clone();
         let mut victims = Vec::from_iter((0..count).map_while(|_| take_random(rng, &mut left)));
@@ -62,7 +65,8 @@ pub(super) fn procedure(
         // `pvecm expected 1`.
         vec![failure(kinds, others.clone(), state), Some(expect(1))]
     } else {
-        // Raise the expected votes until quorum needs a vote from every node.
+        // Raise the expected votes until quorum needs a vote from every node, fail one node, and
+        // lower them again.
         let loss = fail(rng, 1);
         vec![Some(expect(2 * total - 1)), loss, Some(expect(total))]
     };

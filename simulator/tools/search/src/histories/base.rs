@@ -43,7 +43,7 @@ pub struct BaseScenario {
 pub(crate) struct RunSettings {
     /// The directory in which to look for programs that are not in the working directory.
     pub(crate) directory: Option<PathBuf>,
-    /// Only a find that hangs has a timeout of its own.
+    /// The time limit for a run. Only a find that hangs has a timeout of its own.
     pub(crate) timeout: Option<Duration>,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct RunSettings {
 #[derive(Clone, Debug)]
 pub struct HistoryCheck {
     pub command: String,
-    /// The command runs only while corosync is up on this node.
+    /// The node of the program under test. The command runs only while corosync is up there.
     pub node: NodeId,
     /// Whether the command must also succeed after each generated step.
     pub always: bool,
@@ -106,6 +106,8 @@ impl BaseScenario {
         Ok(base)
     }
 
+    /// Makes all histories tolerate the condition `allowed`, by adding it to the list `allow` in
+    /// the scenario's table `[expect]`.
     pub(super) fn allow(&mut self, allowed: Allowed) {
         if let Some(toml::Value::Table(expect)) = self.table.get_mut("expect") {
             base_scenario::allow(expect, allowed);

@@ -31,22 +31,25 @@ const SAME_NODE_PERCENT: usize = 40;
 pub(super) struct Parent {
     pub(super) run: u64,
     pub(super) history: History,
-    /// The field `steps` of these points counts only generated steps, not the user's own.
+    /// The points of the parent's run. Their field `steps` counts only generated steps, not the
+    /// user's own.
     pub(super) points: Vec<Point>,
     /// How often this parent has been picked. The higher the count, the less likely it is to be
     /// picked again.
     pub(super) children: u32,
 }
 
-/// An example of an aim is "the calling node is lost at its second multicast after another node was
-/// lost".
+/// The class of an inserted failure, such as "the calling node is lost at its second multicast
+/// after another node was lost".
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Aim {
-    /// The effect of the step before the inserted failure. It is empty if that step was no failure.
+    /// The effect of the step before the inserted failure, such as `lost_member`. It is empty if
+    /// that step was no failure.
     previous_effect: &'static str,
     point: PointKind,
-    /// The rank of the point, or 0 if the point is the first call by which any program reacts to a
-    /// change.
+    /// Which occurrence of its call or event the point is: 1 for the first on its node since the
+    /// cluster last changed, 2 for the second, and so on. The value 0 means the very first call by
+    /// which any program reacts to that change.
     rank: u64,
     effect: &'static str,
     /// Whether the inserted failure hits the node of its point.
@@ -68,6 +71,7 @@ impl Aims {
     ) -> Option<History> {
         let points = parent.points.iter().filter(|it| it.steps < generator.steps);
         let points = Vec::from_iter(points.map(|point| (point, weight(point))));
+        // Draws one candidate: a point, and a failure that is possible at that moment.
         let draw = |_| {
             let point = weighted(&mut random.rng, &points)?;
             let state = parent.history.state_after(point.steps);
@@ -96,6 +100,7 @@ impl Aims {
             candidates.min_by_key(|(aim, ..)| self.0.get(aim).copied())?;
         *self.0.entry(aim).or_default() += 1;
 
+        // Keep the steps before the chosen point, and append the failure.
         let mut history = parent.history.clone();
         let rest = history.steps.split_off(point.steps);
         let when = trigger(point, &mut random.rng)?;
@@ -113,8 +118,8 @@ impl Aims {
     }
 }
 
-/// The first messages after a change of the cluster weigh most, because programs hand over their
-/// duties then.
+/// Returns how likely `point` is to be chosen, relative to other points. The first messages after a
+/// change of the cluster weigh most, because programs hand over their duties then.
 fn weight(point: &Point) -> f64 {
     let of_kind = match point.kind {
         _ if point.is_setup => 0.05,
@@ -124,12 +129,13 @@ fn weight(point: &Point) -> f64 {
         PointKind::Event(ClusterEvent::Delivery) => 0.5,
         PointKind::Event(ClusterEvent::Membership | ClusterEvent::SyncPhase) => 0.3,
     };
-    // Prefer early rounds, and the first calls or events of a kind.
+    // Prefer the first exchanges of messages after a change, and the first calls or events of a
+    // kind.
     of_kind / f64::from(1 + 3 * point.round) / (4 + point.rank) as f64
 }
 
-/// If the call or event does not recur, the step runs anyway, at most two seconds later than
-/// `point` was seen.
+/// Returns the condition that makes a step run at `point`. If the call or event does not recur, the
+/// step runs anyway, at most two seconds later than `point` was seen.
 fn trigger(point: &Point, rng: &mut Rng) -> Option<When> {
     let nth = point.nth;
     let nodes = vec![NodeId(point.node)];

@@ -43,7 +43,7 @@ const AIMED_ENDING_PERCENT: usize = 85;
 const FAILURE_IN_ROUND_PERCENT: usize = 55;
 
 /// The chance that an aimed failure of a returning node is of the same kind as the previous
-/// failure.
+/// failure, such as a second power cut.
 const RELAPSE_PERCENT: usize = 25;
 
 /// The chance that a repair waits for an idle cluster instead of getting a random timing.
@@ -79,6 +79,8 @@ const JOINT_REPAIR_ONE_IN: u64 = 4;
 /// The chance that a failed node is left out of a step that repairs several nodes.
 const OMIT_FROM_REPAIR_ONE_IN: u64 = 3;
 
+/// The exchange of messages by which the programs react to the latest step, such as a state
+/// transfer after a node returns.
 #[derive(Clone, Copy)]
 struct Round {
     /// The event that begins the round, and from which an aimed failure counts calls. `None` means
@@ -88,6 +90,7 @@ struct Round {
     returning: Option<NodeId>,
 }
 
+/// Appends episodes to one history, and tracks the failures that still need a repair.
 struct Episodes<'a, 'b> {
     generator: &'a Generator,
     history: &'b mut History,
@@ -100,11 +103,11 @@ struct Episodes<'a, 'b> {
     round: Option<Round>,
     last_failure: Option<StepKind>,
     /// The node that the latest failure or repair has affected, or the first node if it has
-    /// affected several.
+    /// affected several. After a repair, this tells which node is returning.
     victim: Option<NodeId>,
 }
 
-/// The last episode's repairs are left to the end of the run.
+/// Fills a history with episodes. The last episode's repairs are left to the end of the run.
 pub(super) fn add_episodes<'a>(
     generator: &'a Generator,
     history: &mut History,
@@ -131,6 +134,8 @@ pub(super) fn add_episodes<'a>(
 }
 
 impl Episodes<'_, '_> {
+    /// Appends failures and repairs. Stops at the limit of steps, or after an aimed failure that is
+    /// meant to be the last step.
     fn fill(&mut self) {
         let ends_aimed = self.random.rng.chance(AIMED_ENDING_PERCENT);
         for _ in 0..ATTEMPTS * self.generator.steps {
@@ -160,8 +165,9 @@ impl Episodes<'_, '_> {
         }
     }
 
-    /// `is_ending` says that the history is nearly out of steps. All earlier failures are then
-    /// repaired first, so that only the final failure stays in effect.
+    /// Returns the chance that the next step is a repair. `is_ending` says that the history is
+    /// nearly out of steps. All earlier failures are then repaired first, so that only the final
+    /// failure stays in effect.
     fn repair_percent(&self, is_ending: bool) -> usize {
         match self.last_failure {
             _ if self.repairs.is_empty() || self.random.has_plan() => 0,
@@ -170,12 +176,14 @@ impl Episodes<'_, '_> {
             Some(kind) if kind.is_mild_fault() || kind == StepKind::Sigstop => {
                 REPAIR_AFTER_MILD_FAULT_PERCENT
             }
+            // Repair less often while the cluster can lose another node and keep its majority.
             _ if self.state.is_below_tolerance() => REPAIR_BELOW_TOLERANCE_PERCENT,
             _ => REPAIR_PERCENT,
         }
     }
 
-    /// Appends a step. If `when` is `None`, the timing is random.
+    /// Appends a step, and updates the outstanding repairs. If `when` is `None`, the timing is
+    /// random.
     fn add(&mut self, when: Option<When>, operation: Operation) {
         let rng = &mut self.random.rng;
         let previous = self.history.last_operation();
@@ -197,6 +205,8 @@ impl Episodes<'_, '_> {
     }
 
     fn round_after(&self, operation: &Operation) -> Option<Round> {
+        // `since` is the event that begins the round, and `returns` says whether the operation
+        // brings a node or program back.
         let (since, returns) = match operation {
             Operation::Up(_)
             | Operation::PowerOn(_)
@@ -237,6 +247,8 @@ impl Episodes<'_, '_> {
         for mut repair in self.state.repairs(programs, true) {
             let is_needless = matches!(&repair, Operation::StartProgram(target)
                 if self.restart_themselves() && !self.state.terminated.contains(&target.node));
+            // Take the list of nodes out of the repair, and make a copy of the repair for each
+            // node. A repair without such a list stays whole.
             let Some(nodes) = repair.nodes_mut().map(std::mem::take) else {
                 all.extend((!is_needless).then_some(repair));
                 continue;
@@ -318,7 +330,8 @@ impl Episodes<'_, '_> {
                 return true;
             }
         }
-        // Programs commonly make the lowest id their coordinator.
+        // Half of the failures hit the lowest id, which programs commonly make their coordinator.
+        // A further 30 percent hit the returning node, if there is one.
         let percentile = random.rng.below(100_u32);
         let node = match round.returning {
             _ if percentile < 50 => lowest,
@@ -364,6 +377,8 @@ impl Episodes<'_, '_> {
         self.add(when, operation);
     }
 
+    /// Appends a step that undoes an earlier failure, usually the oldest that is still in effect.
+    /// Sometimes a network partition is replaced by another partition instead of healing.
     fn repair(&mut self) {
         if self.repairs == [Operation::Heal] && self.random.rng.one_in(OTHER_MAJORITY_ONE_IN) {
             if let Some(partition) = self.random.other_majority(&self.state) {

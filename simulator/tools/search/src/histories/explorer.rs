@@ -51,6 +51,7 @@ pub struct Novelty {
     pub last: Option<u64>,
 }
 
+/// Chooses the history for each run of a search, using earlier results.
 #[derive(Debug)]
 pub struct Explorer<'a> {
     generator: &'a Generator,
@@ -87,8 +88,8 @@ impl<'a> Explorer<'a> {
         self.planned
     }
 
-    /// Returns `None` until the earlier runs on which the choice depends have been reported to
-    /// [`Self::end`].
+    /// Chooses the history for the next run. Returns `None` until the earlier runs on which the
+    /// choice depends have been reported to [`Self::end`].
     pub fn plan(&mut self, seed: u64) -> Option<Planned> {
         let run = self.planned;
         let lag = if self.generator.is_repeatable() {
@@ -136,7 +137,7 @@ impl<'a> Explorer<'a> {
         }
     }
 
-    /// Returns `None` if the next run in order has not ended yet.
+    /// Processes the result of the next run in order. Returns `None` if that run has not ended yet.
     fn learn_next(&mut self) -> Option<()> {
         let ended = self.ended.remove(&self.learned)?;
         self.learned += 1;
@@ -146,6 +147,8 @@ impl<'a> Explorer<'a> {
         Some(())
     }
 
+    /// Processes a run that has passed: counts its new behaviours, and keeps its history as a
+    /// parent if it is fresh, is repeatable and does not use `--always`.
     fn learn(&mut self, planned: Planned, seen: Observations) {
         let Planned { run, history, .. } = planned;
         let known = self.behaviours.len();
@@ -176,6 +179,7 @@ impl<'a> Explorer<'a> {
         });
     }
 
+    /// Derives a history from a random parent, and prefers parents that have seldom been picked.
     /// Returns the number of the parent's run, and the derived history.
     fn derive(&mut self, random: &mut RandomSteps<'_>) -> Option<(u64, History)> {
         let weight = |parent: &Parent| 1.0 / f64::from(1 + parent.children);

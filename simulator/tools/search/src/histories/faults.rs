@@ -1,7 +1,8 @@
 //! Defines the `[[fault]]` tables that generated steps switch on and off. Each table can be rebuilt
 //! from the fault's name alone.
 //!
-//! A step stores only the name, for example:
+//! Such a fault makes the simulated corosync misbehave towards programs. A step stores only the
+//! fault's name, for example:
 //!
 //! ```text
 //! slow                       replies come 50 ms late
@@ -43,8 +44,9 @@ pub(super) fn draw(rng: &mut Rng, services: &[Service]) -> String {
     }
 }
 
-/// Refused connections are usually those to `services`. Any other service may be chosen too,
-/// because programs may need further services after a failure.
+/// Returns the name of a random fault that refuses requests or connections. Refused connections are
+/// usually those to `services`. Any other service may be chosen too, because programs may need
+/// further services after a failure.
 pub(super) fn draw_refusal(rng: &mut Rng, services: &[Service]) -> String {
     match rng.below(5_u32) {
         0 => BUSY.to_owned(),
@@ -64,8 +66,9 @@ pub(super) fn narrower(name: &str) -> Vec<String> {
     names
 }
 
-/// Multicasts are not among the result, because they have no reply that a fault could replace. The
-/// step `flow_control` refuses multicasts.
+/// Returns the functions whose calls fail while the fault `name` is on. Multicasts are not among
+/// them, because they have no reply that a fault could replace. The step `flow_control` refuses
+/// multicasts.
 fn refused_by(name: &str) -> impl Iterator<Item = Function> {
     let name = name.strip_suffix(FOR_LONG).unwrap_or(name);
     Function::all().filter(move |function| {
@@ -91,6 +94,8 @@ pub(super) fn is_generated(name: &str) -> bool {
     !tables(name).is_empty()
 }
 
+/// Returns the `[[fault]]` tables that define the fault `name`, or none if the search does not
+/// generate that name. The fault is off until a step turns it on.
 pub(super) fn tables(name: &str) -> Vec<String> {
     let table = |keys: &str| format!("[[fault]]\nname = \"{name}\"\non = false\n{keys}\n");
     if let Some((service, node)) = as_late_reader(name) {

@@ -14,7 +14,7 @@ use super::timing::Timing;
 const EPISODES_PERCENT: usize = 90;
 
 /// The chance that a history with a `progress` property loses its last steps, so that it ends on a
-/// failure which leaves a majority running.
+/// failure which leaves a majority running. Later repairs would hide most hangs.
 const END_WITHOUT_MINORITY_PERCENT: usize = 50;
 
 /// The chance that a final signal to a program becomes a power cut of its node. A killed program
@@ -27,7 +27,7 @@ const FINAL_POWER_CUT_PERCENT: usize = 50;
 const STALLS_ONE_IN: u64 = 2;
 
 impl Generator {
-    /// The seed also drives the simulated cluster.
+    /// Generates the history that `seed` determines. The seed also drives the simulated cluster.
     #[must_use]
     pub fn history(&self, seed: u64) -> History {
         let mut history = self.nothing();
@@ -116,6 +116,7 @@ impl Generator {
         if self.scenario().progress_while_ended {
             return;
         }
+        // Sometimes replace a final signal by a power cut.
         let mut state = history.state_after(history.len());
         let Some(last) = history.steps.last_mut() else {
             return;

@@ -28,6 +28,8 @@ pub struct Generator {
 }
 
 impl Generator {
+    /// Creates a generator that adds up to `steps` steps of the given kinds to a scenario.
+    ///
     /// If the steps can change votes without restriction, violations of the cluster's invariants
     /// are permitted by default: lowering expected votes in one partition can make two partitions
     /// quorate.
@@ -117,6 +119,8 @@ impl Generator {
         self.scenario().schedule.is_seeded() && !self.is_for_real_daemons
     }
 
+    /// Draws the settings for when steps run, such as the percentage of steps that wait for a call,
+    /// and how long they wait at most.
     pub(super) fn timing(&self, rng: &mut Rng) -> Timing<'_> {
         let totem = self.scenario().config.timing();
         let mut timing = Timing::draw(rng, &self.functions, totem.token + totem.consensus);

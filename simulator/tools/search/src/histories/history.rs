@@ -26,9 +26,10 @@ pub struct History {
     pub(super) base: Arc<BaseScenario>,
     /// The seed for the simulated cluster's random choices.
     pub(super) seed: u64,
-    /// A `stalls` key in the scenario takes precedence.
+    /// Whether threads stall. A `stalls` key in the scenario takes precedence.
     pub(super) stalls: bool,
-    /// A `slow_children` key in the scenario takes precedence.
+    /// Whether the scheduler delays the start of some child processes. A `slow_children` key in the
+    /// scenario takes precedence.
     pub(super) slow_children: bool,
     /// The files that lose unsynced writes in a power cut. `None` keeps the scenario's
     /// `lose_writes` setting.
@@ -100,7 +101,7 @@ impl History {
         shorter
     }
 
-    /// Returns a name for each random step, for the coverage report.
+    /// Returns a name, such as `kill`, for each random step, for the coverage report.
     ///
     /// The name is usually the step's TOML key. Signals, withheld events and qnetd failures are
     /// named as in `--operations`. Each power cut that loses unsynced writes also yields
@@ -133,6 +134,7 @@ impl History {
         kinds.chain(losses).map(StepKind::effect).collect()
     }
 
+    /// Returns the predicted state after the first `count` random steps.
     pub(super) fn state_after(&self, count: usize) -> PredictedState {
         let mut state = self.base.state();
         operations_of(&self.steps[..count]).for_each(|operation| state.carry_out(operation));
@@ -222,6 +224,8 @@ impl History {
             .flat_map(|name| faults::tables(name))
             .collect();
         let check = self.base.check.as_ref();
+        // Write the random steps and the final repairs. The command of `--check` runs at the end,
+        // and with `--always` also after each step that leaves its node up.
         let command = check.map(|check| toml::Value::from(check.command.as_str()));
         let mut state = self.base.state();
         let mut steps = Vec::new();
@@ -304,7 +308,7 @@ impl History {
         let scenario = self.base.scenario();
         let check = self.base.check.as_ref();
         if scenario.properties.follow_repairs() && check.is_none() {
-            // The run repairs the cluster itself.
+            // With a `progress` or `eventually` property, the run repairs the cluster itself.
             return Vec::new();
         }
         let state = self.state_after(self.len());

@@ -66,7 +66,8 @@ impl StepKind {
         name.parse().ok()
     }
 
-    /// Returns `None` for an operation that is no failure, such as a node start.
+    /// Returns the kind of failure that `operation` causes, or `None` for an operation that is no
+    /// failure, such as a node start.
     pub(super) fn of_failure(operation: &Operation) -> Option<Self> {
         Some(match operation {
             Operation::Kill(_) => Self::Kill,
@@ -96,8 +97,8 @@ impl StepKind {
         })
     }
 
-    /// An *effect* is a coarse label for what programs on other nodes see of a step. Kinds with the
-    /// same effect commonly expose the same bugs.
+    /// Returns this kind's *effect*: a coarse label for what programs on other nodes see of a step.
+    /// Kinds with the same effect commonly expose the same bugs.
     pub(super) fn effect(self) -> &'static str {
         match self {
             Self::Kill
@@ -156,7 +157,8 @@ impl StepKind {
         )
     }
 
-    /// A *mild fault* does little harm alone, but makes the next failure harder to handle.
+    /// Returns whether this kind is a *mild fault*, which does little harm alone but makes the next
+    /// failure harder to handle.
     pub(super) fn is_mild_fault(self) -> bool {
         matches!(
             self,
@@ -187,6 +189,7 @@ impl StepKind {
         }
     }
 
+    /// Returns whether this kind of step affects a node's disk or wall clock.
     pub(super) fn concerns_machine(self) -> bool {
         matches!(self, Self::LoseWrites | Self::DiskError | Self::ClockStep)
     }
@@ -217,6 +220,7 @@ impl StepKind {
         }
     }
 
+    /// Returns the relative frequency of this kind of step in random draws.
     pub(super) const fn weight(self) -> u64 {
         match self {
             Self::Up => 5,

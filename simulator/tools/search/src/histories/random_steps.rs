@@ -5,9 +5,9 @@
 //! is impossible in the cluster's predicted state returns `None`, and the caller draws again.
 //!
 //! An *aimed* failure hits a node that the caller has chosen, at a moment that the caller will
-//! choose. A *planned* sequence is a series of operations that belong together, and that are handed
-//! out before anything new is drawn. Some draws also set `keeps_target`, which makes the next
-//! choice of a node repeat the last one.
+//! choose. A mild fault, such as flow control, does little harm alone. A *planned* sequence is a
+//! series of operations that belong together, and that are handed out before anything new is drawn.
+//! Some draws also set `keeps_target`, which makes the next choice of a node repeat the last one.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -110,8 +110,8 @@ const THREE_GROUPS_ONE_IN: u64 = 4;
 /// The chance that corosync on all nodes refuses requests while a failed node rejoins.
 const REFUSALS_ONE_IN: u64 = 6;
 
-/// How long those refusals last if they come from flow control. This is enough for the rejoin and a
-/// few retries.
+/// How long flow control refuses requests while a failed node rejoins. This is enough for the
+/// rejoin and a few retries.
 ///
 /// Each further second makes every program retry more, which slows the run. Longer refusals are
 /// therefore left to the ordinary `flow_control` step.
@@ -124,8 +124,8 @@ pub(super) struct RandomSteps<'a> {
     all_kinds: &'a [StepKind],
     programs: &'a [Program],
     services: &'a [Service],
-    /// Only with a seeded schedule do the draws favour certain nodes. Most preferences for
-    /// sequences of steps need a seeded schedule too.
+    /// Whether the schedule is seeded. Only then do the draws favour certain nodes, and most
+    /// preferences for sequences of steps apply only then.
     is_seeded: bool,
     /// Whether a cut may separate a node from only some peers, which needs real daemons.
     cuts_partly: bool,
@@ -138,6 +138,7 @@ pub(super) struct RandomSteps<'a> {
     has_raised_ring: bool,
     /// True during `aimed_failure`. Repairs are then ruled out, and temporary faults last long.
     is_aimed: bool,
+    /// The remaining operations of a sequence, such as an administrator's steps to add a node.
     planned: VecDeque<Operation>,
 }
 
@@ -162,7 +163,8 @@ impl<'a> RandomSteps<'a> {
     }
 
     /// Draws the next operation, and returns it with its kind. `previous` is the kind of the step
-    /// before. The remaining operations of a planned sequence come first, and have no kind.
+    /// before. Returns `None` if the operation is impossible in `state`. The remaining operations
+    /// of a planned sequence come first, and have no kind.
     pub(super) fn next(
         &mut self,
         kinds: &[StepKind],
@@ -227,6 +229,7 @@ impl<'a> RandomSteps<'a> {
         let kind = kind
             .filter(|kind| kind.aimed_weight() > 0.0)
             .or_else(|| weighted(&mut self.rng, &kinds))?;
+        // For this one draw, make `operation` choose `node` and never a repair.
         self.target = Some(node);
         self.keeps_target = true;
         self.is_aimed = true;
@@ -236,7 +239,8 @@ impl<'a> RandomSteps<'a> {
         Some((kind, state.possible(&operation?)?))
     }
 
-    /// Draws a kill or a power cut of all running nodes except `node`.
+    /// Draws a kill or a power cut of all running nodes except `node`. Returns `None` if the drawn
+    /// failure is disabled or impossible.
     pub(super) fn loss_of_peers(
         &mut self,
         node: NodeId,
@@ -285,7 +289,8 @@ impl<'a> RandomSteps<'a> {
     }
 
     /// Draws a partition that moves the majority to other nodes: it cuts off the largest possible
-    /// minority, taken from the nodes of the current majority.
+    /// minority, taken from the nodes of the current majority. Returns `None` if the search may not
+    /// partition the network.
     pub(super) fn other_majority(&mut self, state: &PredictedState) -> Option<Operation> {
         let mut leaving = state.largest_group();
         while 2 * leaving.len() >= state.nodes.len() {
@@ -316,6 +321,8 @@ impl<'a> RandomSteps<'a> {
     /// different failures (swarm testing). The result usually has a few kinds of failure, and
     /// sometimes all.
     pub(super) fn swarm(&mut self, kinds: &[StepKind]) -> Vec<StepKind> {
+        // `chosen` begins with `up` and some of the mild faults, or all of them if nothing else is
+        // enabled.
         let is_failure = |kind: &StepKind| *kind != StepKind::Up && !kind.is_mild_fault();
         let (mut failures, mut chosen): (Vec<_>, Vec<_>) =
             kinds.iter().copied().partition(is_failure);
@@ -328,6 +335,7 @@ impl<'a> RandomSteps<'a> {
         let count = asked.clone().count() as u64;
         chosen.extend(asked.filter(|_| self.rng.below(count + 2) < 2));
         failures.retain(|kind| !matches!(kind, StepKind::DiskError | StepKind::ClockStep));
+        // Add a random number of distinct kinds of failure.
         let failure_count = self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, ALL_FAILURES]);
         for _ in 0..failure_count {
             failures.retain(|kind| !chosen.contains(kind));
@@ -369,6 +377,7 @@ impl<'a> RandomSteps<'a> {
         self.keeps_target = matches!(previous, Some(StepKind::Sigstop | StepKind::LateReader))
             && self.rng.one_in(HIT_LAGGING_NODE_ONE_IN);
         let kind = self.weighted_kind(kinds)?;
+        // Usually reject a mild fault that follows another. The caller then draws again.
         let repeats = kind.is_mild_fault() && previous.is_some_and(StepKind::is_mild_fault);
         if self.is_seeded && repeats {
             let is_kept = self.rng.one_in(REPEATED_MILD_FAULT_ONE_IN);
@@ -377,8 +386,8 @@ impl<'a> RandomSteps<'a> {
         Some(kind)
     }
 
-    /// With a seeded schedule, the previous step's node is favoured, so that a node often fails
-    /// again while it recovers.
+    /// Draws the node that a step hits. With a seeded schedule, the previous step's node is
+    /// favoured, so that a node often fails again while it recovers.
     pub(super) fn node(&mut self, nodes: &[NodeId]) -> Option<NodeId> {
         let again = self
             .target
@@ -409,11 +418,13 @@ impl<'a> RandomSteps<'a> {
         Some(chosen)
     }
 
+    /// Decides at random whether the next step repairs `failed` nodes or causes another failure.
     fn draws_repair(&mut self, failed: &[NodeId]) -> bool {
         !failed.is_empty() && !self.is_aimed && !self.rng.one_in(FURTHER_FAILURE_ONE_IN)
     }
 
-    /// An aimed failure must last, so it gets only the two longest durations.
+    /// Draws how long a temporary fault lasts. An aimed failure must last, so it gets only the two
+    /// longest durations.
     fn draw_duration(&mut self) -> Duration {
         let first = if self.is_aimed { 2 } else { 0 };
         Duration::from_millis(self.rng.pick(&DURATIONS[first..]))
@@ -483,6 +494,7 @@ impl<'a> RandomSteps<'a> {
                 let seq = (1 << 32) - 4 * memberships_until_overflow;
                 Operation::RingSeq(RingSeq { node, seq })
             }
+            // These kinds are sequences. Return the first operation, and queue the others.
             StepKind::SetVotes | StepKind::SetExpected | StepKind::Reload => {
                 self.planned =
                     administration::procedure(&mut self.rng, kind, self.all_kinds, state)?.into();
@@ -508,6 +520,8 @@ impl<'a> RandomSteps<'a> {
         self.draw_targets(&state.powered()).map(Operation::PowerOff)
     }
 
+    /// Draws an operation that withholds a service's events from a node's programs, or that
+    /// releases the events which an earlier step has withheld.
     fn draw_late_reader(&mut self, state: &PredictedState) -> Option<Operation> {
         let mut active = state.damage.faults.iter();
         let held = active.find(|name| faults::as_late_reader(name).is_some());
@@ -572,7 +586,8 @@ impl<'a> RandomSteps<'a> {
         self.draw_signal(signal, state)
     }
 
-    /// Programs marked as `client` only drive the test, and are never chosen.
+    /// Draws an operation that sends `signal` to a program on a node that has power. Programs
+    /// marked as `client` only drive the test, and are never chosen.
     fn draw_signal(&mut self, signal: Signal, state: &PredictedState) -> Option<Operation> {
         let node = self.node(&state.powered())?;
         let programs = programs_on(self.programs, node);
@@ -587,7 +602,8 @@ impl<'a> RandomSteps<'a> {
         }))
     }
 
-    /// Returns `None` if all nodes land in one group.
+    /// Distributes the nodes over two or three random groups. Returns `None` if all nodes land in
+    /// one group.
     fn draw_partition(&mut self, all: &[NodeId]) -> Option<Operation> {
         let count = 2 + usize::from(self.rng.one_in(THREE_GROUPS_ONE_IN));
         let mut groups = vec![Vec::new(); count];

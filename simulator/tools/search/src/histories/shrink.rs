@@ -39,7 +39,8 @@ pub fn shrink(history: &History, steps_run: usize, first_failing: FirstFailing<'
         tried: BTreeSet::from([history.to_toml()]),
         first_failing,
     };
-    // Begin with the biggest cuts.
+    // Begin with the biggest cuts: drop the steps after the failure, and try the last few steps
+    // alone.
     let until_failure = history.up_to(steps_run);
     let mut excerpts = last_steps(&until_failure);
     excerpts.push(until_failure);
@@ -110,12 +111,14 @@ pub fn without_triggers(history: &History, waits: &[Duration]) -> Option<History
 struct Shrinking<'a> {
     /// The simplest history that has failed so far.
     best: History,
+    /// The TOML texts of the histories that have been tried.
     tried: BTreeSet<String>,
     first_failing: FirstFailing<'a>,
 }
 
 impl Shrinking<'_> {
-    /// Returns whether a candidate has failed, and so has become the new `best`.
+    /// Applies `pass` to each step in order. Returns whether a candidate has failed, and so has
+    /// become the new `best`.
     fn sweep(&mut self, pass: fn(&History, usize) -> Vec<History>) -> bool {
         /// For how many steps the candidates are built in one batch. This bounds the memory and
         /// time that a long history needs.
@@ -156,13 +159,16 @@ impl Shrinking<'_> {
     }
 }
 
+/// Returns a copy of `history` with `change` applied, and without the steps that have become
+/// impossible.
 fn changed(history: &History, change: impl FnOnce(&mut History)) -> History {
     let mut history = history.clone();
     change(&mut history);
     history.made_valid()
 }
 
-/// The last steps are the most likely cause of a failure, and are quick to run.
+/// Returns histories that keep only the last few random steps. The last steps are the most likely
+/// cause of a failure, and are quick to run.
 fn last_steps(history: &History) -> Vec<History> {
     let starts = [1, 2, 3, 5]
         .into_iter()

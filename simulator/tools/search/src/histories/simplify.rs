@@ -7,7 +7,8 @@ use quorate_scenario::{EventTrigger, Operation, Step, Trigger, Votes, When};
 use super::faults;
 use super::state::victims;
 
-/// Returns steps with a simpler timing first, and then steps with a simpler operation.
+/// Returns simpler replacements for a step: first with a simpler timing, then with a simpler
+/// operation. With `may_kill`, a clean stop, pause or restart of corosync may become `kill`.
 pub(super) fn simpler(step: &Step, may_kill: bool) -> Vec<Step> {
     let timed = simpler_times(&step.when).into_iter();
     let timed = timed.map(|when| Step {
@@ -61,6 +62,8 @@ pub(super) fn merged(first: &Step, second: &Step) -> Vec<Step> {
         .collect()
 }
 
+/// Returns simpler timings for a step: waiting for an idle cluster, a short fixed delay, or an
+/// earlier call or event.
 fn simpler_times(when: &When) -> Vec<When> {
     let waits = [1, 100, 1000].map(Duration::from_millis);
     let earlier = |nth: u64| {
@@ -156,6 +159,7 @@ fn simpler_operations(operation: &Operation, may_kill: bool) -> Vec<Operation> {
         }
         _ => {}
     }
+    // If the operation lists several nodes, leave out each node in turn.
     // The copy is needed only because `nodes_mut` borrows mutably.
     let count = operation.clone().nodes_mut().map_or(0, |nodes| nodes.len());
     for left_out in (0..count).filter(|_| count > 1) {

@@ -30,6 +30,7 @@ pub(super) struct PredictedState {
     /// The nodes on which a step has sent SIGTERM to a program. Such a program never restarts
     /// automatically, so a later step must start it.
     pub(super) terminated: BTreeSet<NodeId>,
+    /// The network failures and faults that no step has repaired yet.
     pub(super) damage: OutstandingFaults,
     /// The nodes whose quorum device was killed. A device restarts with its node's corosync.
     killed_devices: BTreeSet<NodeId>,
@@ -37,14 +38,16 @@ pub(super) struct PredictedState {
     pub(super) node_to_add: Option<NodeId>,
     /// The node that a reload has added.
     added: Option<NodeId>,
-    /// Whether one of the user's steps has reloaded a corosync.conf without one of the nodes.
+    /// Whether one of the user's steps has reloaded a corosync.conf without one of the nodes. No
+    /// cuts are generated then.
     has_removed_node: bool,
     /// Whether the scenario has a quorum device that votes as corosync-qnetd decides.
     has_qnetd: bool,
     /// Whether a quorum device may fail although that risks split brain.
     pub(super) permits_overlaps: bool,
     has_programs: bool,
-    /// `None` allows every change of votes.
+    /// The votes after the steps so far, by which unsafe changes of votes are rejected. `None`
+    /// allows every change.
     pub(super) votes: Option<SafeVotes>,
 }
 
@@ -86,8 +89,9 @@ impl PredictedState {
         state
     }
 
-    /// `config` is the last corosync.conf that the user's own steps reload. Generated steps leave a
-    /// node that it lacks alone, because its corosync could not start again.
+    /// Removes the nodes and the quorum device that `config` lacks. `config` is the last
+    /// corosync.conf that the user's own steps reload. Generated steps then leave a removed node
+    /// alone, because its corosync could not start again.
     fn follow_config(&mut self, config: &ClusterConfig) {
         self.has_removed_node = self.nodes.keys().any(|node| config.node(*node).is_none());
         self.nodes.retain(|node, _| config.node(*node).is_some());
@@ -238,6 +242,7 @@ impl PredictedState {
     /// Returns `operation` restricted to the nodes whose state allows it, or `None` if the
     /// operation is not permitted or would have no effect.
     pub(super) fn possible(&self, operation: &Operation) -> Option<Operation> {
+        // A fault can only be switched to the state that it does not have.
         if let Some((name, on)) = switch(operation) {
             // A `[[fault]]` table cannot name a node that is added to the cluster later.
             let node = as_late_reader(name).and_then(|(_, node)| node.parse().ok());
@@ -252,6 +257,9 @@ impl PredictedState {
         if let (Operation::PowerOn(nodes), false) = (operation, self.has_programs) {
             return self.possible(&Operation::Up(nodes.clone()));
         }
+        // The transition names the operation's nodes, and the states of corosync in which it is
+        // allowed. A node is ready if it is in such a state, and the operation would have an effect
+        // there.
         let transition = operation.transition();
         let has_effect = |node: &NodeId| match operation {
             Operation::Partition(_) | Operation::Cut(_) => true,
@@ -265,6 +273,8 @@ impl PredictedState {
             let state = self.nodes.get(node);
             state.is_some_and(|state| transition.from.contains(state)) && has_effect(node)
         };
+        // An operation with a list of nodes keeps the nodes that are ready. Any other operation
+        // needs all of its nodes.
         let mut operation = operation.clone();
         let possible = match operation.nodes_mut() {
             Some(nodes) => {

@@ -12,8 +12,8 @@ use super::generator::Generator;
 use super::history::History;
 
 impl History {
-    /// For a stored find, the base scenario is the whole file, including the steps that were once
-    /// generated.
+    /// Returns the scenario to which this history adds random steps. For a stored find, that is the
+    /// whole file, including the steps that were once generated.
     #[must_use]
     pub fn base_scenario(&self) -> &Scenario {
         self.base.scenario()
@@ -34,6 +34,7 @@ impl History {
         Ok(Self::of(Arc::new(base)))
     }
 
+    /// Returns the number of user-written `[[step]]` tables before the generated steps, if known.
     pub(crate) fn own_steps(&self) -> Option<usize> {
         self.base.own_steps
     }

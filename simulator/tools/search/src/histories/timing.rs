@@ -23,8 +23,9 @@ const EVENTS: [ClusterEvent; 3] = [
 
 const SEND: &str = "cpg_mcast_joined";
 
-/// The chance that a step runs at once if the previous step has turned on flow control. By the time
-/// the cluster is idle, flow control has ended.
+/// The chance that a step runs at once if the previous step has turned on flow control, so that it
+/// happens while corosync still refuses multicasts. By the time the cluster is idle, flow control
+/// has ended.
 const DURING_FLOW_CONTROL_PERCENT: usize = 80;
 
 /// The chance that a clock jump happens at once if it is the first generated step, so that the node
@@ -77,6 +78,9 @@ impl<'a> Timing<'a> {
         aims_at_syncs: false,
     };
 
+    /// Draws the mix of timings for steps. Some steps will wait for a call of one of `functions` or
+    /// for a cluster event, some for an idle cluster, and the rest for a delay.
+    ///
     /// `detection` is the time that the cluster takes to drop a failed node. A step that has waited
     /// slightly longer than that for a call or event runs anyway.
     pub(super) fn draw(rng: &mut Rng, functions: &'a [Function], detection: Duration) -> Self {
@@ -179,8 +183,9 @@ impl<'a> Timing<'a> {
         }
     }
 
-    /// Empty `nodes` stand for any node. Returns `None` if the programs are not known to call the
-    /// function.
+    /// Returns the timing that runs a step at the `nth` call of the function `name` on `nodes` (any
+    /// node if empty), counted from `since` or else from the previous step. Returns `None` if the
+    /// programs are not known to call the function.
     fn at_call(
         &self,
         name: &str,
@@ -206,6 +211,7 @@ impl<'a> Timing<'a> {
             _ => Vec::new(),
         };
         let or_after = Some(self.or_after);
+        // Draw which occurrence to wait for, with a strong preference for the first few.
         let limit = rng.pick(&[1_u64, 1, 2, 4, 8, 32]);
         let nth = 1 + rng.below(limit);
         if events == EVENTS && !self.functions.is_empty() && rng.chance(TRIGGER_ON_CALL_PERCENT) {

@@ -1,8 +1,10 @@
 //! Generates the *variants* of a find: the same steps with another seed, and often at slightly
 //! different times.
 //!
-//! A race between a step and a thread needs a stall at the very moment of the step, which few seeds
-//! reproduce. If the find has stalls, most variants therefore make one step wait for a stall.
+//! Any edit of a program changes the schedule that a seed produces, so one passing run does not
+//! show that a race is fixed. A race between a step and a thread needs a stall at the very moment
+//! of the step, which few seeds reproduce. If the find has stalls, most variants therefore make one
+//! step wait for a stall.
 
 use std::time::Duration;
 
@@ -44,6 +46,7 @@ pub(crate) enum Stalls {
 }
 
 impl History {
+    /// Returns a variant of a find that uses `seed`.
     pub(crate) fn variant(&self, seed: u64, stalls: Stalls) -> Self {
         let mut rng = Rng::new(seed);
         let mut table = self.base.table.clone();
@@ -110,7 +113,8 @@ fn set_time(step: &mut Table, when: &When) {
 }
 
 /// Returns a timing that runs the last of `steps` during a stall on one of that step's nodes.
-/// Returns `None` if the step has no operation, or needs an idle cluster.
+/// Returns `None` if the step has no operation, or needs an idle cluster, as a reload or the step
+/// after a clean stop does.
 fn during_stall(steps: &[Step], rng: &mut Rng) -> Option<When> {
     use Operation::{Leave, Qdevice, QnetdDown, QnetdUp, Reload, Restart};
     let (step, earlier) = steps.split_last()?;
@@ -135,6 +139,8 @@ fn during_stall(steps: &[Step], rng: &mut Rng) -> Option<When> {
     }))
 }
 
+/// Returns a slightly varied copy of `when`, the start condition of a step. A delay becomes a
+/// little shorter or longer. A wait for the Nth call or event may become one for number N-1 or N+1.
 fn nearby(when: &When, rng: &mut Rng) -> When {
     let mut when = when.clone();
     match &mut when {

@@ -11,6 +11,8 @@ use quorate_conf::{ClusterConfig, quorum_config};
 use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 
+/// Tracks the votes of a cluster, in order to reject changes that could allow two disjoint quorums
+/// or leave the complete cluster without quorum.
 #[derive(Clone, Debug)]
 pub(super) struct SafeVotes {
     votes: BTreeMap<NodeId, NodeVotes>,

@@ -9,7 +9,8 @@ use nix::sys::signalfd::SignalFd;
 
 use quorate_programs::signals;
 
-/// Polling leaves the signal pending, so that every job sees it.
+/// A signalfd through which the search learns that a signal has asked it to end. Polling leaves the
+/// signal pending, so that every job sees it.
 #[derive(Debug)]
 pub struct Interrupt {
     signals: SignalFd,

@@ -58,7 +58,7 @@ pub struct LongRuns {
     pub longest: Duration,
 }
 
-/// Parallel jobs share one runner.
+/// Runs histories, and returns their verdicts. Parallel jobs share one runner.
 #[derive(Debug)]
 pub struct HistoryRunner {
     /// The options that every `quorate run` gets, such as `--real`.
@@ -78,7 +78,8 @@ pub struct HistoryRunner {
 }
 
 impl HistoryRunner {
-    /// At most `jobs` runs take place at once.
+    /// Creates a runner. `timeout` is the real time without progress after which a run counts as
+    /// hanging. At most `jobs` runs take place at once.
     pub fn new(
         options: Vec<OsString>,
         timeout: Duration,
@@ -98,8 +99,9 @@ impl HistoryRunner {
         }
     }
 
-    /// Returns a second runner with other `options` and another `timeout`. Both runners share their
-    /// jobs, and the same signals interrupt them.
+    /// Returns a second runner with other `options` and another `timeout`, for example to repeat a
+    /// simulated failure on real daemons. Both runners share their jobs, and the same signals
+    /// interrupt them.
     pub fn with(&self, options: Vec<OsString>, timeout: Duration) -> Self {
         let interrupt = Arc::clone(&self.interrupt);
         Self {
@@ -212,6 +214,7 @@ impl HistoryRunner {
         }
     }
 
+    /// Runs `quorate run` on a scenario, and returns its exit status, its output and its verdict.
     fn output(
         &self,
         timeout: Duration,
@@ -269,6 +272,8 @@ impl HistoryRunner {
         if read_while(&mut stderr, &mut printed, is_wanted)? {
             return Ok(printed.to_string());
         }
+        // The result is no longer wanted. Ask the run to end, and kill it and clean up if it does
+        // not.
         let launcher = Pid::from_raw(run.id() as i32);
         kill(launcher, Signal::SIGTERM)?;
         let told = Instant::now();
@@ -297,8 +302,8 @@ fn record_random_steps(history: &History, verdict: &mut Verdict) {
     }
 }
 
-/// Copies from `pipe` to `printed` for as long as `holds` returns true. Returns whether the pipe
-/// has ended.
+/// Copies from `pipe` to `printed` for as long as `holds` returns true, which is asked several
+/// times a second. Returns whether the pipe has ended.
 fn read_while(
     pipe: &mut ChildStderr,
     printed: &mut Tail,

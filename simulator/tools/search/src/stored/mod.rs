@@ -37,7 +37,8 @@ use crate::{base_scenario, command};
 pub struct Given {
     /// The content of the `--scenario` file, plus the keys that options such as `--nodes` set.
     pub keys: Table,
-    /// Whether the user has passed a `--scenario` file.
+    /// Whether the user has passed a `--scenario` file. Its table `[cluster]` then replaces that of
+    /// a find, instead of changing single keys.
     pub is_scenario: bool,
     pub programs: GivenPrograms,
     pub properties: Properties,
@@ -47,6 +48,7 @@ pub struct Given {
     pub check: Option<String>,
 }
 
+/// A find with its stored programs and properties. `adopt` merges it with the present command.
 #[derive(Clone, Debug)]
 pub struct StoredFind {
     pub(crate) scenario: Scenario,
@@ -95,7 +97,8 @@ pub enum Remark {
 }
 
 impl Remark {
-    /// Returns `None` if the two commands are equal.
+    /// Returns the remark for a property or check whose `stored` command is replaced by `present`,
+    /// or `None` if the two are equal.
     fn of_property(stored: &str, present: &str) -> Option<Self> {
         if command::differ_only_in_paths(stored, present) {
             return Self::replaced(stored, present);
@@ -120,10 +123,11 @@ impl Remark {
 
 #[derive(Debug, thiserror::Error)]
 pub enum AdoptError {
-    /// The list has the names of the stored programs.
+    /// It is unclear which stored program the command after `--` replaces. The list has their
+    /// names.
     #[error("it is unclear which program to replace; pass --replace with one of these names: {}", .0.join(", "))]
     Unclear(Vec<String>),
-    /// The list has the names of the stored programs.
+    /// The find tests other programs than the present command does. The list has their names.
     #[error("it is a find of other programs: {}", .0.join(", "))]
     OtherPrograms(Vec<String>),
     #[error("the find does not fit the present cluster and programs: {0:#}")]
@@ -131,8 +135,8 @@ pub enum AdoptError {
 }
 
 impl StoredFind {
-    /// `text` is the content of `file`, and `scenario` is its parsed form. `files` has the contents
-    /// of the other files that it names, such as corosync.conf.
+    /// Creates a find from its file. `text` is the content of `file`, and `scenario` is its parsed
+    /// form. `files` has the contents of the other files that it names, such as corosync.conf.
     pub fn new(
         file: &Path,
         scenario: Scenario,
@@ -168,6 +172,8 @@ impl StoredFind {
         list(&self.table, "step").len()
     }
 
+    /// Merges this find with the present command. Returns the history to run, with remarks on what
+    /// was replaced or kept.
     pub fn adopt(&self, given: &Given) -> Result<Adopted, AdoptError> {
         let mut merge = Merge {
             find: self,
@@ -224,7 +230,8 @@ impl StoredFind {
     }
 }
 
-/// Fails if the scenario is invalid, or if its programs cannot be set up.
+/// Parses the TOML of a find into a history. Fails if the scenario is invalid, or if its programs
+/// cannot be set up.
 fn runnable(table: &Table, own_steps: Option<usize>) -> Result<History, AdoptError> {
     let history = History::complete(table, own_steps).map_err(AdoptError::Invalid)?;
     let scenario = history.base_scenario();
@@ -234,8 +241,8 @@ fn runnable(table: &Table, own_steps: Option<usize>) -> Result<History, AdoptErr
     Ok(history)
 }
 
-/// `table` begins as the find's TOML. Each method merges one part of it, and notes the differences
-/// in `remarks`.
+/// A merge of a find with the present command, while it is in progress. `table` begins as the
+/// find's TOML. Each method merges one part of it, and notes the differences in `remarks`.
 struct Merge<'a> {
     find: &'a StoredFind,
     given: &'a Given,
@@ -282,7 +289,8 @@ impl Merge<'_> {
     }
 
     /// Replaces `[expect]` if the present scenario has that table, but keeps tolerating what the
-    /// generated steps themselves cause.
+    /// generated steps themselves cause: violated invariants after a change of votes, and a brief
+    /// split.
     fn expectations(&mut self) {
         // Ignore `exit_code = 0` in the comparison, because every search adds that default.
         let without_default = |mut expect: Table| {

@@ -1,6 +1,7 @@
 //! Decides which programs run in a stored find.
 //!
-//! The *typed* program is the one after `--`.
+//! The find names its *stored* programs, and the user's scenario and command line name the
+//! *present* ones. The *typed* program is the one after `--`.
 //!
 //! A program of the present scenario replaces the stored program with its name. The typed program
 //! may have any name, because it is often another build. The replacement of a stored program is
@@ -41,7 +42,7 @@ pub struct GivenPrograms {
     replaces: Option<String>,
 }
 
-/// A table `[[program]]` or `[main]`.
+/// One program as a scenario file describes it, in a table `[[program]]` or `[main]`.
 #[derive(Clone, Debug)]
 struct ProgramTable {
     name: String,
@@ -85,11 +86,13 @@ impl ProgramTable {
         command_line(&self.keys["command"])
     }
 
+    /// Returns whether a boolean key of the program, such as `client`, is set to true.
     fn has(&self, flag: &str) -> bool {
         self.keys.get(flag) == Some(&true.into())
     }
 
-    /// A name such as `sh` or `env` does not count, because such a wrapper could start anything.
+    /// Returns whether two programs have the same name. A name such as `sh` or `env` does not
+    /// count, because such a wrapper could start anything.
     fn has_name_of(&self, other: &Self) -> bool {
         self.name == other.name && !command::is_wrapper(&self.name)
     }
@@ -125,7 +128,8 @@ fn command_line(command: &Value) -> String {
 }
 
 impl GivenPrograms {
-    /// `table` contains all present programs, whereas `scenario` lacks those of the command line.
+    /// Collects the present programs. `table` contains all of them, whereas `scenario` lacks those
+    /// of the command line.
     #[must_use]
     pub fn new(table: &Table, scenario: &Scenario, typed: Option<TypedProgram>) -> Self {
         let mut given = Self {
@@ -235,6 +239,8 @@ fn names(stored: &[ProgramTable]) -> Vec<String> {
 }
 
 impl Merge<'_> {
+    /// Replaces each stored program by its successor, if it has one, and adds the present programs
+    /// that replace nothing.
     pub(super) fn programs(&mut self) -> Result<(), AdoptError> {
         let given = &self.given.programs;
         let stored = ProgramTable::list(&self.table, &self.find.scenario);
@@ -294,6 +300,8 @@ impl Merge<'_> {
         stored: &[ProgramTable],
     ) -> Result<Vec<Option<usize>>, AdoptError> {
         let given = &self.given.programs;
+        // Gives each stored program that has no successor yet the first free present program that
+        // `is_match` accepts, leaving out the typed program.
         let pair_untyped =
             |successors: &mut Vec<_>, is_match: &dyn Fn(&ProgramTable, &ProgramTable) -> bool| {
                 pair(successors, given.all.len(), |old, new| {
@@ -343,7 +351,8 @@ impl Merge<'_> {
         if !is_related && !only_adds {
             return Err(AdoptError::OtherPrograms(names(stored)));
         }
-        // Pair whatever is left by its role.
+        // Pair whatever is left by its role: clients with clients, and other programs with each
+        // other.
         if self.given.is_scenario {
             pair_untyped(&mut successors, &|old, new| {
                 old.has("client") == new.has("client")

@@ -1,5 +1,8 @@
 //! Decides which properties judge a stored find.
 //!
+//! The *stored* properties come from the find, and the *present* or *given* ones from the current
+//! scenario and command line.
+//!
 //! The present properties always run. The stored property that has failed runs too, unless a
 //! present property of its kind is a [version](command) of it, or its script is gone and a new
 //! property has appeared. Other stored properties run only if the command gives none of their kind.
@@ -23,7 +26,9 @@ impl Merge<'_> {
     }
 }
 
-/// `directory` is where the find first ran, and is searched for the scripts of its properties.
+/// Merges the properties of `find` with the `given` properties, and says which were replaced or
+/// kept. `directory` is where the find first ran, and is searched for the scripts of its
+/// properties.
 #[must_use]
 pub fn merged_properties(
     find: &Scenario,
@@ -69,6 +74,8 @@ impl StoredProperties<'_> {
         let successors = successors(&commands(stored), &commands(given), self.directory);
         let mut merged = given.to_vec();
         for (old, successor) in stored.iter().zip(successors) {
+            // Without a replacement, a stored property stays if it may have caused the failure, or
+            // if none of its kind is given and its script still exists.
             let is_wanted = self.essential.contains(&old.command)
                 || (given.is_empty() && !command::is_gone(&old.command, self.directory));
             if let Some(index) = successor {

@@ -13,7 +13,8 @@ use super::properties::successors;
 use super::{Merge, Remark, command, list, set_list};
 
 impl Merge<'_> {
-    /// Returns the number of own steps in the result, if that is known.
+    /// Replaces the find's own steps by the present steps, and keeps the generated steps after
+    /// them. Returns the number of own steps in the result, if that is known.
     pub(super) fn steps(&mut self) -> Option<usize> {
         let present = list(&self.given.keys, "step");
         let mut own = list(&self.table, "step");
@@ -46,7 +47,8 @@ impl Merge<'_> {
     }
 
     /// Returns whether the `present` steps may replace the `stored` own steps. They may not if an
-    /// essential check has no successor. If they may, adds a remark on each check that changes.
+    /// *essential* check, which may have caused the failure, has no counterpart in `present`. If
+    /// they may, adds a remark on each check that changes.
     fn follow_checks(&mut self, stored: &[Table], present: &[Table]) -> bool {
         let stored = checks(stored);
         let present = checks(present);
@@ -134,6 +136,7 @@ fn count_own_steps(stored: &[Table], present: &[Table]) -> Option<usize> {
     Some(rest.next().map_or(stored.len(), |(index, _)| index))
 }
 
+/// Returns the key and value of the operation in a table `[[step]]`, such as `kill = 1`.
 fn operation(step: &Table) -> Option<(&String, &Value)> {
     step.iter()
         .find(|(key, _)| !STEP_KEYS.contains(&key.as_str()))

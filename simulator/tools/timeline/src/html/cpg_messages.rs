@@ -20,7 +20,8 @@ use crate::timeline::names;
 /// The number of sent messages that are remembered. The oldest messages are forgotten first.
 const MAX_MESSAGES: usize = 50_000;
 
-/// A message's sender, and its number on that node.
+/// Identifies a cpg message by the node that has sent it and its number on that node. The page
+/// shows the id as `2#17`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct MessageId {
     pub(super) node: u32,
@@ -43,6 +44,7 @@ struct Message {
     later_ring: Option<String>,
 }
 
+/// Records in which ring each cpg message is sent, and which nodes receive it.
 #[derive(Debug, Default)]
 pub(super) struct MessageTracker {
     all: BTreeMap<MessageId, Message>,

@@ -44,6 +44,8 @@ impl Page {
         super::document(title, &body)
     }
 
+    /// Returns the HTML header of the event list: the filters by node and text, the buttons, the
+    /// legend of the colors, and the node ids as column headings.
     fn header(&self, lines: &[PageLine]) -> String {
         let nodes = BTreeSet::from_iter(lines.iter().filter_map(|line| line.node));
         let options =
@@ -76,8 +78,8 @@ impl Page {
         )
     }
 
-    /// A single line is shown directly, and several lines are folded under a summary that counts
-    /// them.
+    /// Returns the HTML for a group of lines. A single line is shown directly, and several lines
+    /// are folded under a summary that counts them.
     fn fold(&self, lines: &[PageLine]) -> String {
         let html = String::from_iter(lines.iter().map(|line| self.line(line)));
         // The pattern matches only two or more lines.
@@ -100,8 +102,8 @@ impl Page {
         )
     }
 
-    /// The `data-` attributes name the node and any cpg message, so that the page's script can find
-    /// the line.
+    /// Returns the HTML for one line. Its `data-` attributes name the node and any cpg message, so
+    /// that the page's script can find the line.
     fn line(&self, line: &PageLine) -> String {
         let class = match line.kind {
             _ if line.step.is_some() => "step",
@@ -134,7 +136,8 @@ impl Page {
         )
     }
 
-    /// The lane of the node `marked` gets a dot.
+    /// Returns the lanes: colored stripes that show each node's state at a line. The lane of the
+    /// node `marked` gets a dot.
     fn lanes_of(&self, line: &PageLine, marked: Option<u32>) -> String {
         let lane = |node: &u32| {
             let state = line.states.iter().find(|(other, _)| other == node);

@@ -27,7 +27,8 @@ impl Lead<'_> {
     }
 }
 
-/// If the page has a timeline, each step that has run links to its line there.
+/// Returns HTML with the steps of a find, the last output of its programs, and the `cause` of the
+/// failure. If the page has a timeline, each step that has run links to its line there.
 #[must_use]
 pub fn synopsis(synopsis: &Synopsis, cause: &str, has_timeline: bool) -> String {
     let mut html = String::new();
