@@ -15,6 +15,7 @@ pub type FileId = (u64, u64);
 /// The start and the exclusive end of a range of addresses in a program's memory.
 pub type AddressRange = (u64, u64);
 
+/// The size of an encoded [`DiskRequest`] in bytes.
 pub const LEN: usize = size_of::<WireRequest>();
 
 /// The reply to [`DiskAction::WillUse`] or [`DiskAction::WillSyncMapping`] if the call may proceed,
@@ -139,7 +140,7 @@ struct WireRequest {
     opcode: Opcode,
     #[cfg(target_endian = "little")]
     node: u32,
-    /// What the action applies to: a [`FileId`] or an [`AddressRange`].
+    /// What the action applies to: a [`FileId`], or the [`AddressRange`] of a memory mapping.
     subject: [u64; 2],
     /// The action's arguments, depending on the opcode: the start and end offset, the old and new
     /// length, or the virtual time at which a sync ends.

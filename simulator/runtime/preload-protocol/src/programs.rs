@@ -192,7 +192,7 @@ impl Obstacle {
         entries.filter_map(|(byte, path)| Some((Self::from_byte(*byte)?, path)))
     }
 
-    /// Returns the obstacle as a clause for a message.
+    /// Returns the obstacle as a clause for a message, such as `it is a static program`.
     #[must_use]
     pub const fn reason(self) -> &'static str {
         match self {
@@ -251,6 +251,7 @@ impl Obstacle {
     }
 }
 
+/// Returns the `N` bytes at an offset, or `None` if `bytes` is too short.
 fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
     bytes.get(at..)?.first_chunk().copied()
 }

@@ -41,7 +41,7 @@ pub fn is_group(host: IpAddr) -> bool {
     host.is_multicast() || matches!(host, IpAddr::V4(host) if host.octets()[3] == u8::MAX)
 }
 
-/// One line of the file [`REPORTS`].
+/// An event that a process reports, as one line of the file [`REPORTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Report<'a> {
     /// The node of the reporting process.
@@ -49,8 +49,9 @@ pub struct Report<'a> {
     pub fact: Fact<'a>,
 }
 
-/// An event that the preload library has seen in a process. Its strings must not contain spaces,
-/// which separate the fields of a report, except for a sanitizer's line.
+/// An event that the preload library has seen in a process, such as a crash or a refused
+/// connection. Its strings must not contain spaces, which separate the fields of a report, except
+/// for a sanitizer's line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fact<'a> {
     /// The process listens for TCP connections or UDP datagrams at this local address.
@@ -97,7 +98,7 @@ pub enum Fact<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ending<'a> {
     pub process: u32,
-    /// The parent at the time of the failure.
+    /// The id of the parent at the time of the failure.
     pub parent: u32,
     /// The [process id](crate::programs::program_id) under which the cluster knows the started
     /// program that the failing process is, or descends from. It is 0 if that is unknown.
@@ -119,7 +120,7 @@ pub enum ProcessRole {
     First,
     /// The process was forked and has left its session, as a daemon does.
     Detached,
-    /// Any other descendant.
+    /// Any other descendant, such as an ordinary child.
     Child,
 }
 
@@ -187,7 +188,7 @@ pub struct Socket {
     /// The local or remote address, depending on the report. An IPv4 address is never in its
     /// IPv6-mapped form.
     pub address: SocketAddr,
-    /// The inode number identifies the socket in `/proc/net`.
+    /// The socket's inode number, which identifies the socket in `/proc/net`.
     pub inode: u32,
 }
 
@@ -218,6 +219,7 @@ impl<'a> Report<'a> {
         let mut words = line.split(' ');
         let [node, kind, first, second, third, fourth] =
             core::array::from_fn(|_| words.next().unwrap_or(""));
+        // The details of an event about a socket are `PROTOCOL ADDRESS:PORT INODE`.
         let socket = || {
             Some(Socket {
                 protocol: Protocol::ALL.into_iter().find(|it| it.name() == first)?,
@@ -225,6 +227,7 @@ impl<'a> Report<'a> {
                 inode: third.parse().ok()?,
             })
         };
+        // A crash without a valid parent id gets 0.
         let fact = match kind {
             "listens" => Fact::Listens(socket()?),
             "port-in-use" => Fact::PortInUse(socket()?),

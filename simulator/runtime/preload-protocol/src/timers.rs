@@ -67,13 +67,14 @@ pub enum TimerAction {
     /// carried this request as its descriptor. When the timer expires, the simulator sends on that
     /// socket the `u64` that a read of a timerfd returns.
     Create {
-        /// Whether the timer's absolute times are times of `CLOCK_REALTIME`.
+        /// Whether the timer's absolute times are dates, that is, times of `CLOCK_REALTIME`.
         is_date: bool,
         /// The signal that the timer sends. A timerfd does not use this field.
         notification: Notification,
     },
     /// Starts or stops the timer. The reply has the timer's previous state.
     Set(Expiry),
+    /// Asks for the timer's state, and changes nothing.
     Get,
     /// Reports that the program has received the timer's signal, or has read the timerfd. A
     /// periodic timer then continues, and the reply has the number of missed expirations.
@@ -137,10 +138,12 @@ struct WireRequest {
     #[cfg(target_endian = "little")]
     kind: TimerKind,
     opcode: Opcode,
-    /// A [`WireCreate`] for creating a timer, or an [`Expiry`] for setting one.
+    /// The arguments of the request: a [`WireCreate`] for creating a timer, or an [`Expiry`] for
+    /// setting one.
     operands: [u64; 4],
 }
 
+/// The layout of the fields of [`TimerAction::Create`] in a message.
 #[derive(IntoBytes, FromBytes)]
 #[repr(C)]
 struct WireCreate {

@@ -40,8 +40,9 @@ pub enum WaitKind {
     /// another process. This kind is used only with a seeded schedule. A retry takes no virtual
     /// time and does not count as running, so a failed one has no effect on the run.
     Retrying = 3,
-    /// The preload library has put the thread to sleep to break up a busy loop. The sleep ends at
-    /// its deadline or by a signal, like a wait of the kind [`Self::Parked`].
+    /// The preload library has put the thread to sleep to break up a busy loop of clock readings or
+    /// polls. The sleep ends at its deadline or by a signal, like a wait of the kind
+    /// [`Self::Parked`].
     Busy = 4,
     /// The thread asks for a turn. It does so when it starts, and after it has blocked in the
     /// kernel without an announcement.
@@ -123,6 +124,7 @@ pub struct WaitRequest {
 }
 
 impl WaitRequest {
+    /// The size of an encoded request in bytes.
     pub const LEN: usize = size_of::<Self>();
 
     #[must_use]
@@ -160,6 +162,7 @@ pub struct WaitReply {
 }
 
 impl WaitReply {
+    /// The size of an encoded reply in bytes.
     pub const LEN: usize = size_of::<Self>();
 
     #[must_use]
@@ -179,6 +182,7 @@ impl WaitReply {
 /// the kernel would reprogram the processor's timer, which takes longer than a reply of corosync.
 const SLICE_NS: u64 = 4_000_000;
 
+/// The longest period of slices, in real nanoseconds.
 pub const LONGEST_SLICE_NS: u64 = 16 * SLICE_NS;
 
 /// Returns the timeout, in real nanoseconds, for the next [slice](WaitKind::Sliced) of a wait that

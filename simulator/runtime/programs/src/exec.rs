@@ -89,7 +89,8 @@ pub fn open_namespaces(run_dir: &Path) -> anyhow::Result<Option<OpenNamespaces>>
 }
 
 /// Runs the program `words` under a launcher inside a node's namespaces, forwards signals to the
-/// launcher, and returns its exit status.
+/// launcher, and returns its exit status. `leftovers` says what becomes of the processes that
+/// outlive the first process.
 fn run_inside(
     namespaces: &OpenNamespaces,
     leftovers: Leftovers,

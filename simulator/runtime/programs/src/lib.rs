@@ -9,6 +9,9 @@
 //!
 //! Each program runs under a *launcher*, a `quorate launch` process from which all processes of the
 //! program descend.
+//!
+//! A scenario consists of *steps*, such as killing a node, and of properties, which must hold
+//! always (`invariant`) or in the end (`progress` and `eventually`).
 #![forbid(unsafe_code)]
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 

@@ -38,7 +38,8 @@ pub(crate) const DEBUGGER_SOCKET: &str = "debug";
 pub(crate) struct NodeEnvironments {
     /// The directory that contains the shared directory and the directory of each node.
     files: PathBuf,
-    /// Writes each node's `QUORATE_PHASE_FILE`.
+    /// Writes each node's `QUORATE_PHASE_FILE`, which says whether the run is at its steps, at
+    /// `progress` or at `eventually`.
     pub(crate) phases: PhaseFiles,
     /// Whether each node's programs see the node's name as their host name. That is so with a
     /// seeded schedule.
@@ -80,7 +81,7 @@ pub(crate) struct Start<'a> {
     /// mixed into the process's random seed, so that each program gets its own random numbers.
     pub(crate) program_key: u64,
     /// A number that differs between the starts of one program, such as the count of its earlier
-    /// starts. It is mixed into the seed too.
+    /// starts. It is mixed into the process's random seed too.
     pub(crate) start_key: u64,
 }
 
@@ -196,6 +197,7 @@ impl NodeEnvironments {
         RealCluster::new(scenario, corosync.clone(), agent, &self.private)
     }
 
+    /// Returns the directory that programs know as `QUORATE_SHARED_DIR`.
     pub(crate) fn shared_dir(&self) -> PathBuf {
         self.files.join(SHARED)
     }
@@ -296,8 +298,8 @@ impl NodeEnvironments {
         self.private.contains_key(&node)
     }
 
-    /// Ends the namespaces of a private node, which also kills the checks and the programs of
-    /// `quorate exec` inside. Does nothing for other nodes.
+    /// Cuts the power of a private node by ending its namespaces, which also kills the checks and
+    /// the programs of `quorate exec` inside. Does nothing for other nodes.
     pub(crate) fn power_off(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<()> {
         self.with_machine(node, |machine| testbed.backend.follow_power_off(machine))
     }

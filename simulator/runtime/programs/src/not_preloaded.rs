@@ -53,6 +53,7 @@ impl NotPreloaded {
         else {
             return Ok(());
         };
+        // An entry is one byte for the reason, the program's path, and a NUL.
         let entry = [&[obstacle as u8], program.as_os_str().as_bytes(), b"\0"].concat();
         File::options()
             .append(true)

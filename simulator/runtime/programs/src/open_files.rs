@@ -15,6 +15,7 @@ const MAX_LIMIT: u64 = 1 << 20;
 /// The user's soft open-file limit, if [`raise`] has changed the limit.
 static ORIGINAL: OnceLock<u64> = OnceLock::new();
 
+/// Raises this process's soft open-file limit as far as the hard limit and [`MAX_LIMIT`] allow.
 pub(crate) fn raise() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let wanted = maximum.unwrap_or(MAX_LIMIT).min(MAX_LIMIT);

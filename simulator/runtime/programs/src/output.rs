@@ -76,7 +76,8 @@ struct Pipe {
     stream: Stream,
 }
 
-/// The stored output of one program, through all its restarts.
+/// The stored output of one program, through all its restarts. `last` has the last bytes, which the
+/// report of a failure quotes.
 #[derive(Debug)]
 struct Printed {
     node: NodeId,
@@ -97,8 +98,8 @@ impl ProgramOutput {
     }
 
     /// Creates the pipes for one start of a program, and returns the writing ends for its standard
-    /// output and standard error. Returns `None` in the mode `Inherited`. New output wakes the
-    /// event loop.
+    /// output and standard error. `program` is its index in the supervisor. Returns `None` in the
+    /// mode `Inherited`. New output wakes the event loop.
     pub(crate) fn add(
         &mut self,
         program: usize,
@@ -169,8 +170,8 @@ impl ProgramOutput {
         }
     }
 
-    /// Prints the programs' new output, and returns its complete lines for the event log. Only the
-    /// modes `Logged` and `Labelled` yield lines.
+    /// Prints the programs' new output, and returns its complete lines for the event log, labelled
+    /// with the virtual time `at`. Only the modes `Logged` and `Labelled` yield lines.
     pub(crate) fn take_lines(&mut self, at: Duration) -> Vec<Record> {
         self.read();
         let mut lines = Vec::new();

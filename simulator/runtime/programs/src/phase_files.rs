@@ -34,7 +34,8 @@ impl PhaseFiles {
         self.update(testbed)
     }
 
-    /// Creates a node's file, and returns its path. Returns `None` in a served cluster.
+    /// Creates a node's file, and returns the path for `QUORATE_PHASE_FILE`. Returns `None` in a
+    /// served cluster, which has no phases.
     pub(crate) fn add(
         &mut self,
         testbed: &Testbed<'_>,

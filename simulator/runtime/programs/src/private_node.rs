@@ -17,8 +17,9 @@ pub(crate) const SYSLOG: &str = "syslog";
 /// `/usr/sbin`.
 const FENCE_AGENT: &str = "/usr/sbin/fence_quorate";
 
-/// Sets up the files and the mounts of a node. `directory` stores the node's files, and `run_dir`
-/// contains its sockets.
+/// Sets up the files and the mounts of a node, including its fence agent and its `/dev/log`.
+/// `private` lists the paths and users that the node has for itself. `directory` stores the node's
+/// files, and `run_dir` contains its sockets.
 pub(crate) fn machine(
     private: &Private,
     hostname: String,

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_spawn::environment::{RUN_DIR, Variable};
 
+/// The variable that has a real node's directory, in place of [`RUN_DIR`].
 const REAL_DIR: &str = "QUORATE_REAL_DIR";
 
 /// The name of an empty file in a cluster's directory, which exists if the cluster's daemons are

@@ -6,6 +6,7 @@ use libc::c_int;
 use crate::support::errno::keeping_errno;
 use crate::support::kernel::direct;
 
+/// Closes a descriptor, and leaves `errno` unchanged.
 pub(crate) fn close(fd: c_int) {
     // SAFETY: `close` takes no pointers, and callers own the descriptor.
     keeping_errno(|| unsafe { direct!(SYS_close(fd)) });

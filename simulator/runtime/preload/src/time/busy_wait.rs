@@ -28,15 +28,16 @@ use crate::time::cpu_time;
 /// processor.
 const CALLS: u32 = 2000;
 
-/// The number of clock readings and polls between two forced sleeps. This lower limit replaces
-/// [`CALLS`] once yielding has failed to end the spinning.
+/// The number of clock readings and polls that a spinning process may make between two forced
+/// sleeps. This lower limit replaces [`CALLS`] once yielding has failed to end the spinning.
 const CALLS_WHILE_WAITING: u32 = 100;
 
 /// How often an event loop may call `epoll_wait` with timeout 0 and get no event, at one virtual
 /// time, before it counts as busy waiting.
 const EMPTY_ROUNDS: u32 = 200;
 
-/// How often a spinning process is made to yield, before it is made to sleep.
+/// How often a process that spins on the clock or on `poll` is made to yield, before it is made to
+/// sleep.
 const YIELDS: u32 = 20;
 
 /// The virtual time for which a busy-waiting thread is put to sleep.
@@ -47,8 +48,8 @@ const SLEEP_NS: u64 = 1_000_000;
 /// number of calls would then depend on real time.
 const LIMIT_NS: u64 = 10_000_000;
 
-/// The virtual time at which the program last read a clock or polled. The two counts below belong
-/// to this time.
+/// The virtual time at which the program last read a clock or polled. [`count`] resets the two
+/// counts below when time has advanced.
 static TIME: AtomicU64 = AtomicU64::new(0);
 /// The number of clock readings and polls since virtual time last changed, or since the last yield
 /// or sleep.
@@ -84,8 +85,8 @@ pub(crate) fn count(clock: Clock) {
 }
 
 /// Breaks up an event loop that spins on `epoll_wait` with timeout 0. Call this after each such
-/// call that has found no event. After too many at one virtual time, the thread sleeps. Leaves
-/// `errno` unchanged.
+/// call that has found no event. After too many at one virtual time, the thread sleeps so that time
+/// can advance. Leaves `errno` unchanged.
 ///
 /// libqb's loop spins in this way through the last fraction of a millisecond before each timer. The
 /// sleep applies only with a seeded schedule. No other process can reply while this thread runs, so
@@ -129,7 +130,7 @@ pub(crate) fn pay_until(clock: Clock, deadline: u64) {
     keeping_errno(|| block(wait, clock.is_manual().then_some(LIMIT_NS)));
 }
 
-/// Sleeps until a virtual deadline, and counts the sleep as CPU time.
+/// Puts a busy-waiting thread to sleep until a virtual deadline, and counts the sleep as CPU time.
 fn let_time_pass(clock: Clock, deadline: u64) {
     if !clock.has_ended() {
         let wait = Wait::new(clock, WaitKind::Busy, "a loop", deadline);

@@ -22,7 +22,8 @@ use crate::time::clock_gettime::clock_gettime;
 
 const SECOND: u64 = 1_000_000_000;
 
-/// The mapped clock page. The pointer is null before the first lookup.
+/// The mapped clock page, in which the simulator publishes virtual time. The pointer is null before
+/// the first lookup.
 static CURRENT: AtomicPtr<ClockPage> = AtomicPtr::new(std::ptr::null_mut());
 
 /// The value of [`CURRENT`] once the lookup has found that this process runs in real time.
@@ -91,6 +92,7 @@ impl Clock {
         turns::regain().or_else(Self::current)
     }
 
+    /// Returns the virtual time that is `timeout` nanoseconds from now.
     pub(crate) fn after(self, timeout: u64) -> u64 {
         self.now().saturating_add(timeout)
     }
@@ -107,7 +109,7 @@ impl Clock {
         saturated(self.start(epoch) + i128::from(self.now()))
     }
 
-    /// Converts nanoseconds that the program's clock shows to virtual time.
+    /// Converts `shown`, the nanoseconds on the program's clock of this epoch, to virtual time.
     pub(crate) fn time_of(self, epoch: Epoch, shown: u64) -> u64 {
         saturated(i128::from(shown) - self.start(epoch))
     }
@@ -123,7 +125,8 @@ impl Clock {
         }
     }
 
-    /// Returns the nanoseconds that the program's clocks of this epoch show at virtual time 0.
+    /// Returns the nanoseconds that the program's clocks of this epoch show at virtual time 0. The
+    /// date includes the node's clock skew.
     fn start(self, epoch: Epoch) -> i128 {
         match epoch {
             Epoch::Boot => self.0.monotonic.load(Ordering::Relaxed).into(),
@@ -148,6 +151,7 @@ impl Clock {
         (own.node.load(Ordering::Acquire) == node).then_some(own)
     }
 
+    /// Returns whether virtual time has the manual pace.
     pub(crate) fn is_manual(self) -> bool {
         self.0.is_manual.load(Ordering::Acquire)
     }

@@ -18,14 +18,15 @@ const TICK: u64 = 10_000_000;
 const TIME_UTC: c_int = 1;
 
 /// Returns the simulated date or monotonic time, or `None` if the process runs in real time. May
-/// yield or sleep first if the program reads the clock in a tight loop.
+/// yield or sleep first if the program reads the clock in a tight loop, because virtual time would
+/// otherwise stand still.
 pub(crate) fn read(epoch: Epoch) -> Option<timespec> {
     let clock = Clock::regained()?;
     busy_wait::count(clock);
     Some(timespec_of(clock.read(epoch)))
 }
 
-/// The C library's `struct timeb`.
+/// The C library's `struct timeb`, in which `ftime` returns the date.
 #[repr(C)]
 struct Timeb {
     seconds: time_t,

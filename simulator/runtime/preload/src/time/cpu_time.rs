@@ -18,8 +18,8 @@ use crate::time::clock::{timespec_of, timeval_of};
 
 /// The simulated CPU time that one reading of a CPU clock costs.
 const READING_NS: u64 = 1_000;
-/// The CPU time that every child process appears to have used. It is one clock tick, the least that
-/// `times` can show.
+/// The CPU time that every child process appears to have used once its parent has waited for it. It
+/// is one clock tick, the least that `times` can show.
 const CHILD_NS: u64 = 10_000_000;
 
 /// The CPU time of this process. All CPU times are in nanoseconds.
@@ -71,6 +71,7 @@ pub(super) fn add(time: u64) {
     PROCESS.fetch_add(time, Relaxed);
 }
 
+/// Adds the CPU time that the simulator charges for a turn.
 pub(crate) fn begin_turn(microseconds: u32) {
     add(u64::from(microseconds) * 1000);
 }

@@ -34,12 +34,14 @@ struct TimerInfo {
     overrun: c_int,
 }
 
+/// Returns whether a periodic timer sends this signal.
 pub(crate) fn is_watched(signal: c_int) -> bool {
     (1..=64).contains(&signal) && WATCHED.load(Ordering::Relaxed) >> (signal - 1) & 1 == 1
 }
 
-/// Marks a signal as coming from a periodic timer. If the program already has a handler that takes
-/// a `siginfo_t`, installs the handler again so that this library wraps it.
+/// Marks a signal as coming from a periodic timer, so that its `si_overrun` is filled in. If the
+/// program already has a handler that takes a `siginfo_t`, installs the handler again so that this
+/// library wraps it.
 pub(crate) fn watch(signal: c_int) {
     if !(1..=64).contains(&signal) || is_watched(signal) {
         return;

@@ -147,7 +147,7 @@ impl Setting {
 
     /// Converts an absolute deadline from virtual to real time, for a timer that the kernel keeps.
     /// A deadline 5 s ahead in virtual time becomes one 5 s ahead in real time. Returns `None` if
-    /// the deadline needs no conversion.
+    /// the deadline is relative, has passed or belongs to a CPU clock.
     pub(crate) fn in_real_time(self, clock: Clock) -> Option<itimerspec> {
         // An earlier time has already passed, or belongs to a CPU clock.
         (self.is_absolute && self.value > clock.read(Epoch::Boot)).then(|| {
@@ -161,7 +161,7 @@ impl Setting {
     }
 }
 
-/// Writes the state in `reply` to the program's `setting`, unless that is null. Returns 0.
+/// Writes the timer's state from `reply` to the program's `setting`, unless that is null. Returns 0.
 ///
 /// # Safety
 ///

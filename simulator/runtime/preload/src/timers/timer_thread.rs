@@ -31,8 +31,9 @@ static PROCESS: AtomicI32 = AtomicI32::new(0);
 /// The id of the relay thread, or 0 until that thread can take the signal.
 static THREAD: AtomicI32 = AtomicI32::new(0);
 
-/// The spin lock of [`exclusively`]. It holds the process id while it is locked, and otherwise 0. A
-/// forked child thus ignores a lock that its parent held.
+/// The spin lock of [`exclusively`], which keeps one thread from deleting a timer while another
+/// fires it. It holds the process id while it is locked, and otherwise 0. A forked child thus
+/// ignores a lock that its parent held.
 static LOCK: AtomicI32 = AtomicI32::new(0);
 
 /// Calls `act` while no other thread expires or deletes a timer. Signal handlers are blocked

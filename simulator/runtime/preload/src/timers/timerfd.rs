@@ -31,8 +31,8 @@ fn timer(fd: c_int) -> Option<TimerId> {
     (option(fd, libc::SO_RCVLOWAT, 0) == MARK).then(|| id(fd))
 }
 
-/// Adds the later expirations to the count that a program has read into `buffer`. Does nothing
-/// unless `fd` is a simulated timerfd.
+/// Asks the simulator for the expirations after the first, and adds them to the count that a
+/// program has read into `buffer`. Does nothing unless `fd` is a simulated timerfd.
 ///
 /// Returns false if a change of the node's clock has cancelled the timer
 /// (`TFD_TIMER_CANCEL_ON_SET`).

@@ -182,6 +182,7 @@ struct Walk {
     file: c_int,
     /// The number of frames that have been written.
     frames: usize,
+    /// The code address of the current frame.
     address: u64,
 }
 
@@ -247,8 +248,8 @@ extern "C" fn visit_frame(context: *mut c_void, walk: *mut c_void) -> c_int {
     }
 }
 
-/// Writes the current frame of `walk`, as an address within `object` and the path of `object`, if
-/// that program or library contains the frame's code. Returns 1 then, which stops
+/// Writes the current frame of the `Walk` at `walk`, as an address within `object` and the path of
+/// `object`, if that program or library contains the frame's code. Returns 1 then, which stops
 /// `dl_iterate_phdr`.
 unsafe extern "C" fn write_if_inside(
     object: *mut libc::dl_phdr_info,

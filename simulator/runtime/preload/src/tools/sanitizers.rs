@@ -89,6 +89,7 @@ extern "C" fn on_death() {
 static WATCH_DEATH: extern "C" fn() = watch_death;
 
 /// Asks the program's sanitizer, if there is one, to call [`on_death`] before it ends the process.
+/// Runs when the library is loaded.
 extern "C" fn watch_death() {
     if variable(SANITIZER_LOG).is_none() && !exits::is_unsupervised() {
         return;

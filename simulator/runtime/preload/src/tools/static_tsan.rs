@@ -19,15 +19,17 @@ use crate::locking::condvar::{
 use crate::processes::environment::object_of;
 use crate::time::clock::Clock;
 
-/// For each function, the addresses of the original and of this library's replacement.
+/// For each `pthread_cond_*` function, the addresses of the original and of this library's
+/// replacement.
 type Replacements = [(Option<usize>, usize); 4];
 
 #[used]
 #[unsafe(link_section = ".init_array")]
 static REDIRECT: extern "C" fn() = redirect;
 
-/// Overwrites the runtime's addresses when this library is loaded. Acts only in virtual time, and
-/// only if another definition of `pthread_cond_wait` precedes this library's.
+/// Runs when this library is loaded, and overwrites the addresses that ThreadSanitizer has stored.
+/// Acts only in virtual time, and only if another definition of `pthread_cond_wait` precedes this
+/// library's.
 extern "C" fn redirect() {
     // SAFETY: the name is a NUL-terminated string.
     let first = unsafe { libc::dlsym(libc::RTLD_DEFAULT, c"pthread_cond_wait".as_ptr()) };

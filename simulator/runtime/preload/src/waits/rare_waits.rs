@@ -100,7 +100,8 @@ interpose! {
     }
 }
 
-// These functions fail with -1 and `errno`.
+// These functions fail with -1 and `errno`. `error_of` turns such a result into the error number
+// that an attempt must return, and `result_of` turns it back.
 interpose! {
     missing fail(libc::ENOSYS);
 

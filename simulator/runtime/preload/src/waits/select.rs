@@ -86,6 +86,8 @@ impl Sets {
         })
     }
 
+    /// Copies the results of `select` back into the program's sets.
+    ///
     /// # Safety
     ///
     /// The sets must be valid, and `copies` must be the result of [`copy_to`](Self::copy_to).
@@ -109,8 +111,8 @@ fn is_open(fd: usize) -> bool {
         && !is_private(fd as c_int)
 }
 
-/// Limits `count` to the number of bits that can safely be read from the program's `fd_set`s.
-/// Returns `None` if `count` is negative.
+/// Limits `count`, the `nfds` argument of `select`, to the number of bits that can safely be read
+/// from the program's `fd_set`s. Returns `None` if `count` is negative.
 ///
 /// Linux stops at the end of the process's descriptor table, so `select(getdtablesize(), ...)`
 /// works with an ordinary set. The descriptors that this library hides from the program may have

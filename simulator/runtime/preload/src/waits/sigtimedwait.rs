@@ -37,6 +37,7 @@ interpose! {
         let timeout_ns = unsafe { clock.timeout_at(timeout) }?;
         // SAFETY: the mask is null.
         let wait = unsafe { poll_wait(clock, "sigtimedwait", timeout_ns, std::ptr::null()) };
+        // The wait alternates between `attempt`, which takes a pending signal, and `block`.
         let attempt = || {
             let signal = take_signal(&timespec_of(0));
             (signal >= 0 || errno() != libc::EAGAIN).then_some(signal)
@@ -58,7 +59,8 @@ interpose! {
     }
 }
 
-/// A cleanup handler, whose argument is the number of the temporary signalfd.
+/// Closes the temporary signalfd. This is a cleanup handler, whose argument is the descriptor's
+/// number.
 extern "C-unwind" fn close(descriptor: *mut c_void) {
     fd::close(descriptor as usize as c_int);
 }

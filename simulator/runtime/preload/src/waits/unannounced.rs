@@ -21,7 +21,7 @@ use crate::support::interpose::interpose;
 use crate::time::{busy_wait, cpu_time};
 
 /// Calls `function`, which may block in the kernel. With a seeded schedule, makes sure that the
-/// thread has a turn both before and after the call.
+/// thread has a turn both before and after the call, because other threads run while it blocks.
 pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
     turns::regain();
     let result = function();

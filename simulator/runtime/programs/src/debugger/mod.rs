@@ -90,8 +90,8 @@ impl Debugging {
 }
 
 /// Returns whether `--debug` should consider this process, rather than skip it as a shell or a tool
-/// that only prepares the real program. A system tool or `quorate` itself qualifies only if it has
-/// loaded a client library of corosync.
+/// that only prepares the real program. A system tool, as in `/usr/bin`, or `quorate` itself
+/// qualifies only if it has loaded a client library of corosync.
 fn is_worth_debugging(process: u32) -> bool {
     let Ok(file) = fs::read_link(format!("/proc/{process}/exe")) else {
         return false;
@@ -327,7 +327,7 @@ impl<'a> Debugger<'a> {
     }
 
     /// Prints the last message of `--debug` at the end of a run. If a debugger is running, the
-    /// result is held back until it ends.
+    /// result is held back until it ends. If none was ever started, the message says why.
     pub(crate) fn conclude(&mut self, now: Duration) -> io::Result<()> {
         let Debugging { node, name, at, .. } = self.wanted;
         let message = match (&self.session, &self.state, name) {

@@ -64,9 +64,9 @@ impl Session {
         Ok(self.child.try_wait()?.is_some())
     }
 
-    /// Leaves a command that gdb executes before the user's next `continue`. For example,
-    /// `attach 4711` makes gdb follow a program that has been restarted. Returns false, and does
-    /// nothing, if the debugger is not gdb.
+    /// Writes a command to the file `next`, which gdb executes before the user's next `continue`.
+    /// For example, `attach 4711` makes gdb follow a program that has been restarted. Returns
+    /// false, and does nothing, if the debugger is not gdb.
     pub(super) fn prepare(&self, command: &str) -> io::Result<bool> {
         let Some(next) = &self.next else {
             return Ok(false);
@@ -77,7 +77,7 @@ impl Session {
         fs::rename(new, next).map(|()| true)
     }
 
-    /// Removes the command that `prepare` has left. Call this once gdb has attached.
+    /// Removes the command that `prepare` has written. Call this once gdb has attached.
     pub(super) fn withdraw(&self) {
         self.next
             .iter()

@@ -172,6 +172,7 @@ pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]
     line
 }
 
+/// Returns the result of `command_line` as a `Command`.
 pub fn command(options: Options, variables: &[Variable], words: &[OsString]) -> Command {
     let line = command_line(options, variables, words);
     let mut command = Command::new(&line[0]);
@@ -419,7 +420,8 @@ fn report_new_clients(clients: &mut BTreeSet<u32>, report: &dyn Fn(Report)) {
     }
 }
 
-/// How far a launcher has come in ending the processes that its program has left behind.
+/// How far a launcher has come in ending the processes that its program has left behind: first with
+/// SIGTERM, and after a timeout with SIGKILL.
 #[derive(Default)]
 struct Remaining {
     /// The processes that have received SIGTERM, or `None` before the first call of `terminate`.

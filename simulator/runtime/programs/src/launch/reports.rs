@@ -24,6 +24,7 @@ pub(crate) enum Report {
     Client { process: u32 },
 }
 
+/// The named pipe that carries the reports.
 #[derive(Debug)]
 pub(crate) struct Pipe(pub(crate) File);
 

@@ -57,6 +57,7 @@ impl Environment {
     }
 }
 
+/// Joins the name and the value of an environment variable to NAME=VALUE.
 fn assignment(name: impl AsRef<OsStr>, value: impl AsRef<OsStr>) -> OsString {
     [name.as_ref(), value.as_ref()].join(OsStr::new("="))
 }

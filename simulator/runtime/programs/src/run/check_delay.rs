@@ -9,7 +9,8 @@ use quorate_event_loop::Testbed;
 /// the check has already waited.
 const FIRST_INTERVAL: Duration = Duration::from_micros(100);
 
-/// Postpones the command of a step's `check` or of a property. The scheduler limits the delay.
+/// Postpones the command of a step's `check` or of a property while threads are runnable. The
+/// scheduler limits the delay.
 #[derive(Debug, Default)]
 pub(super) struct CheckDelay {
     /// The virtual time at which the postponed check became due.

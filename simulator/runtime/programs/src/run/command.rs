@@ -63,7 +63,8 @@ pub(super) struct RunningCommand {
     repetitions: u32,
     child: Child,
     output: File,
-    /// The socket to a reusable launcher.
+    /// The socket to a reusable launcher, which receives commands and sends back their exit
+    /// statuses.
     socket: Option<UnixStream>,
     /// The exit status that a reusable launcher has sent for the command.
     status: Option<u8>,

@@ -262,6 +262,7 @@ impl<'a, 'b> Run<'a, 'b> {
         self.phase.next(moment, &self.facts(testbed))
     }
 
+    /// Collects what [`Phase::next`] needs to know about the state of the run.
     fn facts(&self, testbed: &Testbed<'_>) -> Facts {
         Facts {
             // The exit of the main program ends the run, unless a step has caused it and the run
@@ -292,6 +293,7 @@ impl<'a, 'b> Run<'a, 'b> {
             stops_at_end: self.options.stops_at_end,
             is_examining: self.properties.is_busy(),
             awaits_restart: self.programs.iter().any(Program::awaits_restart_after_step),
+            // The three reasons to cut the run short.
             is_abandoned: self.is_abandoned(),
             has_timed_out: self.timed_out.is_some(),
             is_interrupted: self
@@ -606,9 +608,9 @@ impl<'a, 'b> Run<'a, 'b> {
         })
     }
 
-    /// Restarts the programs that steps have ended, and continues those that steps have stopped.
-    /// The run calls this repeatedly, because a stopped or slow program may obey a step's SIGTERM
-    /// only after the first call.
+    /// Restarts the programs that steps have ended, and continues those that steps have stopped, so
+    /// that `progress` or `eventually` can hold. The run calls this repeatedly, because a stopped
+    /// or slow program may obey a step's SIGTERM only after the first call.
     fn repair_programs(&mut self, testbed: &mut Testbed<'_>, goal: Goal) -> Result<()> {
         self.repair(
             testbed,
@@ -680,6 +682,7 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(())
     }
 
+    /// Returns the running commands: at most one of a step's `check`, and one of a property.
     fn running_commands(&self) -> impl Iterator<Item = &RunningCommand> {
         self.command.iter().chain(self.properties.command())
     }

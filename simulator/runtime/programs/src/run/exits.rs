@@ -17,6 +17,7 @@ use crate::supervisor::{Ended, Program};
 /// The circumstances in which a run has ended, by which the exits of its programs are judged.
 #[derive(Debug, Default)]
 pub(super) struct RunEnd {
+    /// The virtual time at which the run has ended.
     pub(super) at: Duration,
     /// The exit that counts as the main program's result; see `exit_of_main`. It is `None` if there
     /// is no main program, or if the run was cut short.
@@ -68,7 +69,7 @@ impl RunEnd {
             exits.extend(self.judge_main(main));
             verdict.failed_status = exits.iter().find_map(|exit| Some(exit.failure?.code));
         }
-        // The main program, if there is one, is the first in the list.
+        // Judge the other programs. The main program, if there is one, is the first in the list.
         for program in &programs[main.is_some().into()..] {
             let is_expected = main.is_none() && program.has_failed_as(self.expected_code);
             exits.push(JudgedExit {
@@ -131,9 +132,9 @@ impl RunEnd {
         }
     }
 
-    /// Corrects who is blamed in the message about an unexpected `exit_code`, which names the main
-    /// program. If the status came from a process that the program has left in the background, the
-    /// message is rewritten to say so.
+    /// Corrects who is blamed in the message in `checks` about an unexpected `exit_code`. That
+    /// message names the main program. If the status came from a process that the program has left
+    /// in the background, the message is rewritten to say so.
     pub(super) fn correct_subject(&self, checks: &mut [Check]) {
         let Some(subject) = self.main_exit.and_then(|ended| ended.subject()) else {
             return;
@@ -213,6 +214,7 @@ impl RunEnd {
         let Some(ended) = exit.failure else {
             return;
         };
+        // Say which process has failed, how and when, and append what may explain the failure.
         let subject = ended.subject().map(|it| format!("{it} "));
         let mut message = format!(
             "{}: {}{} at {:?}",
