@@ -43,7 +43,7 @@ struct Service<'a, 'b> {
     cleanup: Option<Cleanup>,
 }
 
-/// The deadlines by which the programs of a stopping cluster have to exit.
+/// The deadlines by which the programs of a stopping cluster have to exit after SIGTERM.
 struct Cleanup {
     virtual_end: Duration,
     real_end: Instant,
@@ -96,6 +96,7 @@ impl Service<'_, '_> {
     }
 }
 
+/// Returns the failed check that reports a program's bad exit.
 fn failure_of(program: &Program) -> Check {
     Check {
         name: format!("{}: expected to succeed", program.title()),

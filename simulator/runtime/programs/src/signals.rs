@@ -53,6 +53,7 @@ pub fn block(signals: &SigSet) -> anyhow::Result<SignalFd> {
     blocked.context("signals")
 }
 
+/// Returns a descriptor that is readable while one of the signals is pending.
 fn descriptor(signals: &SigSet) -> nix::Result<SignalFd> {
     SignalFd::with_flags(signals, SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)
 }
@@ -61,7 +62,7 @@ fn descriptor(signals: &SigSet) -> nix::Result<SignalFd> {
 /// full standard output or standard error fails instead of blocking.
 static TERMINATING: AtomicBool = AtomicBool::new(false);
 
-/// Returns the signal of a signalfd's record. For a signal to terminate, it also calls
+/// Returns the signal of a signalfd's record. For SIGINT, SIGTERM or SIGHUP, it also calls
 /// `begin_termination`, so that a full output pipe cannot keep `quorate` from exiting.
 pub(crate) fn note(info: &siginfo) -> Option<Signal> {
     let signal = Signal::try_from(info.ssi_signo as i32).ok()?;

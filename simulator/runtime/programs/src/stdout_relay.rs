@@ -31,6 +31,7 @@ use crate::signals::{self, PIPE_BUF};
 /// has this size.
 const MAX_DISCARDED: usize = 4096;
 
+/// The longest time for which output is discarded.
 const MAX_DISCARD_TIME: Duration = Duration::from_secs(10);
 
 /// The poll timeout while output is being discarded. After each timeout, the clock is compared with
@@ -49,7 +50,8 @@ const STALL: Timespec = Timespec {
 #[derive(Debug)]
 pub struct Relay {
     original: File,
-    /// Whether standard error goes through the relay too.
+    /// Whether standard error goes through the relay too, because it is the same file as standard
+    /// output.
     has_standard_error: bool,
     /// The thread that copies the output, and a descriptor that is closed to stop the thread. The
     /// thread then returns the output that it has not copied.
@@ -208,6 +210,7 @@ fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> 
             PollFd::new(backlog.source.as_fd(), input),
             PollFd::new(destination.as_fd(), output),
         ];
+        // Repeat the poll if it fails, as when it is interrupted.
         while poll(&mut fds, PollTimeout::NONE).is_err() {}
         // `any` returns `None` for events that nix does not know. They count as events too.
         let [is_stopped, has_input, _] = fds.map(|fd| fd.any() != Some(false));

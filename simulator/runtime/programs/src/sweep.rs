@@ -14,8 +14,8 @@ use quorate_ipc::server::remove_abandoned;
 use crate::launch::SELF;
 use crate::signals;
 
-/// How many times the sweeper tries to remove the directories. One attempt is not enough, because
-/// programs may write to them until they have been ended.
+/// How many times `quorate sweep` tries to remove the directories. One attempt is not enough,
+/// because programs may write to them until they have been ended.
 const ATTEMPTS: u32 = 10;
 const INTERVAL: Duration = Duration::from_millis(100);
 

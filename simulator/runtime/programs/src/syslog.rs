@@ -29,6 +29,7 @@ pub(crate) struct Syslog {
 }
 
 impl Syslog {
+    /// Creates the socket with this name in a node's directory.
     pub(crate) fn new(run_dir: &Path, name: &str) -> io::Result<Self> {
         // Reach the directory through its descriptor, because a socket's path is limited to 108
         // bytes.

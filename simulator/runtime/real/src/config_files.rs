@@ -23,6 +23,7 @@ pub(crate) const HOSTS: &str = "/etc/hosts";
 /// The heuristics of a node's quorum device fail while this file exists on the node.
 pub(crate) const HEURISTICS_FAIL: &str = "/etc/corosync/heuristics-fail";
 
+/// The prefix of the keys that define the heuristics.
 const HEURISTICS: &str = "quorum.device.heuristics.exec_";
 const TLS: &str = "quorum.device.net.tls";
 
@@ -81,6 +82,7 @@ pub(crate) fn config(keys: &Keys) -> String {
         (!is_left_out || is_exception) && !is_overridden
     };
     let kept = keys.iter().filter(|(key, _)| is_kept(key));
+    // Remove the `%interface` from link-local addresses.
     let kept = kept.map(|(key, value)| {
         let text = value.to_string();
         match literal_address(&text) {
@@ -108,6 +110,7 @@ pub(crate) fn hosts(config: &ClusterConfig) -> String {
     }
     names.extend(server(config).map(|server| (server.address, server.name)));
     let mut text = "127.0.0.1 localhost\n".to_owned();
+    // Write each name once, and skip those that are numeric addresses.
     let mut seen = std::collections::BTreeSet::new();
     for (address, name) in names {
         let is_new = seen.insert(name);
@@ -130,6 +133,7 @@ pub(crate) fn key(cluster: &[u8], keys: &Keys) -> Vec<u8> {
     key
 }
 
+/// Returns the addresses of all links of all nodes in a configuration.
 pub(crate) fn addresses(config: &ClusterConfig) -> impl Iterator<Item = IpAddr> {
     let links = config.nodes().iter().flat_map(|node| node.links());
     links.map(|(_, address)| address)

@@ -1,5 +1,5 @@
-//! Stores the files of a node that differ from the host's: its private directories, and its
-//! accounts.
+//! Stores the files of a node that differ from the host's: its *private* directories, of which the
+//! node has its own version, and its accounts.
 //!
 //! Programs on different nodes write to the same paths, such as `/var/lib/x`, and each node must
 //! see only its own version. A [`Disk`] keeps these versions in an ordinary directory of the host,

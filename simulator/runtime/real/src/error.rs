@@ -9,6 +9,7 @@ use std::{fmt, fs, io};
 
 use nix::errno::Errno;
 
+/// The error for a node that could not be set up.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Error(String);

@@ -33,7 +33,8 @@ pub struct Machine {
 
 impl Machine {
     /// Creates a machine that has not booted yet. The host's paths in `kept` stay visible on the
-    /// node. Each boot writes its [address](Namespaces::address) to the file `address`.
+    /// node. Each boot writes its [address](Namespaces::address), by which other processes enter
+    /// the node, to the file `address`.
     #[must_use]
     pub fn new(hostname: String, disk: Disk, kept: Vec<PathBuf>, address: PathBuf) -> Self {
         Self {

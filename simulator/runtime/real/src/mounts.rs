@@ -1,8 +1,8 @@
 //! Plans the system calls that build the file system of a node.
 //!
-//! A node sees the host's file system, except for some [`Mount`]s. The node's first process makes
-//! the calls, but must not allocate memory, so its parent plans them here. Two problems shape the
-//! plan.
+//! A node sees the host's file system, except for some [`Mount`]s. The node's first process, its
+//! init, makes the calls, but must not allocate memory, so its parent plans them here. Two problems
+//! shape the plan.
 //!
 //! First, a mount could hide the source of a later mount. So the node's tree is built in a copy of
 //! the host's mounts, which is mounted on top of `/`. The first process still has the old root,
@@ -47,7 +47,12 @@ pub enum Mount {
     /// An empty tmpfs at this path.
     Memory(PathBuf),
     /// A file or directory of the host that appears at another path on the node.
-    Bind { source: PathBuf, path: PathBuf },
+    Bind {
+        /// The path on the host.
+        source: PathBuf,
+        /// The path on the node.
+        path: PathBuf,
+    },
     /// A file or directory of the host that stays visible at its own path, even below another
     /// mount.
     Keep(PathBuf),

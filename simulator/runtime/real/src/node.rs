@@ -296,9 +296,9 @@ impl Node {
         self.qnetd.take().into_iter().for_each(kill_and_reap);
     }
 
-    /// Sends an operation, in the syntax of scenarios, to this node's corosync, and returns the
-    /// number of the resulting `cs_error_t`. `agent` is the agent's command line. If the agent
-    /// prints anything but a number, that text becomes the error.
+    /// Sends an operation, such as `set_votes` in the syntax of scenarios, to this node's corosync,
+    /// and returns the number of the resulting `cs_error_t`. `agent` is the agent's command line.
+    /// If the agent prints anything but a number, that text becomes the error.
     pub(crate) fn request(&mut self, agent: &[OsString], operation: &str) -> io::Result<u32> {
         let mut output = File::from(memfd_create("agent", MFdFlags::MFD_CLOEXEC)?);
         let mut command = agent_command(agent);

@@ -68,8 +68,9 @@ pub(crate) struct Stability {
 }
 
 impl Stability {
-    /// Records a step. `was_idle` says whether the wait after the previous step was over; if not,
-    /// that step's timeouts may still be running too.
+    /// Records a step, which restarts the wait for the cluster to become quiet. `was_idle` says
+    /// whether the wait after the previous step was over; if not, that step's timeouts may still be
+    /// running too.
     pub(crate) fn step(&mut self, now: Duration, has_timeouts: bool, was_idle: bool) {
         let has_timeouts = has_timeouts || (self.has_timeouts && !was_idle);
         *self = Self {
@@ -96,6 +97,7 @@ impl Stability {
         }
     }
 
+    /// Returns the time of the last step or change.
     pub(crate) fn changed_at(&self) -> Duration {
         self.changed_at
     }

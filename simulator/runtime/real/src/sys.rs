@@ -21,7 +21,7 @@ use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::SigSet;
 use nix::unistd::{Pid, chdir};
 
-/// A system call with which the first process of new namespaces sets up the node.
+/// A system call with which the first process (the init) of new namespaces sets up the node.
 #[derive(Debug)]
 pub(crate) enum Call {
     Mount {
@@ -37,6 +37,7 @@ pub(crate) enum Call {
         source: CString,
         target: CString,
     },
+    /// A call of mkdir(2).
     Directory(CString),
     /// The creation of an empty file as a mount point.
     File(CString),

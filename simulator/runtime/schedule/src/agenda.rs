@@ -1,5 +1,7 @@
 //! Defines what the event loop tells the scheduler ([`Agenda`]: what is due), and what the
 //! scheduler answers ([`Next`]: what happens next).
+//!
+//! A *step* is one entry of a scenario, such as stopping a node.
 
 use std::time::Duration;
 
@@ -28,7 +30,8 @@ pub struct Agenda {
     /// only periodic events are left that nobody waits for.
     pub is_event_awaited: bool,
     pub step: StepDue,
-    /// The time of the next action. Virtual time stops there until the action has been carried out.
+    /// The time of the next action, such as starting or signalling a program. Virtual time stops
+    /// there until the action has been carried out.
     pub action: Option<Duration>,
     pub time_request: TimeRequest,
     /// Whether the programs, if they are blocked, count as settled.
@@ -51,7 +54,7 @@ pub enum StepDue {
     Settled(Option<Duration>),
 }
 
-/// How far control clients have asked virtual time to advance.
+/// How far control clients, such as `quorate ctl`, have asked virtual time to advance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TimeRequest {
     #[default]

@@ -86,6 +86,8 @@ impl InvariantTimes {
         }
     }
 
+    /// With a chance of one in two, brings the next check forward to a random time soon after
+    /// `now`.
     fn check_soon_by_chance(&mut self, now: Duration) {
         let is_chosen = self.rng.one_in(2);
         if is_chosen {

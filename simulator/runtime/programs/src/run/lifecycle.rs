@@ -54,7 +54,8 @@ pub(super) enum Part {
 /// The occasions on which a run may move to its next phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Moment {
-    /// The loop begins a pass. The programs may be running or blocked.
+    /// A pass, which is one iteration of the event loop, begins. The programs may be running or
+    /// blocked.
     Pass,
     Settled,
 }
@@ -123,6 +124,7 @@ pub(super) struct Facts {
     /// Whether the run is to end at once, for example because a program could not be executed or an
     /// invariant has failed.
     pub(super) is_abandoned: bool,
+    /// Whether the real time of `--timeout` is over.
     pub(super) has_timed_out: bool,
     /// Whether `quorate run` has received a signal to terminate, and no longer waits for the
     /// programs to react.
@@ -169,7 +171,8 @@ impl Phase {
 }
 
 impl Part {
-    /// Returns whether the run has no more reason to wait for its programs.
+    /// Returns whether the run has no more reason to wait for its programs: the main program has
+    /// ended, the run has no programs, or all have exited while it is terminating.
     fn are_programs_done(self, facts: &Facts) -> bool {
         match (self, facts.main, facts.programs) {
             // After the final SIGTERM, wait for all programs, because any of them may still fail

@@ -39,6 +39,7 @@ pub(super) enum Goal {
 }
 
 impl Goal {
+    /// Returns the key under which a scenario lists this kind of property.
     pub(super) fn key(self) -> &'static str {
         match self {
             Self::Progress => "progress",
@@ -58,6 +59,8 @@ struct Task<'a> {
 }
 
 impl Task<'_> {
+    /// Returns whether the command runs on the main program's node by default, as `invariant` and
+    /// `eventually` do. `progress` defaults to all nodes.
     fn is_on_main_node(&self) -> bool {
         self.property.nodes == PropertyNodes::Default && self.goal != Some(Goal::Progress)
     }
@@ -109,7 +112,8 @@ pub(super) struct Properties<'a> {
     /// The last command that has ended. Its launcher can run the next command too, which is faster
     /// than starting a new launcher.
     ended: Option<RunningCommand>,
-    /// Maps the name of each property that has been due to whether it has run on any node.
+    /// Maps the name of each property that has been due to whether it has run on any node. A node
+    /// may be skipped, for example for lack of quorum.
     examined: BTreeMap<String, bool>,
     /// Whether the run is to end now, because a property has failed for good, or because of
     /// `ends_after_progress`.
@@ -336,6 +340,7 @@ impl<'a> Properties<'a> {
             }
             return Ok(());
         }
+        // Start the command, with the previous command's launcher if possible.
         let (node, text) = (task.node, task.property.command.as_str());
         let ended = self.ended.take();
         let environments = &mut programs.environments;
@@ -424,6 +429,7 @@ impl<'a> Properties<'a> {
         checks
     }
 
+    /// Says why a property has run on none of its nodes. `goal` is `None` for an invariant.
     fn skip_reason(&self, goal: Option<Goal>) -> &'static str {
         if goal != Some(Goal::Progress) {
             "none of its nodes had power"
@@ -452,6 +458,7 @@ fn describe_failure(result: Option<&CommandResult>) -> Option<String> {
     }
 }
 
+/// Returns the name of a property in the verdict: its key in the scenario, and its command.
 fn check_name(property: &Property, goal: Option<Goal>) -> String {
     format!(
         "{} {}",

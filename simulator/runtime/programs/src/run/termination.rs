@@ -59,9 +59,9 @@ impl Termination {
         }
     }
 
-    /// Kills the programs that have not exited within their time to stop, measured in real time. A
-    /// program is spared while virtual time is still advancing and has not reached that limit,
-    /// because on a busy machine virtual time can pass more slowly than real time.
+    /// Kills the programs that have not exited within their time to stop after SIGTERM, measured in
+    /// real time. A program is spared while virtual time is still advancing and has not reached
+    /// that limit, because on a busy machine virtual time can pass more slowly than real time.
     pub(super) fn kill_late_programs(&mut self, programs: &mut Supervisor<'_>, now: Duration) {
         if now != self.clock.virtual_time {
             self.clock = Timestamp::at(now);

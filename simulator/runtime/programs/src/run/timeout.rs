@@ -17,8 +17,9 @@ const MIN_ADVANCE: Duration = Duration::from_secs(1);
 /// taken to hang.
 const ENDLESS_AFTER: Duration = Duration::from_secs(120);
 
-/// The number of passes for which all programs must stay blocked after SIGTERM to count as
-/// deadlocked. Unlike real time, passes do not add up while the machine gives the run no processor.
+/// The number of passes of the event loop for which all programs must stay blocked after SIGTERM to
+/// count as deadlocked. Unlike real time, passes do not add up while the machine gives the run no
+/// processor.
 const DEADLOCK_PASSES: u32 = 200;
 
 /// How far a run has come in its scenario and in virtual time.
@@ -42,6 +43,7 @@ pub(super) struct Position {
 pub(super) struct Deadline {
     timeout: Duration,
     end: Instant,
+    /// `ENDLESS_AFTER` plus the scenario's `settle`.
     endless_after: Duration,
     step: usize,
     part: Part,

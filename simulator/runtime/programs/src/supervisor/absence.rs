@@ -15,9 +15,9 @@ impl Supervisor<'_> {
         self.stays_stopped(node) || (self.may_stay_ended(node) && self.can_spare(node, cluster))
     }
 
-    /// Cancels the automatic restart of each program that a step has ended, so that the program
-    /// stays down while `progress` is tried. The run itself starts the program again when it
-    /// repairs the cluster.
+    /// Cancels the automatic restart (`restart_after`) of each program that a step has ended, so
+    /// that the program stays down while `progress` is tried. The run itself starts the program
+    /// again when it repairs the cluster.
     pub(crate) fn cancel_restarts_after_steps(&mut self) {
         for program in &mut self.all {
             if program.awaits_restart_after_step() {

@@ -18,7 +18,8 @@ use crate::syslog::Syslog;
 /// and more failures would bury the first.
 const MAX_FAILURES: u32 = 3;
 
-/// Only a failure within this virtual time after a program's start counts towards `MAX_FAILURES`.
+/// Only a failure within this virtual time after a program's start counts towards `MAX_FAILURES`,
+/// as a sign of a crash loop.
 const START_TIME: Duration = Duration::from_secs(10);
 
 /// The exit status that is assumed for a program which has a sanitizer's report but no error
@@ -26,6 +27,8 @@ const START_TIME: Duration = Duration::from_secs(10);
 const REPORTED: i32 = 66;
 
 impl Supervisor<'_> {
+    /// Prints the last output of a program that has ended with `code`, judges the exit, and
+    /// schedules the restart.
     pub(super) fn record_exit(&mut self, testbed: &mut Testbed<'_>, index: usize, code: i32) {
         self.output.borrow_mut().close(index);
         self.forward(testbed);

@@ -35,6 +35,7 @@ pub(super) enum ExitKind {
 }
 
 impl ExitKind {
+    /// Classifies an exit by its status, and by the signals that the program was sent.
     pub(super) fn of(ended: Ended, circumstances: Circumstances<'_>) -> Self {
         use Signal::{SIGKILL, SIGTERM};
         let Circumstances {

@@ -59,7 +59,7 @@ use crate::syslog::{Syslog, label_syslog};
 use exit_kind::NOT_EXECUTED;
 use program::Life;
 
-/// A queued action that makes a program run.
+/// A queued action that makes a program run: its start, or a signal to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wake {
     Start,
@@ -161,8 +161,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Opens the launchers' pipe, and starts the programs. With a seeded schedule the starts stay
-    /// queued, and `wake_next` carries them out one by one.
+    /// Opens the pipe through which the launchers report exits, and starts the programs. With a
+    /// seeded schedule the starts stay queued, and `wake_next` carries them out one by one.
     pub(crate) fn begin(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
         // The programs of a node wait for `power_on` if only a later corosync.conf lists the node,
         // or if the setup has powered it off.
@@ -372,12 +372,15 @@ impl<'a> Supervisor<'a> {
         action: ProgramAction,
     ) -> io::Result<()> {
         let program = &mut self.all[index];
+        // Handle everything but a signal to a running program here.
         let signal = match action {
             ProgramAction::Start => {
                 self.queue.push_back((index, Wake::Start));
                 return Ok(());
             }
             ProgramAction::PowerOff => {
+                // A power cut also cancels the program's queued starts and signals, and its
+                // restart.
                 self.queue.retain(|(queued, _)| *queued != index);
                 self.kill(testbed, index)?;
                 self.all[index].restart_at = None;
@@ -427,6 +430,7 @@ impl<'a> Supervisor<'a> {
             self.look_up_real_connections(testbed);
         }
         let program = &mut self.all[index];
+        // The second value is the program's launcher, which exists only while the program runs.
         match (wake, program.process()) {
             (Wake::Start, None) if self.shutdown_signals.is_empty() => {
                 self.spawn(testbed, index)?
@@ -642,7 +646,8 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Returns skipped checks if the run could not examine how the programs use corosync, because
-    /// the daemons are real, or because no program under test has connected.
+    /// the daemons are real, or because no program under test has connected. `allows_no_connection`
+    /// turns off the latter check.
     pub(crate) fn unexamined_usage(
         &self,
         testbed: &mut Testbed<'_>,

@@ -63,8 +63,8 @@ fn first_of_program(process: u32, launcher: u32) -> u32 {
     same.last().unwrap_or(process)
 }
 
-/// Returns whether the launcher has yet to execute its program: it has no child, or a child is
-/// still a copy of the launcher.
+/// Returns whether the launcher with this process id has yet to execute its program: it has no
+/// child, or a child is still a copy of the launcher.
 pub(super) fn is_launching(launcher: u32) -> io::Result<bool> {
     let launch = format!("{SELF}\0{LAUNCH}\0");
     let own = std::fs::metadata(SELF)?;

@@ -167,6 +167,7 @@ impl Ended {
 }
 
 impl Program {
+    /// Returns the main program of a run, which is the first program of the command line.
     pub(crate) fn main_of(all: &[Self]) -> Option<&Self> {
         all.first()
             .filter(|first| first.spec.role == Role::Foreground)
@@ -225,6 +226,7 @@ impl Program {
         ended.signal().is_none_or(|signal| signal == step_signal) || step_signal == Signal::SIGKILL
     }
 
+    /// Returns whether the program has ended by an abort that the scenario allows.
     pub(crate) fn has_aborted_on_purpose(&self) -> bool {
         self.failure.is_none() && self.life.ended.is_some_and(|ended| ended.is_allowed_abort)
     }
@@ -274,6 +276,8 @@ impl Program {
         }
     }
 
+    /// Describes the failure by the sanitizer's report if there is one, and otherwise by the exit
+    /// status.
     pub(crate) fn describe(&self, failure: Ended) -> ProgramEnd {
         match &self.report {
             Some(report) => ProgramEnd::Sanitizer(report.summary.clone()),

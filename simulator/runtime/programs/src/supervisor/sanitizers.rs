@@ -61,6 +61,7 @@ impl SanitizerReport {
         } else {
             line.trim_start_matches(SUMMARY)
         };
+        // The text of the report runs from the sanitizer's first line up to its summary.
         let is_first =
             |line: &str| line.contains("Sanitizer: ") || line.contains(": runtime error: ");
         let lines = output

@@ -26,8 +26,9 @@ impl Program {
         self.spec.stop_timeout.unwrap_or(TERMINATION_TIMEOUT)
     }
 
-    /// Returns the virtual time by which the program must exit. Returns `None` if it has no
-    /// `stop_timeout`, has had no SIGTERM, or has already exited or been killed.
+    /// Returns the virtual time by which the program must exit: that of its SIGTERM plus its
+    /// `stop_timeout`. Returns `None` if it has no `stop_timeout`, has had no SIGTERM, or has
+    /// already exited or been killed.
     fn stop_deadline(&self) -> Option<Duration> {
         if self.child.is_none() || self.life.has_outlasted_stop {
             return None;

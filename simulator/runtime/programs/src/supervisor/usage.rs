@@ -43,8 +43,8 @@ pub(super) fn has_corosync(testbed: &Testbed<'_>, node: NodeId) -> bool {
         && testbed.backend.serves_since(node).is_some()
 }
 
-/// Selects from the daemons' records, `all`, those of the processes that `program` has had since
-/// its last start.
+/// Selects from the daemons' records of client processes, `all`, those of the processes that
+/// `program` has had since its last start.
 fn processes_of<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a ClientProcess> {
     let own = all
         .iter()

@@ -44,7 +44,8 @@ use crate::stability::{RingState, Stability};
 #[derive(Debug)]
 pub struct RealCluster {
     corosync: Corosync,
-    /// The command line of `quorate agent`.
+    /// The command line of `quorate agent`, which runs on a node to query its corosync and to send
+    /// it requests.
     agent: Vec<OsString>,
     /// The corosync.conf of the scenario or of the last reload. A single node may have a different
     /// file.
@@ -159,6 +160,7 @@ impl RealCluster {
             let members = status.members.clone();
             self.record(None, LogEvent::Ring { ring, members });
         }
+        // Log a node's quorum only if the ring or the votes have changed.
         let previous = before.as_ref().and_then(quorum_event);
         let changed = quorum_event(&observation).filter(|new| previous.as_ref() != Some(new));
         if let Some((_, event)) = changed {
@@ -255,6 +257,8 @@ impl RealCluster {
         self.warn_of_instability();
     }
 
+    /// Warns, at most once after each step, if the nodes form no common ring on an intact network
+    /// or never stop changing.
     fn warn_of_instability(&mut self) {
         if self.has_warned {
             return;

@@ -30,6 +30,7 @@ impl RealCluster {
         self.record(None, LogEvent::Healed);
     }
 
+    /// Drops all packets from `cut.from` to `cut.to`, and optionally in the other direction.
     pub(super) fn cut(&mut self, cut: &Cut) {
         self.network.change(|rules| {
             for &from in &cut.from {
@@ -43,6 +44,7 @@ impl RealCluster {
         });
     }
 
+    /// Makes the network drop a percentage of the packets from and to one node.
     pub(super) fn lose_packets(&mut self, loss: &PacketLoss) {
         self.network
             .change(|rules| rules.loss.insert(loss.node, loss.percent));

@@ -5,7 +5,7 @@
 //! react. They write the same events to the log as the simulation does.
 //!
 //! Here the *server* is corosync-qnetd, which runs on a cluster node or on a separate machine with
-//! the id `SERVER`. A *device* is a node's corosync-qdevice.
+//! the id `SERVER`. A *device* is a node's corosync-qdevice, and the *agent* is `quorate agent`.
 
 use std::io;
 
@@ -109,8 +109,8 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Stops the server, or restarts it if `is_up`. A restart also starts each device that a
-    /// running node has yet to start.
+    /// Stops the server for the step `qnetd_down`, or restarts it for `qnetd_up` (`is_up`). A
+    /// restart also starts each device that a running node has yet to start.
     fn switch_server(&mut self, is_up: bool) -> io::Result<()> {
         let host = self
             .server_host()
@@ -194,6 +194,8 @@ impl RealCluster {
         Ok(())
     }
 
+    /// Applies `change` to one node after another. Stops at the first error, and adds the node to
+    /// its message.
     fn on_each(
         &mut self,
         nodes: &[NodeId],

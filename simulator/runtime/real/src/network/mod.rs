@@ -173,7 +173,8 @@ impl Drop for Network {
     }
 }
 
-/// Returns the commands of ip(8) that give a node's interface `eth0` these addresses.
+/// Returns the commands of ip(8) that give a node's interface `eth0` these addresses. The link
+/// number beside each address is not used.
 fn assignments(addresses: &[(usize, IpAddr)], ipv4_prefix: u8) -> String {
     let commands = addresses.iter().map(|(_, address)| match address {
         _ if address.is_loopback() => String::new(),
@@ -220,6 +221,7 @@ fn ip(namespaces: &Namespaces, script: &str) -> io::Result<()> {
 }
 
 /// Passes the frames of all nodes to the switch, until the other end of `changed` is shut down.
+/// This is the body of the network's thread.
 fn forward(switch: &Mutex<Switch>, mut changed: UnixStream) {
     let mut frame = vec![0; MAX_FRAME];
     loop {

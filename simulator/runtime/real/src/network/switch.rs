@@ -89,6 +89,7 @@ impl fmt::Display for HardwareAddress {
 /// The connection of one node to the switch, with the node's IP configuration.
 #[derive(Clone, Debug)]
 pub(super) struct Port {
+    /// The packet socket through which the switch reads and writes the node's frames.
     pub(super) socket: Arc<OwnedFd>,
     /// The node's addresses in corosync.conf, each with the number of its link.
     pub(super) addresses: Vec<(usize, IpAddr)>,
@@ -138,6 +139,7 @@ impl Port {
 pub(super) struct Switch {
     pub(super) ports: BTreeMap<NodeId, Port>,
     pub(super) rules: Rules,
+    /// Selects the packets that a packet loss drops.
     pub(super) rng: Rng,
 }
 

@@ -317,8 +317,9 @@ impl BlockDetector {
         self.computing.clear();
     }
 
-    /// Determines whether one thread is blocked. If the thread has run, this also marks the
-    /// processes that it may have woken as dirty.
+    /// Determines whether one thread is blocked, without reading `/proc` if it has announced a wait
+    /// and nothing can have woken it. If the thread has run, this also marks the processes that it
+    /// may have woken as dirty.
     fn examine(&mut self, id: ThreadId, hints: Hints<'_>) -> ThreadState {
         let ThreadId { process, thread } = id;
         if hints.turns.is_some_and(|waits| self.is_waiting(id, waits)) {
@@ -409,8 +410,8 @@ impl BlockDetector {
             .collect()
     }
 
-    /// Returns whether there was a moment at which all threads found by the last scan were blocked.
-    /// Examines each thread at most twice.
+    /// Returns whether there was a moment at which all threads found by the last scan of `/proc`
+    /// were blocked. Examines each thread at most twice.
     fn known_are_blocked(&mut self, hints: Hints<'_>) -> bool {
         let mut all = self.all_threads();
         all.retain(|id| !self.supervisors.contains(&id.process));
@@ -447,6 +448,7 @@ struct WatchedProcess {
     children: Vec<u32>,
 }
 
+/// A thread, with what is needed to recognize that it spins or has a timeout in real time.
 #[derive(Debug)]
 struct WatchedThread {
     thread: Thread,
