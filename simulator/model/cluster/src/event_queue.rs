@@ -20,31 +20,37 @@ use crate::node::Node;
 /// expects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Event {
-    /// The ring with this key runs a round, or the messages of its last round arrive.
+    /// The token goes once around the ring with this key, or the messages of its last round arrive.
     Rotate(u64),
-    /// The next ring of a group is due to form.
+    /// The next ring of a group of connected nodes is due to form.
     Form { group: usize },
     /// knet marks a link down or up.
     Link,
-    /// A recorded ring is due to form. The number is the ring's key in the `Recording`.
+    /// A ring that repeats a real cluster's ring is due to form. The number is the ring's key in
+    /// the `Recording`.
     Recorded(u64),
     /// A timer of a node's votequorum expires. Each start of the timer gets a new number.
     Timer(Node, Timer, u64),
     /// A timer that a service such as cfg has started expires. The number is the result of
     /// `Cluster::start_timer`.
     ServiceTimer(Node, u64),
-    /// A node's clean stop is complete, and its corosync exits.
+    /// A node's clean stop is complete, and its corosync exits. The event is ignored if the node
+    /// has been killed meanwhile.
     Stop(Node, u64),
-    /// A node's quorum device polls votequorum.
+    /// A node's quorum device tells votequorum its vote, unless another poll has been scheduled
+    /// since.
     Poll(Node, u64),
     /// The connection between a node's quorum device and `corosync-qnetd` must be examined, because
     /// one end's timeout may have expired, or the device's next attempt to connect is due.
     Heartbeat(Node),
-    /// The programs' postponed `votequorum_qdevice_register` requests are tried again.
+    /// The programs' postponed `votequorum_qdevice_register` requests are tried again. They wait
+    /// until the simulated devices have unregistered on all nodes.
     Register,
-    /// An empty event from `Cluster::wake_at`, which keeps the cluster from being idle.
+    /// An empty event from `Cluster::wake_at`, for example to release a request that a fault has
+    /// delayed. It keeps the cluster from being idle.
     Wakeup,
-    /// An empty event from `Cluster::tick_at`, which does not keep the cluster from being idle.
+    /// An empty event from `Cluster::tick_at`, for periodic work such as updating cmap's
+    /// statistics. It does not keep the cluster from being idle.
     Tick,
 }
 

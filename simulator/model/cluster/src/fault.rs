@@ -70,6 +70,7 @@ impl Faults {
         applied
     }
 
+    /// Returns the faults that have not applied to any call so far.
     pub fn unused(&self) -> impl Iterator<Item = &Fault> {
         let unused = (0..self.list.len()).filter(|number| !self.used.contains(number));
         unused.map(|number| &self.list[number].0)

@@ -42,6 +42,7 @@ const STARTUP: Duration = Duration::from_millis(600);
 #[derive(Clone, Copy)]
 pub(crate) struct RunningNode<'a> {
     pub(crate) state: DaemonState,
+    /// A number that is equal for the nodes between which packets pass.
     pub(crate) side: usize,
     pub(crate) config: &'a ClusterConfig,
     /// Bit N is set if the node's link N works.
@@ -133,8 +134,8 @@ pub(crate) struct Knet {
     seed: u64,
     /// Whether links follow the network at once, without waiting for pings.
     pub(crate) is_instant: bool,
-    /// Whether the parts of a healed network may reconnect at different times. If false, all parts
-    /// reconnect together, when the slowest is ready.
+    /// Whether the parts of a healed network may reconnect at different times, each as soon as its
+    /// own links are up. If false, all parts reconnect together, when the slowest is ready.
     pub(crate) has_ring_races: bool,
     pingers: BTreeMap<Node, Pinger>,
     /// The present and future holds, and the ended holds whose backoff still lengthens the ping
@@ -345,7 +346,7 @@ impl Knet {
 
     /// Computes when a node has lost its last link and when it gets the first one back, for the
     /// outage that `merge` ends. Returns `None` if the outage was so short that knet kept one of
-    /// the node's working links up.
+    /// the node's working links up. `backoff_from` is as in `Outage`.
     fn node_downtime(
         &self,
         node: Node,
@@ -353,6 +354,7 @@ impl Knet {
         merge: SideMerge,
         backoff_from: Option<Duration>,
     ) -> Option<Downtime> {
+        // The numbers of the links whose bits are set in the mask.
         let links = (0..8).filter(|link| running.working_links & (1 << link) != 0);
         let of_links: Option<Vec<_>> = links
             .map(|link| self.link_downtime(node, running.config.pings(link)?, merge, backoff_from))
@@ -501,7 +503,8 @@ fn time_to_come_up(pings: Pings) -> Duration {
     ticks(pings.interval) * pings.pongs
 }
 
-/// Rounds a time up to a whole number of ticks, and to at least one.
+/// Rounds a time up to a multiple of 200 ms, because knet examines its timers only at that
+/// interval.
 fn ticks(time: Duration) -> Duration {
     TICK * (time.as_micros().div_ceil(TICK.as_micros()) as u32).max(1)
 }

@@ -12,6 +12,7 @@ fn lossy(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
+/// Returns the log's text for a message between the votequorum services of a ring.
 pub(crate) fn message(message: &Message) -> String {
     match message {
         Message::NodeInfo {
@@ -45,6 +46,7 @@ pub(crate) fn message(message: &Message) -> String {
     }
 }
 
+/// Returns the log's text for a client's request to votequorum.
 pub(crate) fn request(request: &Request) -> String {
     match request {
         Request::GetInfo { node } => format!("getinfo {node}"),
@@ -70,6 +72,7 @@ pub(crate) fn request(request: &Request) -> String {
     }
 }
 
+/// Returns the log's text for a reply of votequorum.
 pub(crate) fn reply(reply: &Reply) -> String {
     match reply {
         Reply::Status(status) | Reply::Info(Err(status)) | Reply::ExtraInfo(Err(status)) => {

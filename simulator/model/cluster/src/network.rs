@@ -56,6 +56,7 @@ struct Endpoint {
 }
 
 impl Endpoint {
+    /// Returns the node's configured links that have not been taken down.
     fn links_up(&self) -> u8 {
         self.links & !self.cut_links
     }
@@ -78,6 +79,9 @@ impl Endpoint {
 
     /// Returns whether this node can send on `link` to the node `id`, whose endpoint is `other`.
     /// The link is up only if this also holds in the other direction.
+    ///
+    /// This node must be running and not paused, have that link working, and know the other node
+    /// under the right address. No partition or cut may separate the two.
     fn reaches(&self, id: NodeId, other: &Endpoint, link: usize) -> bool {
         (self.partition, self.island) == (other.partition, other.island)
             && has_link(self.links_up(), link)
@@ -112,7 +116,8 @@ impl Class {
             && self.links != 0
     }
 
-    /// Returns whether packets pass between all nodes of this class and all nodes of `other`.
+    /// Returns whether packets pass between all nodes of this class and all nodes of `other`. That
+    /// requires a common working link, no cut between them, and node lists that name each other.
     fn reaches(&self, other: &Class) -> bool {
         let knows = |one: &Class, other: &Class| {
             let mut members = other.members.iter();
@@ -215,8 +220,8 @@ impl Network {
         }
     }
 
-    /// Adds a cut. If a running node would still reach two nodes that are cut apart, nothing
-    /// changes and that node is the error.
+    /// Adds a cut. The simulation does not model a running node that still reaches two nodes that
+    /// are cut apart. If there would be such a node, nothing changes and that node is the error.
     pub(crate) fn cut(&mut self, from: &[Node], to: &[Node]) -> Result<(), Node> {
         self.cuts
             .push([from, to].map(|end| end.iter().copied().collect()));
@@ -278,6 +283,8 @@ impl Network {
         Ok(())
     }
 
+    /// Returns whether a partition, a cut or failed links keep all packets from passing between two
+    /// nodes.
     pub(crate) fn are_cut_apart(&self, one: Node, other: Node) -> bool {
         let [first, second] = [one, other].map(|node| &self.endpoints[node]);
         let has_lost_links =
@@ -285,6 +292,7 @@ impl Network {
         first.partition != second.partition || self.has_cut(one, other) || has_lost_links
     }
 
+    /// Ends all partitions and cuts.
     pub(crate) fn heal(&mut self) {
         self.partition(&BTreeMap::new(), 0);
         self.qnetd_partition = None;
@@ -505,9 +513,9 @@ impl Network {
         self.assign_groups(now, first_unused)
     }
 
-    /// Assigns each running node its side, and returns the first unused number. One partition can
-    /// contain several sides, because cuts, failed links and differing node lists separate nodes
-    /// too.
+    /// Assigns each running node its side, and returns the first unused number. `partitions` has
+    /// the classes of each partition. One partition can contain several sides, because cuts, failed
+    /// links and differing node lists separate nodes too.
     fn assign_sides(&mut self, partitions: BTreeMap<usize, Vec<Class>>) -> usize {
         let mut unused = self.last_partition + 1;
         for (partition, classes) in partitions {

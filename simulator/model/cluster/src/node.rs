@@ -28,6 +28,7 @@ impl Node {
 pub(crate) struct PerNode<T>(Vec<T>);
 
 impl<T> PerNode<T> {
+    /// Appends the value of a new node, and returns the node's handle.
     pub(crate) fn add(&mut self, id: NodeId, value: T) -> Node {
         let index = self.0.len();
         self.0.push(value);
@@ -59,6 +60,7 @@ impl<T> IndexMut<Node> for PerNode<T> {
     }
 }
 
+/// Converts plain node numbers into [`NodeId`]s.
 pub(crate) fn ids<'a>(nodes: impl IntoIterator<Item = &'a u32>) -> Vec<NodeId> {
     nodes.into_iter().copied().map(NodeId).collect()
 }

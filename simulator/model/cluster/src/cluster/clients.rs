@@ -24,7 +24,8 @@ use crate::node::Node;
 use crate::services::Progress;
 use crate::services::cpg::CpgReply;
 
-/// The tasks that wait for the cluster's owner, and the wake-ups that the owner has scheduled.
+/// The tasks that wait for the cluster's owner: serving new nodes, starting or signalling programs,
+/// and changing a node's disk or clock. It also tracks the wake-ups that the owner has scheduled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pending {
     pub(super) new_nodes: Vec<NodeId>,
@@ -61,7 +62,7 @@ impl Cluster {
         }))
     }
 
-    /// Closes a client's connection, if it is open.
+    /// Closes the connection of a client of votequorum or cpg, if it is open.
     pub fn disconnect(&mut self, client: ClientId) {
         if let Some(node) = self.services.node_of(client) {
             self.on(node, |corosync| corosync.disconnect(client));
@@ -219,8 +220,8 @@ impl Cluster {
         progress.unwrap_or_default()
     }
 
-    /// Counts an `Fsync` or a `Stall` that begins in a program on `node`, so that a step can wait
-    /// for it with `on_event`.
+    /// Counts an event in a program on `node`, so that a step can wait for it with `on_event`: the
+    /// program begins to sync a file to disk (`Fsync`), or a stall begins (`Stall`).
     ///
     /// # Panics
     ///
@@ -306,8 +307,8 @@ impl Cluster {
         self.events.new_number()
     }
 
-    /// Returns a node's own section `node` in the configuration that it runs with, or `None` if the
-    /// node is unknown or not in that node list.
+    /// Returns a node's own section `node`, with its name and addresses, in the configuration that
+    /// it runs with, or `None` if the node is unknown or not in that node list.
     pub fn own_entry(&self, node: NodeId) -> Option<&NodeConfig> {
         self.services.config(self.network.node(node)?).entry()
     }

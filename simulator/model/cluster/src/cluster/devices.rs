@@ -41,8 +41,8 @@ impl Cluster {
         self.devices.has_qnetd()
     }
 
-    /// Returns whether a reload has added a quorum device, and `corosync-qnetd` and the nodes'
-    /// devices still have to be started.
+    /// Returns whether `corosync-qnetd` and the nodes' quorum devices still have to be started.
+    /// That is so if corosync.conf had no quorum device at first, and a reload has added one.
     pub(crate) fn lacks_devices(&self) -> bool {
         self.devices.awaits_configuration
             && self.config().keys().get("quorum.device.model").is_some()
@@ -62,7 +62,8 @@ impl Cluster {
     }
 
     /// Sets whether the heuristics of a node's quorum device pass, which they do at first.
-    /// `corosync-qnetd` prefers a partition in which more nodes pass. The node may be down.
+    /// `corosync-qnetd` prefers to give its vote to a partition in which more nodes pass. The node
+    /// may be down.
     ///
     /// # Errors
     ///

@@ -1,8 +1,8 @@
 //! Checks the invariants of a cluster after every event and every operation.
 //!
-//! [`ViolationKind`] lists them. Nodes may disagree for a moment while a ring forms or a message is
-//! under way. So quorum is examined only on rings that have synchronized, and agreement only on
-//! rings that have also delivered all their messages.
+//! [`ViolationKind`] lists the invariants. Nodes may disagree for a moment while a ring forms or a
+//! message is under way. So quorum is examined only on rings that have synchronized, and agreement
+//! only on rings that have also delivered all their messages.
 
 use std::collections::BTreeSet;
 
@@ -56,7 +56,7 @@ pub enum ViolationKind {
     Disagreement {
         ring: RingId,
         nodes: (NodeId, NodeId),
-        /// One of `ring`, `quorate` and `expected votes`.
+        /// What the members disagree on: `ring`, `quorate` or `expected votes`.
         what: &'static str,
     },
     /// The nodes receive rings and cpg's messages in a consistent order, as corosync's guarantee of
@@ -137,7 +137,8 @@ impl Invariants {
         self.must_agree = false;
     }
 
-    /// Suspends the check of agreement if a client's `request` may make the members differ.
+    /// Suspends the check of agreement if a client's `request` sets votes or registers a quorum
+    /// device. The members may legitimately differ afterwards.
     pub(super) fn request(&mut self, request: &Request) {
         match request {
             Request::SetExpected { .. }
@@ -164,7 +165,7 @@ impl Invariants {
     }
 
     /// Checks, if the cluster has changed since the last check, that at most one ring is quorate,
-    /// and that the members of each ring agree.
+    /// and that the members of each ring agree on its id, quorum and expected votes.
     pub(super) fn check(
         &mut self,
         membership: &Membership,

@@ -53,6 +53,7 @@ pub enum OperationError {
 }
 
 impl Cluster {
+    /// Returns the handle of a node in any state.
     pub(super) fn known(&self, id: NodeId) -> Result<Node, OperationError> {
         self.network.node(id).ok_or(OperationError::UnknownNode(id))
     }
@@ -113,9 +114,9 @@ impl Cluster {
         Ok(())
     }
 
-    /// Places a starting node on an island. Fails if cuts or failed links would then let some
-    /// running node reach two nodes that cannot reach each other, because the simulation does not
-    /// model that.
+    /// Places a starting node on an island, a set of nodes that no cut separates. Fails if cuts or
+    /// failed links would then let some running node reach two nodes that cannot reach each other,
+    /// because the simulation does not model that.
     fn connect_to_network(&mut self, node: Node) -> Result<(), OperationError> {
         if !self.network.has_cuts() && !self.network.has_stopped_bridge {
             return Ok(());
@@ -138,7 +139,8 @@ impl Cluster {
     /// at once, because they answer its join message in time. knet's links come up too late for
     /// that.
     fn gather_after_restart(&mut self, node: Node) -> Vec<Node> {
-        /// Measured on corosync 3.1.7: 3 of 10 restarts.
+        /// How often a restarted udpu node joins the others' ring directly. Measured on corosync
+        /// 3.1.7: 3 of 10 restarts.
         const DIRECT_JOIN_PERCENT: usize = 30;
 
         if !self.events.has_ring_races || self.config().transport() == Transport::Knet {
@@ -356,8 +358,9 @@ impl Cluster {
         self.network_changed();
     }
 
-    /// Like [`Self::set_link`], but fails if a running node would have working links to two nodes
-    /// that share no working link. Real corosync may then form one ring after another.
+    /// Takes a link down or brings it up like [`Self::set_link`], but fails if a running node would
+    /// have working links to two nodes that share no working link. Real corosync may then form one
+    /// ring after another.
     pub(crate) fn change_link(
         &mut self,
         Link { node, link }: Link,
@@ -405,7 +408,8 @@ impl Cluster {
         nodes.is_some_and(|(one, other)| one != other && self.network.are_cut_apart(one, other))
     }
 
-    /// Returns the sides of the network, including the nodes that are down.
+    /// Returns the nodes, including those that are down, divided into the sets between which
+    /// packets pass.
     #[must_use]
     pub fn groups(&self) -> Vec<Vec<NodeId>> {
         let mut groups: BTreeMap<usize, Vec<NodeId>> = BTreeMap::new();
@@ -425,6 +429,8 @@ fn bridged_cut(node: Node) -> OperationError {
     OperationError::NotSimulated(format!("a cut whose sides both reach node {}", node.id()))
 }
 
+/// Returns the error for link failures after which `node` would still reach two nodes that share no
+/// working link.
 fn bridged_links(node: Node) -> OperationError {
     OperationError::NotSimulated(format!(
         "two nodes without a common link that both reach node {}",

@@ -39,7 +39,8 @@ impl Cluster {
         self.request_once(at, Request::SetExpected { expected_votes })
     }
 
-    /// Sends one request on a connection of its own, as `corosync-quorumtool` does.
+    /// Sends one request to votequorum on a connection of its own, as `corosync-quorumtool` does,
+    /// and returns votequorum's result.
     fn request_once(&mut self, node: NodeId, request: Request) -> Result<CsError, OperationError> {
         self.active(node)?;
         let client = self.connect(node)?;

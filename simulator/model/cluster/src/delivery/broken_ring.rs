@@ -48,7 +48,7 @@ use crate::node::Node;
 pub(super) struct LastToken {
     /// The member that had the token when the ring broke.
     holder: Node,
-    /// The time at which the token counts as lost.
+    /// The time at which the token counts as lost, so that no member can send any more.
     until: Duration,
 }
 
@@ -74,7 +74,8 @@ impl LastToken {
     }
 }
 
-/// Returns the members that the last token still visits, in that order.
+/// Returns the members that may send once more on a broken ring, in the order in which the last
+/// token visits them.
 ///
 /// The token starts at `holder`, or at the next member if `holder` is not in the ring. It stops
 /// before the first member outside `side`.
@@ -181,8 +182,9 @@ impl Delivery {
         }
     }
 
-    /// Delivers the queued messages of `sender` to the nodes `to`, just before they form a recorded
-    /// ring. The real `sender` still got these messages out on the previous ring.
+    /// Delivers the queued messages of `sender` to the nodes `to`, outside the normal order of
+    /// sending, just before they repeat a real cluster's ring. The real `sender` still got these
+    /// messages out on the previous ring.
     pub(crate) fn send_before(&mut self, sender: Node, to: &[Node], cx: &mut DeliveryContext<'_>) {
         let entries = self.sent_before.entry(sender).or_insert_with(|| {
             let messages = self.queues[sender].take().into_iter();
@@ -194,8 +196,8 @@ impl Delivery {
         self.deliver(&entries, to, cx);
     }
 
-    /// Discards the copies that [`Self::send_before`] keeps, which do not belong to a new
-    /// recording.
+    /// Discards the copies that [`Self::send_before`] keeps, which do not belong to a new list of
+    /// rings to repeat.
     pub(crate) fn forget_sent_before(&mut self) {
         self.sent_before.clear();
     }

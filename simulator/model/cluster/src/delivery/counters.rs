@@ -16,6 +16,6 @@ pub struct Counters {
     pub consensus_timeouts: u64,
     /// The number of rings entered.
     pub rings: u64,
-    /// The number of rings in which this node was the representative.
+    /// The number of rings in which this node was the representative, which sends the first token.
     pub rings_as_representative: u64,
 }

@@ -1,10 +1,11 @@
 //! Delivers the messages of cpg, votequorum and cfg to all members of a ring, in one total order.
 //!
-//! A *round* is one trip of the token past all members. A message waits in its node's [`SendQueue`]
-//! until the token arrives. It then gets its place in the ring's [`TotalOrder`], and is delivered
-//! to the [`Services`] of all members before the token returns. Any reply to the message is sent in
-//! the next round. A round is an [`Event::Rotate`], which is scheduled only while there is
-//! something to send, so an idle ring costs nothing.
+//! Only the member that has the token may send, and a *round* is one trip of the token past all
+//! members. A message waits in its node's [`SendQueue`] until the token arrives. It then gets its
+//! place in the ring's [`TotalOrder`], and is delivered to the [`Services`] of all members before
+//! the token returns. Any reply to the message is sent in the next round. A round is an
+//! [`Event::Rotate`], which is scheduled only while there is something to send, so an idle ring
+//! costs nothing.
 //!
 //! A ring is *stalled* while its token does not circulate, usually because it has lost a member,
 //! and *working* otherwise. With *ring races*, the seed decides what real clusters leave to chance.
@@ -40,7 +41,7 @@ use transit::Transit;
 const TOKEN_ROTATION: Duration = Duration::from_micros(100);
 
 /// The odds, one in this many, that the messages of a round are delayed as if by a retransmission.
-/// This applies only with ring races.
+/// They then take up to [`slow_round`] to arrive. This applies only with ring races.
 const SLOW_ROUND_ODDS: u64 = 8;
 
 /// Returns the longest time that a round's messages take to arrive if a retransmission delays them.
@@ -68,7 +69,8 @@ struct Traffic {
     /// Whether the ring was stalled when [`Delivery::rings_changed`] last ran. The next call
     /// compares with it to find the rings that have just stalled or recovered.
     is_stalled: bool,
-    /// The token of a stalled ring, until it has been used. Always `None` without ring races.
+    /// The token of a stalled ring, with which some members can still send once. `None` after that,
+    /// and without ring races.
     last_token: Option<LastToken>,
 }
 
@@ -82,9 +84,9 @@ pub(crate) struct Delivery {
     /// The generator for the order of messages. It is separate from the event queue's generator, so
     /// that choosing an order does not shift the random times of other events.
     rng: Rng,
-    /// Copies of the messages that the nodes in [`RecordedRing::senders_before`] have sent on their
-    /// old ring. The copies outlast the first delivery, because the members of another new ring may
-    /// have to receive them too.
+    /// Copies of the last messages that the nodes in [`RecordedRing::senders_before`] have sent on
+    /// their old ring, for the repetition of a real cluster's rings. The copies outlast the first
+    /// delivery, because the members of another new ring may have to receive them too.
     sent_before: BTreeMap<Node, Vec<OrderEntry>>,
 }
 
@@ -105,6 +107,7 @@ impl Delivery {
         self.counters.add(id, Counters::default());
     }
 
+    /// Discards the queued messages and the counters of a node whose corosync has ended.
     pub(crate) fn stopped(&mut self, node: Node) {
         self.queues[node] = SendQueue::default();
         self.counters[node] = Counters::default();
@@ -133,7 +136,7 @@ impl Delivery {
         *full_until = until.max(*full_until);
     }
 
-    /// Returns whether a call of [`Self::fill_queue`] is still in effect on any node.
+    /// Returns whether any node's send queue still counts as full because of [`Self::fill_queue`].
     pub(crate) fn has_filled_queue(&self, now: Duration) -> bool {
         self.queues.values().any(|queue| now < queue.full_until)
     }
@@ -143,8 +146,9 @@ impl Delivery {
         traffic.order.is_synchronized() && !traffic.transit.ends_phase()
     }
 
-    /// Returns whether the next recorded ring must wait until `ring` has synchronized, because the
-    /// real ring did so. A stalled ring is never waited for.
+    /// Returns whether the next ring must wait until `ring` has synchronized. That applies only
+    /// while a real cluster's rings are repeated, and only if the real ring synchronized. A stalled
+    /// ring is never waited for.
     pub(crate) fn will_synchronize(&self, ring: &Ring) -> bool {
         !ring.is_stalled() && self.rings[&ring.key].order.will_synchronize()
     }
@@ -154,9 +158,9 @@ impl Delivery {
         self.is_synchronized(ring) && !self.rings[&ring.key].is_rotating
     }
 
-    /// Sets up delivery for a ring that has just formed, and starts its synchronization. If the
-    /// ring repeats a real cluster's ring, `recorded` gives the order in which the members are to
-    /// send.
+    /// Sets up delivery for a ring that has just formed, and starts its synchronization, the
+    /// exchange of the services' state. If the ring repeats a real cluster's ring, `recorded` gives
+    /// the order in which the members are to send.
     pub(crate) fn install(
         &mut self,
         new: &NewRing,
@@ -311,8 +315,8 @@ impl Delivery {
         }
     }
 
-    /// Delivers the first `count` entries in transit to the members `to`. Each member gets only the
-    /// entries that it has not received yet.
+    /// Delivers the first `count` entries in transit (messages and synchronization steps) to the
+    /// members `to`. Each member gets only the entries that it has not received yet.
     fn catch_up(&mut self, ring: &Ring, to: &[Node], count: usize, cx: &mut DeliveryContext<'_>) {
         let Some(Traffic { transit, .. }) = self.rings.get_mut(&ring.key) else {
             return;

@@ -35,7 +35,8 @@ use crate::services::{Phase, TotemMessage};
 pub(super) enum OrderEntry {
     /// A multicast message with its sender.
     Message(Node, TotemMessage),
-    /// Tells one member to multicast its state for the phase.
+    /// Tells one member to multicast its state for the phase, such as its cpg processes or its
+    /// votes.
     Start(Phase, Node),
     /// Tells every member to activate the phase's service. The node is the sender of the last
     /// barrier.
@@ -81,13 +82,14 @@ impl TotalOrder {
         self.phase.is_some() && self.recorded.as_ref().is_some_and(|ring| ring.synchronized)
     }
 
-    /// Returns whether the synchronization needs another round, even if no message is queued.
+    /// Returns whether the synchronization needs another round, even if no message is queued. It
+    /// does while a member has yet to start the phase, or a recorded sender has yet to send.
     pub(super) fn awaits_token(&self) -> bool {
         !self.late.is_empty() || self.recorded_sender().is_some()
     }
 
-    /// Places the token at random when an idle ring has messages again. During a synchronization,
-    /// the token's position is known.
+    /// Places the token at random when an idle ring has messages again, because the token has kept
+    /// circling meanwhile. During a synchronization, the token's position is known.
     pub(super) fn wake(&mut self, now: Duration, rng: &mut Rng) {
         if self.is_synchronized() {
             self.token.place(now, rng);
@@ -204,7 +206,7 @@ impl TotalOrder {
     }
 
     /// Returns the members that must start votequorum's phase now, because the real nodes started
-    /// it after as many senders as have now sent.
+    /// it after as many senders as have now sent (`RecordedRing::received`).
     fn recorded_starters(&self) -> Vec<Node> {
         let Some(ring) = self.recorded_phase() else {
             return Vec::new();

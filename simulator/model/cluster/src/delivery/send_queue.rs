@@ -92,9 +92,9 @@ impl SendQueue {
         taken
     }
 
-    /// Discards the messages that only served the old ring's synchronization. The other ready
-    /// messages must wait until the new ring has synchronized, unless the old ring was itself still
-    /// synchronizing.
+    /// Discards the messages that only served the old ring's synchronization: `Barrier` and
+    /// `CpgSync`. The other ready messages must wait until the new ring has synchronized, unless
+    /// the old ring was itself still synchronizing.
     pub(super) fn on_ring_broken(&mut self) {
         for message in std::mem::take(&mut self.ready) {
             match message {

@@ -27,7 +27,8 @@ use quorate_random::Rng;
 
 use crate::node::Node;
 
-/// The odds, one in this many, that a member starts a phase one round later.
+/// The odds, one in this many, that a member starts a phase one round later, because it learns too
+/// late that the previous phase has ended.
 const LATE_ODDS: u64 = 16;
 
 /// The position of a ring's token, which decides who sends first in the next round.
@@ -101,8 +102,8 @@ impl Token {
         }
     }
 
-    /// Moves the token of an idle ring to a random member, unless no time has passed since its
-    /// position was last set.
+    /// Moves the token of an idle ring to a random member, because it has kept circling. The token
+    /// stays where it is if no time has passed since its position was last set.
     pub(super) fn place(&mut self, now: Duration, rng: &mut Rng) {
         if std::mem::replace(&mut self.at, now) != now {
             self.first = rng.below(self.members.len());

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use super::order::OrderEntry;
 use crate::node::Node;
 
-/// The entries that are under way in a ring, in their total order. They are kept until all members
-/// have received them.
+/// The messages and synchronization steps (*entries*) that are under way in a ring, in their total
+/// order. They are kept until all members have received them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transit {
     entries: Vec<OrderEntry>,
@@ -38,8 +38,8 @@ impl Transit {
         self.entries.iter().zip(1..).filter_map(sender).collect()
     }
 
-    /// Returns whether the end of a phase is in transit, in which case the ring has not finished
-    /// synchronizing.
+    /// Returns whether the end of a synchronization phase (`OrderEntry::End`) is in transit, in
+    /// which case the ring has not finished synchronizing.
     pub(super) fn ends_phase(&self) -> bool {
         self.entries
             .iter()

@@ -1,4 +1,4 @@
-//! Computes when a group forms its next ring, and which nodes take part.
+//! Computes when a group of connected nodes forms its next ring, and which nodes take part.
 //!
 //! The model does not exchange totem's membership packets. It computes their outcome from the
 //! timeouts of `totemsrp.c`. A node begins to *gather* a new membership when its token timeout
@@ -16,15 +16,16 @@
 //! If nodes 1 and 2 hear from another ring at 1.0 s, they gather from then on, and the merged ring
 //! forms at 4.6 s.
 //!
-//! The nodes of a group may still be in several rings, and those of one ring are a *part*. Above,
-//! {1, 2} is one part, and the other ring is a second part.
+//! A *group* is a set of nodes that reach each other. Its nodes may still be in several rings, and
+//! those of one ring are a *part*. Above, {1, 2} is one part, and the other ring is a second part.
 
 use std::time::Duration;
 
 use super::ring::{Outlook, Ring, RingKey};
 use crate::event_queue::EventQueue;
 
-/// A part: its ring, and what its nodes would do if they met no other ring.
+/// A part: its ring, and what its nodes would do if they met no other ring, such as stay in their
+/// ring, or form a new one after a timeout.
 pub(super) type RingPart<'a> = (&'a Ring, Outlook);
 
 /// A ring that is going to form, unless the network changes first.
@@ -56,6 +57,7 @@ impl RingMerge {
         // that is ready soonest first continues alone, or all parts merge at once. Without ring
         // races, they always merge at once.
         let first = match events.has_ring_races.then(|| events.rng.below(3)) {
+            // Each ring is among the first to merge with a chance of one half.
             Some(0) => {
                 let some = parts.iter().filter(|_| events.rng.one_in(2));
                 some.map(|(ring, _)| ring.key).collect()
@@ -74,7 +76,8 @@ impl RingMerge {
 }
 
 /// Plans the next ring of a group, or returns `None` if the group needs no new ring. `merge` is
-/// given if the group has several parts.
+/// given if the group has several parts, and says when they discover each other and which of them
+/// merge first.
 pub(super) fn plan(parts: &[RingPart<'_>], merge: Option<&RingMerge>) -> Option<PlannedRing> {
     let Some(merge) = merge else {
         return plan_for(parts, None);

@@ -3,8 +3,8 @@
 //!
 //! After each change of the network, the cluster calls [`Membership::update_rings`], which marks
 //! the rings that have lost a member, and then [`Membership::schedule_next_rings`], which schedules
-//! an [`Event::Form`] for each group that needs a new ring. When that event is due,
-//! [`Membership::take_due`] returns the members, and [`Membership::form`] creates the ring.
+//! an [`Event::Form`] for each group of connected nodes that needs a new ring. When that event is
+//! due, [`Membership::take_due`] returns the members, and [`Membership::form`] creates the ring.
 
 mod detection;
 mod recording;
@@ -26,7 +26,7 @@ use crate::node::{Node, PerNode};
 use detection::{PlannedRing, RingMerge, RingPart};
 use ring::{Outlook, Presence};
 
-/// A ring that has just formed.
+/// A ring that has just formed, with each member's previous ring and stored ring sequence number.
 #[derive(Debug)]
 pub(crate) struct NewRing {
     pub(crate) ring: Ring,
@@ -55,7 +55,8 @@ pub(crate) struct Membership {
     /// The merge of each group that is still divided into several rings, by the number from
     /// `Network::group`.
     merges: BTreeMap<usize, RingMerge>,
-    /// The next ring of each group that needs one, by the group's number.
+    /// When and from which present rings each group that needs a new ring will form it, by the
+    /// group's number.
     plans: BTreeMap<usize, PlannedRing>,
 }
 
@@ -72,6 +73,7 @@ impl Membership {
         self.ring(self.members[node].ring?)
     }
 
+    /// Returns the rings whose token circulates, and which therefore deliver messages.
     pub(crate) fn working_rings(&self) -> impl Iterator<Item = &Ring> {
         self.rings.values().filter(|ring| !ring.is_stalled())
     }
@@ -86,8 +88,8 @@ impl Membership {
         *stored = number.max(*stored);
     }
 
-    /// Adds 1 to a starting node's stored sequence number, as corosync's `totemsrp.c` does. The
-    /// node thereby gets a new ring id even if no other node has noticed its restart.
+    /// Adds 1 to a starting node's stored ring sequence number, as corosync's `totemsrp.c` does.
+    /// The node thereby gets a new ring id even if no other node has noticed its restart.
     pub(crate) fn started(&mut self, node: Node) {
         self.members[node].stored_seq += 1;
     }

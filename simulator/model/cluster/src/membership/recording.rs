@@ -26,7 +26,8 @@ pub struct RecordedRing {
     /// synchronization. If the list is empty, the simulation chooses a random order.
     pub senders: Vec<NodeId>,
     /// How many of `senders` each member had already heard from when it started that phase. The
-    /// number is 0 for a member that is not listed.
+    /// simulation makes the member start equally late. The number is 0 for a member that is not
+    /// listed.
     pub received: BTreeMap<NodeId, usize>,
     /// Whether this ring completed its synchronization before the next ring formed.
     pub synchronized: bool,
@@ -36,13 +37,13 @@ pub struct RecordedRing {
 }
 
 /// The longest time for which a recorded ring is postponed while a member's previous ring is still
-/// synchronizing or has a stopping node.
+/// synchronizing or has a stopping node. After this time the ring forms anyway.
 const MAX_WAIT: Duration = Duration::from_secs(600);
 /// The interval between the attempts to form a postponed ring.
 const RETRY: Duration = Duration::from_micros(100);
 
-/// The rings that still have to form. The key is the number in the ring's [`Event::Recorded`]. The
-/// value is the ring, and the time beyond which it is not postponed.
+/// The recorded rings that still have to form. The key is the number in the ring's
+/// [`Event::Recorded`]. The value is the ring, and the time beyond which it is not postponed.
 #[derive(Clone, Debug)]
 pub(crate) struct Recording(BTreeMap<u64, (RecordedRing, Duration)>);
 

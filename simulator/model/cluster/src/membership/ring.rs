@@ -43,8 +43,8 @@ pub(crate) struct Ring {
     pub(crate) members: Arc<[Node]>,
     /// One entry for each of `members`, in the same order.
     contacts: Vec<Contact>,
-    /// When the ring broke, or `None` while the ring is intact. A ring is broken while some member
-    /// is unreachable, has stopped or is in another ring.
+    /// When the ring broke and when its token timeout expires, or `None` while the ring is intact.
+    /// A ring is broken while some member is unreachable, has stopped or is in another ring.
     broken: Option<Breakage>,
     /// Whether the members have given the token up for lost, after the token timeout or because a
     /// client has set `runtime.force_gather`. A new ring then forms even if all members reach each
@@ -56,6 +56,7 @@ pub(crate) struct Ring {
 
 #[derive(Clone, Copy, Debug)]
 struct Breakage {
+    /// When the ring first lost contact with a member.
     since: Duration,
     /// The time at which the first member's token timeout expires.
     token_timeout: Duration,
@@ -73,8 +74,8 @@ struct Contact {
     lost_at: Duration,
     /// How long before the break this member last saw the token. Its token timeout runs from then.
     lead: Duration,
-    /// What is added to this member's consensus timeout when its already broken ring loses further
-    /// members.
+    /// A random delay that is added to this member's consensus timeout when its already broken ring
+    /// loses further members.
     lag: Duration,
 }
 
@@ -96,7 +97,8 @@ impl Contact {
 /// timeouts, and then the shortest expires first.
 pub(crate) type Timings<'a> = &'a dyn Fn(Node) -> Timing;
 
-/// What one side of a ring is going to do if no other ring interferes.
+/// What one side of a ring is going to do if no other ring interferes: stay in the ring, wait for a
+/// merge, or form a new ring.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Outlook {
     Works,
@@ -115,8 +117,9 @@ pub(super) enum Outlook {
     /// A member has vanished without notice, and the others will form a new ring without it once
     /// their timeouts have expired.
     ///
-    /// They first begin to gather, and the ring forms one `consensus` timeout later. If they lose
-    /// another member meanwhile, at `lost_at`, that timeout restarts.
+    /// They first begin to *gather* (negotiate a new membership), and the ring forms one
+    /// `consensus` timeout later. If they lose another member meanwhile, at `lost_at`, that timeout
+    /// restarts.
     Drops {
         /// When the members' token timeout expires. They begin to gather then, or sooner if they
         /// discover another ring.
@@ -177,6 +180,7 @@ impl Ring {
         self.with_contacts().filter(|(_, it)| it.is_in_ring())
     }
 
+    /// Returns when the first member's token timeout expires, or `None` if the ring is not broken.
     pub(super) fn token_timeout(&self) -> Option<Duration> {
         self.broken.map(|broken| broken.token_timeout)
     }
@@ -284,7 +288,8 @@ impl Ring {
         }
     }
 
-    /// Returns the outlook of those members of this ring that are in `group`.
+    /// Predicts whether and when those members of this ring that are in `group` will form a new
+    /// ring.
     pub(super) fn outlook(
         &self,
         group: usize,

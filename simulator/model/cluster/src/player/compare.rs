@@ -16,7 +16,8 @@ pub(super) fn nodes_in(expectation: &Expectation, cluster: &dyn Nodes) -> Vec<No
     }
 }
 
-/// Describes each value in which a node differs from an expectation.
+/// Describes each value in which a node differs from an expectation. The list is empty if the
+/// expectation holds.
 pub(super) fn differences(
     expectation: &Expectation,
     cluster: &dyn Nodes,

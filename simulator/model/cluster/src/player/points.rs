@@ -49,9 +49,10 @@ pub(super) struct Position {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Points {
     pub(super) all: Vec<Point>,
-    /// Each node's progress at the last call of `observe`.
+    /// Each node's counts of deliveries, rings and other events at the last call of `observe`.
     totals: BTreeMap<NodeId, Progress>,
-    /// The latest `nth` of each function or kind of event on each node.
+    /// The latest `nth` of each function or kind of event on each node, such as 3 after the third
+    /// `cpg_join` on node 2.
     since_step: BTreeMap<(NodeId, PointKind), u64>,
     /// The latest `rank` of each function or kind of event on each node.
     since_change: BTreeMap<(NodeId, PointKind), u64>,
@@ -69,7 +70,8 @@ pub(super) struct Points {
 }
 
 impl Points {
-    /// Restarts all counts, as a trigger's count restarts. Must be called when a step has run.
+    /// Restarts all counts. Must be called when a step has run, because the trigger of an inserted
+    /// step counts from there.
     pub(super) fn step(&mut self) {
         self.since_step.clear();
         self.change();
@@ -98,8 +100,8 @@ impl Points {
         self.count(now, (call.node, kind), is_setup, position);
     }
 
-    /// Counts the nodes' events since the last call, which may become points. The events are
-    /// ignored if `position` is `None`.
+    /// Counts the nodes' deliveries, new rings and other events since the last call, which may
+    /// become points. The events are ignored if `position` is `None`.
     pub(super) fn observe(&mut self, cluster: &Cluster, position: Option<Position>) {
         for node in cluster.nodes() {
             let progress = cluster.progress(node);

@@ -73,7 +73,8 @@ impl Splits {
             .is_some_and(|it| it.reaction == Reaction::Pending)
     }
 
-    /// Records a reaction to the ongoing split, if there is one.
+    /// Records a reaction to the ongoing split, if there is one. The stored reaction only moves
+    /// forward, from `Pending` to `Ignored` to `Fenced`.
     pub fn note(&mut self, reaction: Reaction) {
         if let Some(split) = &mut self.open {
             split.reaction = split.reaction.max(reaction);
@@ -82,6 +83,9 @@ impl Splits {
 
     /// Returns whether the violation with this index in `Cluster::violations` belongs to a
     /// tolerated split, and so does not fail the run.
+    ///
+    /// A split is tolerated if the programs have fenced a node. If they had no time to fence, it is
+    /// tolerated only if the scenario allows brief splits.
     pub(crate) fn excuses(&self, violation: usize, scenario: &Scenario) -> bool {
         let split = self.all().find(|it| it.violations.contains(&violation));
         match split.map(|it| it.reaction) {

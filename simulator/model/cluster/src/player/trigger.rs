@@ -24,6 +24,7 @@ pub(super) struct TriggerCounter {
     /// When the `nth` event came, or `None` until then. The step's delay counts from this time.
     came_at: Option<Duration>,
     /// How many rings each node had entered when the previous step ran, for `since = "membership"`.
+    /// `None` until `remember_rings` takes this snapshot.
     rings: Option<BTreeMap<NodeId, u64>>,
     /// Whether any program has called `cpg_join` since the previous step, for `since = "join"`.
     has_joined: bool,
@@ -59,7 +60,7 @@ impl TriggerCounter {
     }
 
     /// Returns whether `node` has entered a ring since the previous step, and is not alone in its
-    /// ring now.
+    /// ring now, as `since = "membership"` requires.
     fn has_new_peers(&mut self, node: NodeId, cluster: &Cluster) -> bool {
         self.remember_rings(cluster);
         // A node without a remembered count has `None`, which is less than any count.
@@ -89,8 +90,9 @@ impl TriggerCounter {
         Some(previous + wait)
     }
 
-    /// Returns when a step with `on_event` runs. Until its event has come, that is its timeout,
-    /// counted from the `previous` step.
+    /// Returns when a step with `on_event` runs. Once its event has come, that is the event's time
+    /// plus the step's delay. Until then it is the step's timeout, counted from the `previous`
+    /// step.
     pub(super) fn event_due(&self, trigger: &EventTrigger, previous: Duration) -> Duration {
         match self.came_at {
             Some(at) => at + trigger.delay,
@@ -140,6 +142,7 @@ impl TriggerCounter {
     }
 }
 
+/// Returns the number of rings that a node has entered.
 fn rings(node: NodeId, cluster: &Cluster) -> u64 {
     cluster.progress(node).count(ClusterEvent::Membership)
 }

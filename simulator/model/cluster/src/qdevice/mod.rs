@@ -51,6 +51,7 @@ struct Device {
     follows_qnetd: bool,
     /// Whether votequorum has accepted the device's registration.
     registered: bool,
+    /// The node's ring, according to votequorum's last notification.
     ring: RingId,
     /// The members of `ring`. Empty until votequorum's first notification of a ring.
     members: Vec<NodeId>,
@@ -113,7 +114,7 @@ pub(crate) struct Devices {
     rng: Rng,
     /// The nodes that a partition separates from `corosync-qnetd`.
     cut_off: BTreeSet<Node>,
-    /// The nodes whose heuristics fail.
+    /// The nodes whose heuristics fail. The server prefers a partition in which more nodes pass.
     failing: BTreeSet<Node>,
     /// The nodes on which `corosync-qdevice` does not start together with corosync.
     disabled: BTreeSet<Node>,
@@ -148,6 +149,7 @@ impl Devices {
         action: DeviceAction,
         cx: &mut DeviceContext<'_>,
     ) -> bool {
+        // The second value says whether a device runs on the node.
         match (action, self.devices.contains_key(&node)) {
             (DeviceAction::Start { vote }, false) => self.start(node, Some(vote), cx),
             (DeviceAction::Enabled(true), _) => return self.enable(node, cx),
@@ -217,8 +219,9 @@ impl Devices {
         self.track(node, cx);
     }
 
-    /// Returns whether the devices will change nothing by themselves, and no program waits to
-    /// register a device of its own.
+    /// Returns whether the devices will change nothing by themselves: none is about to send a new
+    /// vote, to connect to the server or to lose that connection, and no program waits to register
+    /// a device of its own.
     pub(crate) fn is_idle(&self) -> bool {
         let is_busy = |device: &Device| device.vote_pending || device.is_connecting;
         self.registrations.is_empty()
@@ -271,7 +274,7 @@ impl Devices {
 
     /// Passes the postponed registrations on to votequorum once the simulated devices have
     /// unregistered on all nodes. That is so when the rings have delivered all messages
-    /// (`is_delivered`).
+    /// (`is_delivered`). Until then, this only schedules another [`Event::Register`].
     pub(crate) fn register_programs(&mut self, is_delivered: bool, cx: &mut DeviceContext<'_>) {
         if !is_delivered {
             return cx.events.schedule_in(RETRY, Event::Register);
@@ -305,6 +308,7 @@ impl Devices {
     }
 
     /// Handles an [`Event::Poll`]: calls `votequorum_qdevice_poll`, and schedules the next poll.
+    /// Nothing happens if a newer poll has replaced the poll `number`.
     pub(crate) fn poll(&mut self, node: Node, number: u64, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         let Some(device) = device.filter(|device| device.next_poll == number) else {
@@ -400,12 +404,14 @@ impl Devices {
         }
     }
 
+    /// Subscribes a node's device to votequorum's notifications.
     fn track(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         let (context, flags) = (0, track::CHANGES);
         self.request(node, Request::TrackStart { context, flags }, cx);
     }
 
-    /// Handles votequorum's reply to a device's registration.
+    /// Handles votequorum's reply to a device's registration. An accepted device subscribes to
+    /// notifications, and a refused device exits.
     fn on_reply(&mut self, node: Node, reply: &Reply, cx: &mut DeviceContext<'_>) {
         // Later replies are ignored. A poll with an outdated ring id fails, but the device polls
         // again for the new ring.
@@ -422,6 +428,7 @@ impl Devices {
         }
     }
 
+    /// Lets a device react to votequorum's notification of a new ring or a quorum decision.
     fn on_notification(
         &mut self,
         node: Node,

@@ -73,7 +73,8 @@ pub(super) struct Qnetd {
     keeps_active_partition: bool,
     /// The report of each connected node, in the order in which the nodes connected.
     reports: Vec<Report>,
-    /// The members of the partition that last got the vote under ffsplit.
+    /// The members of the partition that last got the vote under ffsplit, for
+    /// `keeps_active_partition`.
     quorate_part: Vec<NodeId>,
 }
 
@@ -107,7 +108,7 @@ impl Qnetd {
     }
 
     /// Handles the report that `node` has entered a ring. The first such report connects the
-    /// device.
+    /// device. `configured` and `passes` are as in `Report`.
     pub(super) fn membership(
         &mut self,
         node: NodeId,
@@ -146,7 +147,8 @@ impl Qnetd {
         votes
     }
 
-    /// Handles the report of a node's `nodelist` after a reload.
+    /// Handles the report of a node's `nodelist` after a reload. ffsplit decides again, while lms
+    /// only stores the list.
     pub(super) fn node_list(&mut self, node: NodeId, configured: Vec<NodeId>) -> Votes {
         let is_outdated =
             |report: &&mut Report| report.node == node && report.configured != configured;
@@ -160,7 +162,8 @@ impl Qnetd {
         }
     }
 
-    /// Handles the report that a node has recalculated quorum.
+    /// Handles the report that a node has recalculated quorum. lms decides on that node again,
+    /// while ffsplit ignores the report.
     pub(super) fn quorum(&mut self, node: NodeId) -> Votes {
         let position = self.reports.iter().position(|report| report.node == node);
         match (self.algorithm, position) {
@@ -169,7 +172,8 @@ impl Qnetd {
         }
     }
 
-    /// Handles the report of a new result of a node's heuristics.
+    /// Handles the report of a new result of a node's heuristics. ffsplit decides again, while lms
+    /// only stores the result.
     pub(super) fn heuristics(&mut self, node: NodeId, passes: bool) -> Votes {
         let Some(report) = self.reports.iter_mut().find(|report| report.node == node) else {
             return Votes::new();
@@ -354,7 +358,8 @@ pub(super) fn suits_ffsplit(keys: &Keys) -> bool {
         && nodes.all(|node| node.quorum_votes.unwrap_or(1) == 1)
 }
 
-/// Returns the ring with the highest score, or `None` if there is a tie or no ring.
+/// Returns the ring with the highest score, such as its number of nodes, or `None` if there is a
+/// tie or no ring.
 fn only_highest(rings: impl Iterator<Item = (RingId, usize)> + Clone) -> Option<RingId> {
     let (ring, highest) = rings.clone().max_by_key(|(_, number)| *number)?;
     (rings.filter(|(_, number)| *number == highest).count() == 1).then_some(ring)

@@ -29,7 +29,7 @@ use crate::services::Services;
 const CONNECT_TIME: Duration = Duration::from_secs(1);
 
 impl Devices {
-    /// Starts the server, if `keys` configure a quorum device that can use it.
+    /// Starts the server, if the cmap `keys` configure a quorum device that can use it.
     pub(crate) fn start_qnetd(&mut self, keys: &Keys) {
         self.qnetd = Qnetd::new(keys);
         self.is_qnetd_running = true;
@@ -57,6 +57,7 @@ impl Devices {
         self.update_all(cx);
     }
 
+    /// Sets the nodes that a partition separates from the server. Their sessions begin to time out.
     pub(crate) fn set_cut_off(&mut self, cut_off: BTreeSet<Node>, cx: &mut DeviceContext<'_>) {
         self.cut_off = cut_off;
         self.update_all(cx);
@@ -209,7 +210,8 @@ impl Devices {
     }
 
     /// Connects a node's device if its next attempt is due now, and otherwise schedules that
-    /// attempt. Does neither unless a connection `is_possible`.
+    /// attempt. Does neither unless a connection `is_possible`: the server is up and reachable, and
+    /// the device neither hangs nor waits for a paused corosync.
     fn connect(&mut self, node: Node, is_possible: bool, cx: &mut DeviceContext<'_>) {
         let device = self.devices.get_mut(&node);
         let Some(device) = device.filter(|it| it.is_client() && !it.members.is_empty()) else {
@@ -291,8 +293,8 @@ impl Devices {
         });
     }
 
-    /// Reports the new node list. With ffsplit, the device exits instead unless it and every node
-    /// still have exactly one vote.
+    /// Reports the new node list after a reload of corosync.conf. With ffsplit, the device exits
+    /// instead unless it and every node still have exactly one vote.
     pub(super) fn on_reload(&mut self, node: Node, cx: &mut DeviceContext<'_>) {
         if !self.devices.get(&node).is_some_and(Device::is_client) {
             return;

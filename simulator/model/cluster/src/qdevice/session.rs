@@ -58,7 +58,8 @@ pub(super) struct Session {
     /// When the device will give the server up. `None` while packets pass, and while the device is
     /// blocked and so notices nothing.
     device_deadline: Option<Duration>,
-    /// Whether a report or a vote was lost while the session did not work.
+    /// Whether a report or a vote was lost while the session did not work. If so, the device sends
+    /// its whole state again when the session recovers.
     pub(super) is_behind: bool,
 }
 
@@ -76,6 +77,7 @@ impl Session {
         }
     }
 
+    /// Returns whether messages pass in both directions.
     pub(super) fn works(&self) -> bool {
         self.has_server && self.has_device && self.server_deadline.is_none()
     }

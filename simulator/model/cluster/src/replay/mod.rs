@@ -84,7 +84,8 @@ pub struct Replay {
     pub deviations: Vec<Deviation>,
 }
 
-/// The most candidates that are kept after each recorded event.
+/// The most candidates that are kept after each recorded event. Each is a simulation that has
+/// guessed other causes for the events so far.
 const MAX_CANDIDATES: usize = 24;
 
 /// Makes a scenario from the `lines` of a recording. `file` names the recording in errors and in

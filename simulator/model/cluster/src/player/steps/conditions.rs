@@ -48,7 +48,7 @@ impl<'a> ScenarioPlayer<'a> {
         matches!(self.state, Awaiting::Condition(_, Attempt::Running(_), _))
     }
 
-    /// Records the result of the command. A command that fails is retried until `within` has
+    /// Records the result of a `check` command. A command that fails is retried until `within` has
     /// passed.
     pub fn command_ended(&mut self, now: Duration, result: CommandResult) {
         let Awaiting::Condition(condition, attempt, _) = &mut self.state else {
@@ -124,7 +124,8 @@ impl<'a> ScenarioPlayer<'a> {
     /// Handles the timeout or the retry interval of the awaited condition.
     ///
     /// Missing connections, or a command that is still running, fail the condition. A command that
-    /// has failed becomes due again.
+    /// has failed becomes due again, unless nothing has happened since the failure and the
+    /// condition has time left.
     pub(super) fn retry(&mut self, now: Duration) {
         let Awaiting::Condition(condition, attempt, _) = &mut self.state else {
             return;

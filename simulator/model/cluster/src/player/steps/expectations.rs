@@ -12,8 +12,8 @@ use quorate_scenario::{Allowed, Check, EventExpectation, EventKey, EventWindow, 
 use super::{Awaiting, ScenarioPlayer};
 use crate::player::compare::{differences, nodes_in};
 
-/// The warning for two partitions that were quorate at once for a while (an overlap), if that does
-/// not count as a violation.
+/// The warning for two partitions that were quorate at once for a while (an overlap), as a quorum
+/// device's outdated vote can cause, if that does not count as a violation.
 const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
     can cause; only a property can tell whether that did harm";
 
@@ -21,14 +21,18 @@ const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, a
 const BRIEF_SPLIT: &str = "both nodes were quorate in a split that ended before the programs could \
     fence; only a property can tell whether that did harm";
 
-/// The advice that is appended to the failure if a scenario that relies on fencing has violations.
+/// The advice that is appended to the failure if a scenario that relies on fencing has violations,
+/// normally because both nodes were quorate alone and neither was fenced.
 const UNFENCED_SPLIT: &str = "; with two_node, both nodes stay quorate until one is fenced: let \
     your program run `quorate fence -n NODE` (in Pacemaker, fence_quorate), or use a third node or \
     a quorum device; if the split is intended, add `violations = \"any\"` to `[expect]`";
 
+/// The events that the last step expects programs to have received, and which received events are
+/// too old to count.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpectedEvents<'a> {
-    /// The events that the last step expects. The slice is emptied once it has been compared.
+    /// The expected events. The slice is emptied once it has been compared with the received
+    /// events.
     pub(super) unchecked: &'a [EventExpectation],
     /// Marks where the recent events begin, so that a step does not pass on old events.
     pub(super) window: EventWindow,
@@ -181,8 +185,8 @@ impl ScenarioPlayer<'_> {
         self.checks
     }
 
-    /// Compares the number of violations with the `expected` number. Violations that the scenario
-    /// tolerates do not count.
+    /// Compares the number of violations of the invariants, such as two quorate partitions, with
+    /// the `expected` number. Violations that the scenario tolerates do not count.
     fn check_violations(&mut self, cluster: &dyn Nodes, expected: usize) {
         let now = cluster.now();
         // In the simulation, an overlap is a violation that only a quorum device's outdated vote

@@ -1,9 +1,9 @@
 //! Plays a scenario one step at a time, so that the caller can run programs between the steps.
 //!
-//! A step is due at a time (`at`, `after`), when the cluster is idle, or at its *trigger*: a
-//! program's call (`on_call`) or an event of the cluster (`on_event`). It may then apply an
-//! operation, compare the nodes with its `expect`, and wait for its *conditions* (`connected`,
-//! `check`). `Awaiting` says how far the player has got:
+//! A *step* is one `[[step]]` of the scenario. It is due at a time (`at`, `after`), when the
+//! cluster is idle, or at its *trigger*: a program's call (`on_call`) or an event of the cluster
+//! (`on_event`). It may then apply an operation, compare the nodes with its `expect`, and wait for
+//! its *conditions* (`connected`, `check`). `Awaiting` says how far the player has got:
 //!
 //! ```text
 //! Step       wait until the next step is due, and apply its operation
@@ -101,7 +101,7 @@ pub struct ScenarioPlayer<'a> {
     counter: TriggerCounter,
     events: ExpectedEvents<'a>,
     notes: SearchNotes,
-    /// Whether operations skip unsuitable nodes instead of failing.
+    /// Whether operations skip unsuitable nodes instead of failing; see `expect_interference`.
     is_lenient: bool,
     checks: Vec<Check>,
     /// The periods in which both nodes of a `two_node` cluster were quorate alone. They decide the
@@ -126,8 +126,8 @@ struct Times {
     excused: Option<Duration>,
 }
 
-/// What a run notes for a search, which derives further histories from it. The notes never
-/// influence the run itself.
+/// What a run notes for a search, which derives further histories from it: when the steps ran, and
+/// where a failure could be inserted. The notes never influence the run itself.
 #[derive(Clone, Debug, Default)]
 struct SearchNotes {
     /// How many steps have run because their trigger came, by names such as `on_call cpg_join`.
@@ -173,6 +173,7 @@ impl<'a> ScenarioPlayer<'a> {
         self.times.previous = now;
     }
 
+    /// Returns the checks that have been made so far.
     #[must_use]
     pub fn checks(&self) -> &[Check] {
         &self.checks
@@ -253,6 +254,7 @@ impl<'a> ScenarioPlayer<'a> {
             },
             Awaiting::Step => {
                 let step = self.next_step()?;
+                // For a step that waits for calls or events, also say how many have come so far.
                 let what = match (&step.when, self.due()) {
                     (When::Call(Trigger { function, nth, .. }), _) => {
                         let (name, calls) = (function.name, self.counter.count());
@@ -345,8 +347,8 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Counts the nodes' new events, for the next step's trigger and as points. Must be called
-    /// after each event of the cluster.
+    /// Counts the nodes' new deliveries, rings and other events, for the next step's trigger and as
+    /// points. Must be called after each event of the cluster.
     pub fn observe(&mut self, cluster: &Cluster) {
         let position = self.open_position();
         if let Some(points) = &mut self.notes.points {
@@ -381,7 +383,9 @@ impl<'a> ScenarioPlayer<'a> {
         self.notes.are_steps_over = true;
     }
 
-    /// Returns the data from which a search derives new histories.
+    /// Returns the data from which a search derives new histories: when each step ran, and the
+    /// points. `behaviours` are hashes of short sequences of calls and events, which show whether
+    /// the run did anything new.
     pub fn observations(&self, behaviours: impl Iterator<Item = Behaviour>) -> Observations {
         Observations {
             waits: self.notes.waits.clone(),
@@ -392,7 +396,7 @@ impl<'a> ScenarioPlayer<'a> {
     }
 
     /// Returns how many steps have run because their trigger came, by names such as
-    /// `on_call cpg_join`.
+    /// `on_call cpg_join`. The counts go into the run's coverage.
     #[must_use]
     pub fn triggers(&self) -> &Counts {
         &self.notes.triggers
@@ -517,8 +521,9 @@ impl<'a> ScenarioPlayer<'a> {
         }
     }
 
-    /// Applies a step's operation, and checks its `expect`. If the step has waited for an idle
-    /// cluster to apply its operation, the check waits until the cluster is idle again.
+    /// Applies a step's operation, such as a kill or a partition, and checks its `expect`, normally
+    /// at once. If the step has waited for an idle cluster to apply its operation, the check waits
+    /// until the cluster is idle again.
     fn carry_out(&mut self, cluster: &mut dyn Nodes, step: &'a Step) {
         self.state = Awaiting::Idle(step);
         if let Some(operation) = &step.operation {

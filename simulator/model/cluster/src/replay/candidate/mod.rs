@@ -48,6 +48,7 @@ struct TimeOffset {
 }
 
 impl TimeOffset {
+    /// Returns the virtual time that corresponds to a time of the recording.
     fn simulated(self, recorded: Duration) -> Duration {
         self.simulated + recorded.saturating_sub(self.recorded)
     }
@@ -59,7 +60,8 @@ impl TimeOffset {
 #[derive(Debug, Default)]
 pub(super) struct Archive(Vec<ArchiveEntry>);
 
-/// What one candidate has added for one recorded event.
+/// What one candidate has added for one recorded event: the steps that cause the event, and the
+/// deviations that remained.
 #[derive(Debug)]
 struct ArchiveEntry {
     /// The index of the entry for the previous event, or `None` for the first event.
@@ -98,7 +100,8 @@ pub(super) struct Candidate {
     /// How many partitions this candidate has created, which supplies fresh numbers for
     /// `separated`.
     partition_count: usize,
-    /// The client that stands in for the recorder. `None` while the recorded node is down.
+    /// The votequorum client that stands in for the recorder, and whose notifications are compared
+    /// with the recording. `None` while the recorded node is down.
     observer: Option<ClientId>,
     /// The operations that produce the state in which the recording begins.
     pub(super) setup: Vec<Operation>,
@@ -108,6 +111,7 @@ pub(super) struct Candidate {
     deviations: Vec<Deviation>,
     /// The index of this candidate's newest entry in the [`Archive`].
     last_entry: Option<usize>,
+    /// How many deviations have been moved to the [`Archive`]. They still count in the ranking.
     archived_deviations: usize,
     /// How many rings could not be given the sequence number that the real ring had.
     mismatched_rings: usize,
@@ -198,8 +202,8 @@ impl Candidate {
         (steps.collect(), deviations.collect())
     }
 
-    /// Returns one candidate for each plausible cause of `event`, and always at least one. `rest`
-    /// is the remaining recording, beginning with `event`.
+    /// Returns one candidate for each plausible cause of `event`, such as a kill or a partition,
+    /// and always at least one. `rest` is the remaining recording, beginning with `event`.
     pub(super) fn after(&self, event: &RecordedEvent, rest: &[RecordedEvent]) -> Vec<Self> {
         // Events before the first observation are ignored, because the cluster's state is unknown.
         let Some(offset) = self.offset else {
@@ -323,8 +327,8 @@ impl Candidate {
         }
     }
 
-    /// Stores the deviations from `observation`. If the observation has a view, also adds a step
-    /// that expects the simulated view.
+    /// Compares the simulated notifications and view with `observation`, and stores the deviations.
+    /// If the observation has a view, also adds a step that expects the simulated view.
     fn compare_view(&mut self, event: &RecordedEvent, observation: &Observation) {
         let now = self.cluster.now();
         // Collect the observer's notifications, as the same texts that a recording contains.
