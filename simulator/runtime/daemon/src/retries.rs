@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use quorate_ipc::server::ConnId;
 
+/// The number of the first retry that is delayed. Earlier retries are answered at once.
 const FIRST_DELAYED_RETRY: u32 = 16;
 
 const FIRST_DELAY: Duration = Duration::from_micros(100);
@@ -52,8 +53,8 @@ impl Retries {
         self.refused.remove(&conn);
     }
 
-    /// Returns the virtual time by which to delay a request that arrives now. Counts the request as
-    /// one more retry, or resets the count if it is not a retry.
+    /// Returns the virtual time by which to delay a request that arrives now, if its client is in a
+    /// busy loop. Counts the request as one more retry, or resets the count if it is not a retry.
     pub(crate) fn delay(&mut self, conn: ConnId, now: Duration) -> Option<Duration> {
         let Refusals { at, retries } = self.refused.get_mut(&conn)?;
         // `take` forgets the refusal, so the series continues only if this request is refused too.

@@ -1,4 +1,5 @@
-//! Holds calls of libncssdk until a scenario's faults and `on_call` steps have applied to them.
+//! Holds calls of libncssdk (Novell's SDK) until a scenario's faults and `on_call` steps have
+//! applied to them.
 //!
 //! The library implements these calls itself, so the daemons get no request to which a fault could
 //! apply. Instead, a node has a socket for each function that the scenario *watches*, which means
@@ -65,8 +66,8 @@ impl SdkCalls {
         self.decided.is_some() || !self.undecided.is_empty()
     }
 
-    /// Counts libncssdk's report that a call of `function` has returned, if the function is
-    /// watched.
+    /// Counts libncssdk's report that a call of `function` on a node has returned, if the function
+    /// is watched.
     pub(crate) fn returned(&mut self, node: NodeId, function: &str) {
         if let Some(watched) = self.find(node, function) {
             watched.returned += 1;
@@ -99,6 +100,7 @@ impl SimDaemons {
             .try_for_each(|node| self.listen_for_sdk_calls(node))
     }
 
+    /// Creates a socket in the node's directory for each function that is watched on that node.
     pub(crate) fn listen_for_sdk_calls(&mut self, node: NodeId) -> Result<(), DaemonError> {
         let calls = self.sdk_calls.watched.iter().map(|watched| watched.call);
         for call in calls.filter(|call| call.node == node) {
@@ -161,6 +163,7 @@ impl SimDaemons {
     }
 }
 
+/// Creates the non-blocking Unix socket `run_dir/function`.
 fn listen(run_dir: &Path, function: &str) -> io::Result<UnixListener> {
     // The path of a socket must be short, so reach the directory through a descriptor.
     let directory = File::open(run_dir)?;

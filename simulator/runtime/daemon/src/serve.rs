@@ -102,6 +102,7 @@ impl SimDaemons {
         let may_have_reports = !self.server.is_in_lockstep()
             || self.server.is_side_channel_readable()
             || self.ncs_reports.has_unhandled();
+        // Collect what clients have done, and libncssdk's reports.
         let events = self.poll(limit)?;
         let events = self.drop_lost_multicasts(events);
         let has_refused = std::mem::take(&mut self.has_refused);
@@ -178,7 +179,7 @@ impl SimDaemons {
 
     /// Counts a client's call, lets `on_call` run the steps that it triggers, and sends clients the
     /// resulting replies and events. Skips unknown requests (`function` is `None`), and the
-    /// connections on which libncssdk only tests the ring.
+    /// connections on which libncssdk only tests that the ring works.
     fn before_call<E: From<DaemonError>>(
         &mut self,
         conn: ConnId,
@@ -197,7 +198,8 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Polls the server, and decides for each handshake whether the node admits the client.
+    /// Polls the server for connections, requests and disconnects, and decides for each handshake
+    /// whether the node admits the client.
     fn poll(&mut self, limit: Option<Duration>) -> Result<Vec<ServerEvent>, DaemonError> {
         let nodes = &mut self.nodes;
         let owner = self.owner;
@@ -239,6 +241,7 @@ impl SimDaemons {
             if client.requested_size == PROBE_MESSAGE_SIZE {
                 return Ok(());
             }
+            // Admit the client, unless an injected fault refuses it with an errno.
             fault_injection::connect_error(cluster, *node, client.service).map_or(Ok(()), Err)
         };
         Ok(self.server.poll(limit, admit)?)

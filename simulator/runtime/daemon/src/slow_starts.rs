@@ -39,6 +39,7 @@ impl SlowStarts {
         }
     }
 
+    /// Returns whether a node is in a slow start.
     pub(crate) fn is_starting(&self, node: NodeId, now: Duration) -> bool {
         self.ends.get(&node).is_some_and(|end| now < *end)
     }

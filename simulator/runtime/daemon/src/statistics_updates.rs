@@ -87,6 +87,7 @@ impl SimDaemons {
         let latest_first = misses[cleared..].iter().rev();
         let dated = latest_first.map(|&(end, length)| (self.start_date + end, length));
         add_scheduling_misses(&mut keys, dated);
+        // Add the keys of each open connection to the node, and the totals.
         let mut active = 0;
         for connection in self.connections.values().filter(|other| other.node == node) {
             active += 1;

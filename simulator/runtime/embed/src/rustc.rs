@@ -38,6 +38,7 @@ pub(crate) fn generates_code() -> bool {
     kinds.split(',').any(|kind| kind.starts_with("link"))
 }
 
+/// Returns whether the code is compiled with a sanitizer (`-Zsanitizer`).
 pub(crate) fn has_sanitizer() -> bool {
     values_of("sanitizer").next().is_some()
 }

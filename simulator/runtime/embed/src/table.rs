@@ -20,7 +20,8 @@ pub(crate) struct Recipe<'a> {
     pub(crate) options: Vec<&'a str>,
 }
 
-/// Returns the table's libraries in the order in which they must be linked.
+/// Parses the text of the table, and returns its libraries in the order in which they must be
+/// linked.
 pub(crate) fn recipes(table: &str) -> Vec<Recipe<'_>> {
     let words = table.lines().map(str::split_whitespace);
     let rows: Vec<Vec<&str>> = words.map(Iterator::collect).collect();

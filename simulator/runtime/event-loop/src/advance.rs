@@ -8,9 +8,9 @@ use crate::backend::Change;
 use crate::error::Result;
 use crate::testbed::Testbed;
 
-/// Builds the scheduler's agenda. `requested` holds what the event loop's caller and the control
-/// clients wait for. This function adds the cluster's next event, the scenario's next step, and
-/// whether the programs have settled.
+/// Builds the scheduler's agenda, which lists what is due and when. `requested` holds what the
+/// event loop's caller and the control clients wait for. This function adds the cluster's next
+/// event, the scenario's next step, and whether the programs have settled.
 pub(crate) fn agenda(testbed: &Testbed<'_>, requested: Agenda) -> Agenda {
     let pending = testbed.backend.pending_work();
     let due = testbed.player().due();

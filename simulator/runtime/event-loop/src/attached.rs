@@ -37,8 +37,8 @@ pub(crate) struct Attached {
     /// The process ids of the tests that have attached a program, and of their ancestors. A power
     /// cut must never kill these processes.
     clients: BTreeSet<u32>,
-    /// The children of init, and of other processes that adopt orphans, as of the last scan for
-    /// daemons. The next scan skips these ids.
+    /// The children of init, and of other processes that adopt orphans, as of the last scan of
+    /// `/proc` for daemons. The next scan skips these ids.
     examined: BTreeSet<u32>,
     /// Whether the attached programs have been sent SIGTERM, because the cluster is stopping.
     pub(crate) is_stopping: bool,
@@ -252,7 +252,8 @@ impl Drop for Attached {
     }
 }
 
-/// The stopped processes of nodes that are losing power. Dropping this value kills them.
+/// The processes of nodes that are losing power, which have received SIGSTOP. Dropping this value
+/// kills them.
 #[derive(Debug)]
 pub(crate) struct Frozen(Vec<u32>);
 

@@ -93,8 +93,9 @@ pub trait Programs {
         false
     }
 
-    /// Performs one action that is due, such as starting or signalling a program. Returns the real
-    /// time for which the event loop may then sleep, or `None` if nothing was due.
+    /// Performs one action that is due, such as starting or signalling a program, or starting a
+    /// property's command. Returns the real time for which the event loop may then sleep, or `None`
+    /// if nothing was due.
     ///
     /// Unless virtual time follows the wall clock, the loop calls this only while all programs are
     /// blocked, so the action happens at the same point in every run.
@@ -342,8 +343,8 @@ impl<'a> EventLoop<'a> {
         Ok(false)
     }
 
-    /// Builds the scheduler's agenda, including what the caller, the control clients and the tests
-    /// wait for.
+    /// Builds the scheduler's agenda: when the next event, step and action are due, and how far the
+    /// caller, the control clients and the tests need virtual time to advance.
     fn agenda(&self, programs: &dyn Programs) -> Agenda {
         let mut requested = Agenda {
             action: programs.next_action(&self.testbed),

@@ -128,9 +128,9 @@ pub fn client_processes(testbed: &mut Testbed<'_>) -> Option<Vec<ClientProcess>>
     Some(testbed.backend.daemons()?.client_processes(since))
 }
 
-/// Makes the simulated cluster record two things for a search: the points, and hashes of what the
-/// programs have gone through, which show whether this run has reached something new. Does nothing
-/// with real daemons.
+/// Makes the simulated cluster record two things for a search: the points at which a later run
+/// could inject a failure, and hashes of what the programs have gone through, which show whether
+/// this run has reached something new. Does nothing with real daemons.
 pub fn begin_observations(testbed: &mut Testbed<'_>) {
     if let Some(daemons) = testbed.backend.daemons() {
         daemons.record_behaviours();
@@ -185,6 +185,7 @@ pub(crate) fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
     checks
 }
 
+/// Warns that a CPG group is so large that a real corosync would have crashed.
 fn oversized_group(group: &[u8], now: Duration) -> Check {
     // Programs often count the terminating NUL as a part of the group's name.
     let group = group.strip_suffix(b"\0").unwrap_or(group).escape_ascii();
@@ -196,6 +197,8 @@ fn oversized_group(group: &[u8], now: Duration) -> Check {
     )
 }
 
+/// Warns that faults and `on_call` steps have missed a call, because the program has the libncssdk
+/// of an earlier release.
 fn missed_sdk_call(Call { node, function }: Call, now: Duration) -> Check {
     Check::skipped(
         format!("faults and on_call for {} on node {node}", function.name),
@@ -205,6 +208,7 @@ fn missed_sdk_call(Call { node, function }: Call, now: Duration) -> Check {
     )
 }
 
+/// Warns that a `[[fault]]` for libncssdk has matched no call, and so has tested nothing.
 fn unused_sdk_fault(fault: &Fault, now: Duration) -> Check {
     let function = fault.function.map_or("a function of the SDK", |it| it.name);
     Check::skipped(
@@ -214,6 +218,7 @@ fn unused_sdk_fault(fault: &Fault, now: Duration) -> Check {
     )
 }
 
+/// Warns that a program has read a network counter of cmap, for which a simulated node answers 0.
 fn unmeasured_key(key: &str, now: Duration) -> Check {
     let reason =
         "a simulated node has no packets or latencies, and answers 0; pass --real to measure them";

@@ -36,7 +36,8 @@ const LISTED_THREADS: usize = 40;
 
 #[derive(Debug, Default)]
 pub struct HangDetector {
-    /// The number of steps that had run at the last call of `observe`.
+    /// The number of steps that had run at the last call of `observe`. A different number resets
+    /// the detector.
     step: usize,
     /// The virtual time at which the run reached its present step.
     began_at: Duration,
@@ -68,6 +69,7 @@ impl HangDetector {
                 ..Self::default()
             };
         }
+        // Note when a wait without a time limit has begun.
         if is_bounded {
             self.unbounded_since = None;
         } else if self.unbounded_since.is_none() && self.is_unbounded(testbed) {
@@ -83,6 +85,7 @@ impl HangDetector {
         }
         let since = self.endless_since.get_or_insert_with(Instant::now);
         let rest = RECHECK_INTERVAL.saturating_sub(since.elapsed());
+        // Warn, and name the option that would end this kind of wait.
         if rest.is_zero() {
             self.is_reported = true;
             let remedy = match due {
@@ -98,7 +101,8 @@ impl HangDetector {
     }
 
     /// Returns whether the run seems stuck at its present step: all programs are blocked for good
-    /// in an inactive cluster, or the step has lasted too long in virtual time.
+    /// in an inactive cluster, or the step has lasted for `LONGEST_STEP` or `LONGEST_REAL_STEP` of
+    /// virtual time.
     fn looks_endless(&self, testbed: &Testbed<'_>) -> bool {
         let scheduler = testbed.scheduler();
         let agenda = advance::agenda(testbed, Agenda::default());

@@ -35,8 +35,8 @@ pub(crate) struct HardwareFaults {
     error: Option<io::Error>,
 }
 
-/// Returns an error message if `operation` requires simulated nodes and virtual time, and this
-/// cluster lacks them.
+/// Returns an error message if `operation` requires simulated nodes and virtual time, as a disk
+/// fault does, and this cluster lacks them.
 pub(crate) fn refusal(operation: &Operation, scheduler: &mut Scheduler) -> Option<String> {
     let is_impossible = operation.requires_virtual_time() && disks(scheduler).is_none();
     let advice = "use 'run --pace idle' or 'serve --pace manual'";
@@ -74,8 +74,9 @@ impl HardwareFaults {
         }
     }
 
-    /// Carries out the operations that affect a node's disk or date, and returns the events to log.
-    /// The programs that lose power must already be halted. An error is kept for `validate`.
+    /// Carries out the operations that affect a node's disk or date (`lose_writes`, `power_off`,
+    /// `disk_error` and `clock_step`), and returns the events to log. The programs that lose power
+    /// must already be halted. An error is kept for `validate`.
     pub(crate) fn apply(
         &mut self,
         now: Duration,
@@ -98,7 +99,7 @@ impl HardwareFaults {
     }
 
     /// Carries out `operation` if it affects a node's disk or date. Returns the node and a text for
-    /// the event log, if there is something to log.
+    /// the event log, such as `the disk works again`, if there is something to log.
     fn operate(
         &mut self,
         operation: &Operation,
@@ -169,7 +170,8 @@ impl HardwareFaults {
         records.collect()
     }
 
-    /// Turns a disk's event into an event for the log, and counts it in `coverage`.
+    /// Turns a lost write or a failed file operation into an event for the log, and counts it in
+    /// `coverage`.
     fn describe(&mut self, node: NodeId, event: Event) -> LogEvent {
         match event {
             Event::Lost(path, loss) => {

@@ -19,7 +19,7 @@ pub struct NodeProgram {
 }
 
 /// The programs on the nodes, and the signals, starts and power cuts that were requested for them.
-/// The loop only queues these actions, and its caller carries them out.
+/// The loop only queues these actions, and its caller, such as `quorate run`, carries them out.
 #[derive(Debug, Default)]
 pub struct NodePrograms {
     /// Every program on the nodes, whether it is running or not. The caller of the event loop keeps

@@ -21,7 +21,7 @@ pub struct RunState<'a> {
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
     /// Whether the programs get a longer time to settle even without a split, so that one of them
-    /// can fence another node. [`Self::await_fencing`] sets this flag.
+    /// can fence (power off) another node. [`Self::await_fencing`] sets this flag.
     pub is_fencing_awaited: bool,
     pub programs: NodePrograms,
     pub(crate) hardware_faults: HardwareFaults,
@@ -33,7 +33,8 @@ pub struct RunState<'a> {
     pub(crate) program_started_at: Option<Duration>,
     /// Whether the user has been told that a program's queue of events has overflowed.
     pub(crate) is_overflow_reported: bool,
-    /// How many entries of `player.checks()` have been handed to the event log.
+    /// How many entries of `player.checks()`, the passed and failed expectations, have been handed
+    /// to the event log.
     checks_logged: usize,
 }
 

@@ -23,6 +23,7 @@ use std::time::Duration;
 /// The least virtual time for which a run waits for a pause in the messages between programs. The
 /// wait equals the time to settle, clamped between this value and `LONGEST_TRAFFIC`.
 const SHORTEST_TRAFFIC: Duration = Duration::from_millis(50);
+/// The most virtual time for that wait. Many daemons never stop sending.
 const LONGEST_TRAFFIC: Duration = Duration::from_secs(1);
 
 /// Tracks the virtual time that programs get to settle after the last change of the cluster.
@@ -97,6 +98,9 @@ impl Settling {
 
     /// Returns whether the programs have settled. `deadline` is the earliest wake-up of a program.
     /// The caller must check that the programs are blocked, and that the cluster is stable.
+    ///
+    /// While messages are in flight, the programs have settled once a time limit has passed.
+    /// Otherwise they have settled unless `deadline` lies within the time to settle.
     pub(crate) fn is_over(
         &self,
         now: Duration,

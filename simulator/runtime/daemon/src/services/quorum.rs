@@ -32,8 +32,9 @@ pub(crate) struct Quorum {
     /// decision.
     ring: RingId,
     members: Vec<u32>,
-    /// The node's latest ring. This service learns of a ring before votequorum decides whether it
-    /// is quorate, so this ring can be newer than `ring`.
+    /// The node's latest ring, which clients are told with the nodes that have joined and left.
+    /// This service learns of a ring before votequorum decides whether it is quorate, so this ring
+    /// can be newer than `ring`.
     synchronized_ring: RingId,
     synchronized_members: Vec<u32>,
     /// The clients that have sent a request.
@@ -87,6 +88,7 @@ impl Quorum {
                     self.notify_members(server, conn, client, &[], &[]);
                     self.notify_quorum(server, conn, client);
                 }
+                // Subscribing to changes a second time is an error.
                 let changes = flags & TRACK_CHANGES != 0;
                 let error = if changes && client.tracking {
                     CS_ERR_EXIST
@@ -172,6 +174,7 @@ impl Quorum {
         }
     }
 
+    /// Tells a client whether the node is quorate, in the event format of the client's model.
     fn notify_quorum(&self, server: &mut Server, conn: ConnId, client: QuorumClient) {
         let event = match client.model {
             0 => Event::Notification {

@@ -61,7 +61,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<engine::Request, BadRequest> {
     })
 }
 
-/// Returns whether a request exists only in votequorum 8.1 and later.
+/// Returns whether a request exists only in votequorum 8.1 and later, as do those that set and get
+/// a quorum device's extra information.
 pub(crate) fn requires_8_1(request: &engine::Request) -> bool {
     matches!(
         request,

@@ -44,11 +44,11 @@ pub enum Change {
 pub struct PendingWork {
     /// The virtual time of the cluster's next event.
     pub event: Option<Duration>,
-    /// Whether the cluster's next event can change anything that a program sees. If not, the run
-    /// need not wait for that event.
+    /// Whether the cluster's next event, such as a timer or the arrival of a message, can change
+    /// anything that a program sees. If not, the run need not wait for that event.
     pub is_event_awaited: bool,
-    /// Whether the cluster has finished changing. Messages may still be in flight, and requests
-    /// delayed.
+    /// Whether the cluster has finished changing: its ring has formed, and no timeout is about to
+    /// change a node. Messages may still be in flight, and requests delayed.
     pub is_stable: bool,
     /// Whether a message is in flight, or a fault delays a request.
     pub has_traffic: bool,
@@ -62,12 +62,14 @@ pub trait Backend {
     /// Returns the state of the nodes, against which a scenario checks its expectations.
     fn nodes(&self) -> &dyn Nodes;
 
-    /// Returns the IPC server. It also owns the cluster's directory and the descriptors that the
-    /// event loop waits for, so it exists with real daemons too.
+    /// Returns the IPC server, through which programs connect to simulated nodes. It also owns the
+    /// cluster's directory and the descriptors that the event loop waits for, so it exists with
+    /// real daemons too.
     fn server(&self) -> &Server;
 
-    /// Sleeps until there is input for the event loop, or until `timeout` expires. Returns whether
-    /// a descriptor that the caller has registered with `Testbed::watch_fd` is readable.
+    /// Sleeps until there is input for the event loop, such as a program's request, or until
+    /// `timeout` expires. Returns whether a descriptor that the caller has registered with
+    /// `Testbed::watch_fd` is readable.
     fn wait(&mut self, timeout: Option<Duration>) -> Result<bool>;
 
     /// Creates the scheduler for the programs on these nodes. Real daemons ignore the pace, and
@@ -82,14 +84,16 @@ pub trait Backend {
     /// Lets virtual time pass on the nodes, or runs the scenario's next step.
     fn change(&mut self, run: &mut RunState<'_>, change: Change) -> Result<()>;
 
-    /// Applies an operation outside the scenario's steps, as a control client asks. The inner
-    /// result is a `Refusal` if the operation is impossible, and otherwise corosync's return code.
+    /// Applies an operation outside the scenario's steps, such as a partition that a control client
+    /// has asked for. The inner result is a `Refusal` if the operation is impossible, and otherwise
+    /// corosync's return code.
     fn operate(
         &mut self,
         run: &mut RunState<'_>,
         operation: &Operation,
     ) -> Result<std::result::Result<CsError, Refusal>>;
 
+    /// Returns the open connections of programs to the nodes' corosync.
     fn connections(&self) -> Vec<Connection>;
 
     /// Returns whether the programs run in this machine's network namespace, and so have to be kept

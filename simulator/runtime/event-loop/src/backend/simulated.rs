@@ -233,7 +233,8 @@ impl Backend for Simulated {
             Ok::<_, DriverError>(())
         };
         let has_served = self.0.serve_with(Some(Duration::ZERO), on_call)?;
-        // After a slow start, the programs get their time to settle again.
+        // If a node that was slow to start now accepts connections, the programs get their time to
+        // settle again.
         let has_become_ready = self.0.take_readiness();
         if has_become_ready {
             run.settling.changed(self.0.cluster().now());

@@ -25,7 +25,7 @@ use waits::{ClientWait, Polled};
 #[derive(Debug)]
 pub(crate) struct ControlServer {
     socket: ControlSocket,
-    /// The name of a served cluster, or `None` for the cluster of `quorate run`.
+    /// The name by which clients find a served cluster, or `None` for the cluster of `quorate run`.
     name: Option<ClusterName>,
     /// The requests whose reply has to wait for virtual time or for programs, by the client's
     /// connection.
@@ -51,6 +51,7 @@ impl ControlServer {
         })
     }
 
+    /// Returns whether the cluster belongs to `quorate run`.
     pub(crate) fn belongs_to_run(&self) -> bool {
         self.name.is_none()
     }

@@ -40,6 +40,7 @@ impl ControlServer {
         let until = match request {
             Request::Change { step, files } => return change(testbed, &step, &files).map(Some),
             Request::Reboot { node } => {
+                // A reboot is a power cut, followed by `power_on` unless the cut was refused.
                 let mut change =
                     |key| change(testbed, &format!("{key} = {node}"), &BTreeMap::new());
                 return Ok(Some(match change("power_off")? {

@@ -1,8 +1,9 @@
 //! Stops a served cluster in stages, from the request to stop to the verdict.
 //!
 //! First, the cluster checks how the programs use corosync, because that cannot be seen once they
-//! have disconnected. Then the attached programs get SIGTERM, and time to exit. After that the
-//! event loop returns. The loop's caller computes the verdict, which is the reply to the request.
+//! have disconnected. Then the attached programs, which tests have started, get SIGTERM, and time
+//! to exit. After that the event loop returns. The loop's caller computes the verdict, which is the
+//! reply to the request.
 
 use quorate_control_protocol::{ConnectionId, Summary};
 use quorate_scenario::{Check, DaemonState};
@@ -13,9 +14,9 @@ use super::{ControlServer, done};
 use crate::judge;
 use crate::testbed::Testbed;
 
-/// The key in `ControlServer::waits` under which a stopping cluster waits for its programs. The
-/// other keys are the ids of control connections. No connection has this id, so the stop continues
-/// even if the client that has asked for it disconnects.
+/// The key in `ControlServer::waits` under which a stopping cluster waits for its programs to block
+/// or to exit. The other keys are the ids of control connections. No connection has this id, so the
+/// stop continues even if the client that has asked for it disconnects.
 pub(super) const STOP: ConnectionId = 0;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

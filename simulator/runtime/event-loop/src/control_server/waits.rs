@@ -25,8 +25,8 @@ use crate::testbed::Testbed;
 /// for the reader of their output.
 const BLOCKING_LIMIT: Duration = Duration::from_secs(5);
 
-/// The time that attached programs get from SIGTERM to SIGKILL, both in virtual and in real time.
-/// `quorate run` gives its programs the same time by default.
+/// The time that attached programs, which tests have started, get from SIGTERM to SIGKILL, both in
+/// virtual and in real time. `quorate run` gives its programs the same time by default.
 pub(super) const TIME_TO_STOP: Duration = Duration::from_secs(10);
 
 /// The most real time that one pass is charged against [`BLOCKING_LIMIT`]. Without this cap, one
@@ -148,7 +148,8 @@ impl ClientWait {
         }
     }
 
-    /// Returns whether the wait will end with a reply.
+    /// Returns whether the wait will end with a reply. A request to follow the wall clock lasts
+    /// until its client disconnects.
     pub(super) fn has_end(&self) -> bool {
         !matches!(self.until, Until::Never(_))
     }
@@ -157,8 +158,9 @@ impl ClientWait {
         &self.clients
     }
 
-    /// Returns the reply, or `None` if the client has to wait on. Call this only while all programs
-    /// are blocked, so that the client sees their whole reaction.
+    /// Returns the reply if the wait's condition is met, or `None` if the client has to wait on.
+    /// Call this only while all programs are blocked, so that the client sees their whole reaction.
+    /// `is_settled` says that they have also settled.
     pub(super) fn reply_if_blocked(
         &self,
         testbed: &Testbed<'_>,

@@ -1,5 +1,5 @@
 //! Decides whether a crash, a sanitizer's report or an error status of an unsupervised program
-//! fails a test.
+//! fails a test. A program is *unsupervised* if a test or a shell has started it.
 //!
 //! A test may provoke any of these on purpose, and then asks for the program's exit status. So the
 //! verdict depends on who has collected that status:
@@ -164,7 +164,8 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
     }
 }
 
-/// Adds a failure to the verdict for the program `name`. `text` is the message for the user.
+/// Adds a failure to the verdict for the program `name`, which has crashed or has a sanitizer's
+/// report. `text` is the message for the user.
 fn add_failure(verdict: &mut Verdict, text: String, at: Duration, name: String, end: ProgramEnd) {
     verdict.checks.push(Check {
         is_of_exit: true,
@@ -189,12 +190,13 @@ fn describe_crash(testbed: &Testbed<'_>, node: NodeId, process: u32, end: &Progr
     format!("the crash on node {node}: {core_file}\n{backtrace}")
 }
 
-/// Lists the processes whose exits could fail a test. These are the attached programs, any other
-/// process that has reported a failure through the preload library, and the test's zombie children
-/// that had connected to corosync.
+/// Lists the processes whose exits could fail a test. These are the programs that tests have
+/// attached with `Request::Attach`, any other process that has reported a failure through the
+/// preload library, and the test's zombie children that had connected to corosync.
 fn list_subjects(testbed: &mut Testbed<'_>) -> Vec<Subject> {
     let lost = clients_without_corosync(testbed);
     let testbed = &*testbed;
+    // Begin with the attached programs.
     let mut programs = BTreeMap::new();
     for (&id, spawned) in &testbed.attached.spawned {
         programs.insert(id, examine_attached(testbed, id, spawned, &lost));
@@ -335,8 +337,8 @@ fn printed_report(output: &Path) -> Option<String> {
 }
 
 /// Works out how the test has collected the status of a failed process that is not the first
-/// process of an attached program. `is_attached` says that the process descends from such a
-/// program.
+/// process of an attached program, from who its parent was and whether it is still in `/proc`.
+/// `is_attached` says that the process descends from such a program.
 fn collection_of(testbed: &Testbed<'_>, end: &ReportedEnd, is_attached: bool) -> Collection {
     let (test, adopters) = match testbed.observed.test_lineage.split_first() {
         Some((test, ancestors)) => (Some(*test), ancestors),

@@ -23,8 +23,8 @@ use crate::limits::Death;
 use crate::testbed::Testbed;
 use rustix::process::Signal;
 
-/// What a cluster has learnt about the unsupervised processes: which have connected, and which have
-/// failed.
+/// What a cluster has learnt about the processes that tests and shells have started: which have
+/// connected, and which have failed.
 #[derive(Debug)]
 pub(crate) struct Observations {
     /// Whether the cluster is served. Failures of processes are recorded here only if so, because
@@ -61,7 +61,7 @@ pub(crate) struct Observations {
 #[derive(Debug)]
 pub(super) struct ObservedClient {
     pub(super) name: String,
-    /// The process's family, or `None` for the test's own process, which is not started on a node
+    /// The process's `Family`, or `None` for the test's own process, which is not started on a node
     /// but selects one while it runs.
     pub(super) family: Option<Family>,
     pub(super) node: NodeId,
@@ -126,7 +126,8 @@ impl Observations {
         }
     }
 
-    /// Returns whether a process that has connected to corosync is the test itself.
+    /// Returns whether a process that has connected to corosync is the test itself, as opposed to a
+    /// program under test.
     pub(crate) fn is_test(&self, process: u32) -> bool {
         self.clients
             .get(&process)
@@ -215,8 +216,9 @@ impl Testbed<'_> {
         }
     }
 
-    /// Stores a failure that the preload library has reported. An error status is ignored unless
-    /// the process uses corosync or is a program's first process.
+    /// Stores a crash, a sanitizer's report or an error status that the preload library has
+    /// reported. An error status is ignored unless the process uses corosync or is a program's
+    /// first process.
     pub(crate) fn observe_ending(&mut self, node: NodeId, ending: Ending<'_>) {
         let has_connected = self.observed.clients.contains_key(&ending.process);
         let is_client = (ending.is_linked || has_connected) && !is_tool(ending.name);

@@ -29,8 +29,8 @@ fn have_settled(testbed: &Testbed<'_>) -> bool {
     !may_sleep && advance::agenda(testbed, Agenda::default()).is_settled
 }
 
-/// Returns a failed check for each misuse by a running, unsupervised program, unless the scenario
-/// allows it. Returns nothing until the programs have settled.
+/// Returns a failed check for each misuse by a running program that a test or a shell has started,
+/// unless the scenario allows it. Returns nothing until the programs have settled.
 pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
     if !have_settled(testbed) {
         return Vec::new();
@@ -92,6 +92,8 @@ fn active_families() -> BTreeSet<Family> {
     active.filter_map(Family::of).collect()
 }
 
+/// Warns of each libncssdk client that was told that its node has left the cluster, and has not
+/// registered again. Does nothing until the programs have settled.
 pub(crate) fn warn_of_evicted_if_settled(testbed: &mut Testbed<'_>) {
     if have_settled(testbed) {
         findings::warn_of_evicted(testbed);

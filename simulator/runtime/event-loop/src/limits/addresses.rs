@@ -38,7 +38,8 @@ impl Addresses {
         Ok(addresses)
     }
 
-    /// Adds the names and addresses of a corosync.conf's nodes and of its corosync-qnetd.
+    /// Adds the names and addresses of a corosync.conf's nodes and of its corosync-qnetd to the
+    /// file.
     pub(super) fn add(&mut self, config: &ClusterConfig) {
         let keys = config.keys();
         let mut hosts = Vec::from_iter(keys.str("quorum.device.net.host").map(str::to_owned));

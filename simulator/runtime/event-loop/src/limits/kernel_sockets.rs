@@ -14,7 +14,7 @@ use quorate_schedule::process::run_dir_of;
 /// The state of a connected socket in `/proc/net/tcp` and `/proc/net/udp`.
 const ESTABLISHED: &str = "01";
 
-/// A TCP or UDP socket that either is connected or listens.
+/// A TCP or UDP socket of this machine, which either is connected or listens.
 pub(super) struct OpenSocket {
     pub(super) own: Socket,
     pub(super) peer: Option<SocketAddr>,

@@ -111,7 +111,8 @@ pub(crate) struct Limits {
 
 impl Limits {
     /// Begins to record limits, and creates the files that the preload library uses in the
-    /// directory `cluster`.
+    /// directory `cluster`, such as the file for its reports and the list of hosts that programs
+    /// may not reach.
     pub(crate) fn new(cluster: &Path, scenario: &Scenario, pace: Pace) -> io::Result<Self> {
         // Only the programs use these two files, so they are created and closed again.
         create_shared(&cluster.join(DEBTS))?;
@@ -135,8 +136,8 @@ impl Limits {
         self.reports.read()
     }
 
-    /// Records `fact`, something that the preload library has seen a program on `node` do, and any
-    /// limit that the program has met by it.
+    /// Records `fact`, something that the preload library has seen a program on `node` do, such as
+    /// listening at a port or crashing. Also records any limit that the program has met by it.
     pub(crate) fn note(&mut self, node: NodeId, fact: Fact<'_>, nodes: &dyn Nodes) {
         let now = nodes.now();
         match fact {

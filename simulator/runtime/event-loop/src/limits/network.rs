@@ -130,8 +130,8 @@ impl ProgramNetwork {
         ))
     }
 
-    /// Describes an open connection between two nodes that a fault has just separated, if there is
-    /// one.
+    /// Describes for a warning an open connection between the programs of two nodes that a fault
+    /// has just separated, if there is one.
     pub(super) fn connection_across_fault(&mut self, nodes: &dyn Nodes) -> Option<String> {
         let mut open = self.connections().into_iter();
         let Connection {
@@ -166,6 +166,7 @@ impl ProgramNetwork {
         self.powered_off.remove(&node);
     }
 
+    /// Returns whether another node has listened at the port of this socket.
     pub(super) fn has_other_listener(&self, node: NodeId, socket: Socket) -> bool {
         let listeners = self
             .listeners
@@ -248,6 +249,7 @@ impl ProgramNetwork {
     }
 }
 
+/// Returns whether an address belongs to this machine.
 fn is_local(host: IpAddr) -> bool {
     // The kernel lets a socket bind only to an address of this machine.
     host.is_loopback() || UdpSocket::bind((host, 0)).is_ok()

@@ -53,8 +53,9 @@ struct TestProcess {
     work: Work,
 }
 
-/// What libncssdk has reported to be under way in one process. This decides whether virtual time
-/// has to wait or to advance.
+/// What libncssdk has reported to be under way in one process: the calls that have not returned,
+/// and the work of its background threads. This decides whether virtual time has to wait or to
+/// advance.
 #[derive(Debug, Default)]
 struct Work {
     /// The threads that are inside a call of libncssdk, each with the virtual time at which the
@@ -128,6 +129,7 @@ fn is_test(process: u32, cluster: &Path) -> bool {
 }
 
 impl TestProcesses {
+    /// Updates the calls and unfinished work of each test from the reports of libncssdk.
     pub(crate) fn update(&mut self, daemons: &mut SimDaemons) {
         if daemons.ncs_processes().is_empty() {
             return;

@@ -35,7 +35,8 @@ const LIBRARY_WAITS: [&str; 3] = ["futex", "poll", "unix_stream"];
 struct PossibleHang {
     process: u32,
     /// The virtual time at which the process entered the library call in which it waits, or the
-    /// present virtual time if that is unknown.
+    /// present virtual time if that is unknown. The same value in two checks shows that the process
+    /// is stuck in one call.
     since: Duration,
     message: String,
 }
@@ -60,9 +61,9 @@ impl Watchdog {
         }
     }
 
-    /// Looks for hangs, at most once per `INTERVAL`, and explains the new ones. `is_time_stopped`
-    /// says that virtual time advances only when a test asks. Returns the real time until the next
-    /// check.
+    /// Looks for hangs, at most once per `INTERVAL`, and explains each new hang on its test's
+    /// standard error. `is_time_stopped` says that virtual time advances only when a test asks.
+    /// Returns the real time until the next check.
     pub(crate) fn check(
         &mut self,
         daemons: &mut SimDaemons,
@@ -156,6 +157,7 @@ fn hangs_in_client_library(daemons: &SimDaemons) -> BTreeSet<PossibleHang> {
         {
             continue;
         }
+        // Choose the advice by what keeps the reply or the event from coming.
         let node = client.node;
         let advice = if is_paused(cluster, node) {
             "the node is paused; resume it before you call its corosync"

@@ -35,6 +35,7 @@ const MTU_LOCAL: u32 = 65535;
 
 /// The status of one knet link from the local node to a node, for cmap's map `stats`.
 pub(crate) struct KnetLink {
+    /// The node at the other end of the link.
     pub(crate) node: u32,
     /// The link's number: N in `ringN_addr` of corosync.conf.
     pub(crate) number: usize,
@@ -65,6 +66,8 @@ impl CfgContext<'_> {
         NodeAddrsReply::message(found.ok_or(CS_ERR_NOT_EXIST))
     }
 
+    /// Returns the reply to `corosync_cfg_ring_status_get`, which has a status text for each link
+    /// of the local node.
     pub(super) fn ring_status(&self) -> Result<Vec<u8>, CsError> {
         let Some(own) = self.config().node(self.local) else {
             return Ok(RingStatusReply::message(&[]));
@@ -163,7 +166,7 @@ impl CfgContext<'_> {
     }
 
     /// Fills in the status of the node `entry` for any transport other than knet. Such a transport
-    /// has one link.
+    /// has one link, which counts as connected while the node is in the ring.
     fn fill_udpu(&self, status: &mut NodeStatus, entry: &NodeConfig) {
         let reachable = self.members.contains(&entry.id);
         status.reachable = reachable.into();

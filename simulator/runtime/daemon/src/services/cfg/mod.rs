@@ -122,8 +122,8 @@ impl Cfg {
         self.carry_out(context, effects);
     }
 
-    /// Answers the client that has started the reload with this number, if that client is on this
-    /// node.
+    /// Answers the client whose `corosync_cfg_reload_config` has started the reload with this
+    /// number, if that client is on this node.
     pub(crate) fn reloaded(&mut self, server: &mut Server, number: u64, valid: bool) {
         if let Some(conn) = self.reloads.remove(&number) {
             let error = if valid { CS_OK } else { CS_ERR_INVALID_PARAM };
@@ -131,6 +131,7 @@ impl Cfg {
         }
     }
 
+    /// Ends the vote on a shutdown, if the expired timer `number` is the vote's timeout.
     pub(crate) fn on_timer(&mut self, context: &mut CfgContext<'_>, number: u64) {
         if self.shutdown_timer == Some(number) {
             let effects = self.shutdown.on_timeout();
@@ -200,6 +201,7 @@ impl CfgContext<'_> {
         self.cluster.send_reload(self.local, file)
     }
 
+    /// Starts the timeout of the vote on a shutdown, and returns the number of the timer.
     fn start_shutdown_timer(&mut self) -> Option<u64> {
         let timeout = match self.map.get(b"cfg.shutdown_timeout") {
             Some(Value::U32(timeout)) => *timeout,

@@ -20,8 +20,8 @@ const IMMEDIATE: u32 = 2;
 /// Something that the cfg service must do. `K` identifies a client's connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Effect<K> {
-    /// Asks a tracking client to vote. `error` is `CS_ERR_TIMEOUT` if the event says instead that
-    /// the vote has timed out.
+    /// Sends a tracking client the event that runs its shutdown callback, which asks it to vote.
+    /// `error` is `CS_ERR_TIMEOUT` if the event says instead that the vote has timed out.
     Notify {
         client: K,
         error: CsError,
@@ -126,7 +126,8 @@ impl<K: Copy + Ord> Shutdown<K> {
         self.conclude()
     }
 
-    /// Forgets a client that has disconnected, after treating it as `untrack` does.
+    /// Forgets a client that has disconnected. As in `untrack`, its vote becomes a yes, and its own
+    /// request is cancelled.
     pub(super) fn remove(&mut self, key: K) -> Vec<Effect<K>> {
         let effects = self.untrack(key);
         self.clients.remove(&key);
@@ -156,6 +157,7 @@ impl<K: Copy + Ord> Shutdown<K> {
                 });
             }
         }
+        // Open the vote, which expects one answer for each notification.
         let expected = effects.len() as u32;
         self.request = Some(ShutdownRequest {
             requester: key,
@@ -165,6 +167,7 @@ impl<K: Copy + Ord> Shutdown<K> {
             no: 0,
             stopping: expected == 0,
         });
+        // Nobody can object, so the node stops at once.
         if expected == 0 {
             return vec![reply(CS_OK), Effect::ShutDown];
         }
@@ -208,7 +211,8 @@ impl<K: Copy + Ord> Shutdown<K> {
         effects
     }
 
-    /// Ends the vote, if all expected answers are in.
+    /// Ends the vote, if all expected answers are in. The effects are the reply to the requester
+    /// and, unless it was vetoed, the shutdown.
     fn conclude(&mut self) -> Vec<Effect<K>> {
         let is_complete = |request: &ShutdownRequest<K>| {
             !request.stopping && request.yes.saturating_add(request.no) >= request.expected

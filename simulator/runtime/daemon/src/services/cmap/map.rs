@@ -16,6 +16,7 @@ pub(crate) struct Tracker {
     pub(crate) name: Vec<u8>,
     /// The flags from [`track`] that select the kinds of change to report.
     pub(crate) events: u32,
+    /// The client's own number for the tracker, which each event repeats.
     pub(crate) cookie: u64,
 }
 
@@ -36,8 +37,8 @@ pub(crate) struct Map {
     bytes: usize,
     /// The trackers, by handle.
     pub(crate) trackers: BTreeMap<u64, Tracker>,
-    /// Whether an event carries one value as both the old and the new value, as in corosync's map
-    /// `stats`. That is the key's current value, or the last value of a deleted key.
+    /// Whether an event for a tracker carries one value as both the old and the new value, as in
+    /// corosync's map `stats`. That is the key's current value, or the last value of a deleted key.
     repeats_value: bool,
 }
 
@@ -102,6 +103,7 @@ impl Map {
             None => self.values.remove(name),
         };
         let old = old.as_ref().map(Value::encode);
+        // Update the total size of the map. A key counts with its name and value.
         let size = |value: &Option<(u8, Vec<u8>)>| {
             let bytes = value.as_ref().map(|(_, bytes)| name.len() + bytes.len());
             bytes.unwrap_or(0)

@@ -41,6 +41,7 @@ const MAX_MAP_BYTES: usize = 64 << 20;
 
 #[derive(Debug, Default)]
 pub(crate) struct Cmap {
+    /// The main map.
     pub(crate) map: Map,
     /// The map `stats`, which is updated only while a client uses it.
     pub(crate) statistics: Map,
@@ -261,6 +262,7 @@ impl Cmap {
         self.client(conn).uses_statistics
     }
 
+    /// Returns the map that a connection has selected.
     fn map_of(&mut self, conn: ConnId) -> &mut Map {
         if self.uses_statistics(conn) {
             &mut self.statistics
@@ -269,6 +271,7 @@ impl Cmap {
         }
     }
 
+    /// Handles `cmap_track_add`, and returns the tracker's handle.
     fn add_tracker(&mut self, mut tracker: Tracker) -> Result<u64, CsError> {
         let conn = tracker.conn;
         // `PREFIX` is the highest valid flag.
@@ -301,6 +304,7 @@ impl Cmap {
         Ok(u64::from(self.next_handle) << 32 | u64::from(self.next_handle % 64))
     }
 
+    /// Handles `cmap_iter_next`: advances an iterator, and describes the next key.
     fn next_key(&mut self, conn: ConnId, handle: u64) -> NextReply {
         let is_statistics = self.uses_statistics(conn);
         let client = self.clients.get_mut(&conn);
@@ -366,7 +370,8 @@ impl Cmap {
     }
 }
 
-/// Returns a key's name as a string, if the model uses the key.
+/// Returns a key's name as a string, if the cluster model uses the key and so must apply its
+/// changes.
 fn cluster_key(name: &[u8]) -> Option<String> {
     let name = std::str::from_utf8(name).ok()?;
     let prefixes = ["quorum.", "nodelist.", "totem.", "uidgid.", FORCE_GATHER];
@@ -394,6 +399,7 @@ fn reply_to_statistics_write(request: &Request<'_>, cleared: &mut Cleared) -> Op
     Some(status(reply, error).to_vec())
 }
 
+/// Encodes a reply that carries either an error, or a 64-bit handle or cookie.
 fn handle_reply(reply: i32, handle: Result<u64, CsError>) -> Vec<u8> {
     let error = handle.err().unwrap_or(CS_OK);
     let reply = HandleReply::new(reply, error, handle.unwrap_or(0));
@@ -444,7 +450,8 @@ fn checked_value(kind: u8, bytes: &[u8]) -> Result<Value, CsError> {
     Ok(Value::decode(kind, &bytes))
 }
 
-/// Adds `step` to an integer value of any width, wrapping around at that width.
+/// Adds `step` to an integer value of any width, wrapping around at that width. Fails for a value
+/// that is not an integer.
 fn incremented(found: &Value, step: i32) -> Result<Value, CsError> {
     let (kind, bytes) = found.encode();
     let is_float = matches!(kind, value_type::F32 | value_type::F64);

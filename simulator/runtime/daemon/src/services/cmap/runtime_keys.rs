@@ -63,6 +63,7 @@ fn resources() -> Vec<KeyValue> {
     keys
 }
 
+/// Returns the number by which corosync's keys name a service.
 pub(crate) fn service_id(service: Service) -> usize {
     let mut names = SERVICES.iter().map(|(name, _)| *name);
     names.position(|name| name == service.name()).unwrap_or(0)
@@ -102,6 +103,8 @@ pub(crate) fn reloaded(keys: &Keys, config: &ClusterConfig) -> BTreeMap<String, 
     configured.chain(config.runtime_keys()).collect()
 }
 
+/// Returns the key `nodelist.local_node_pos`, which holds the index of the local node in the
+/// nodelist.
 pub(crate) fn local_node_pos(position: usize) -> KeyValue {
     let position = Value::U32(position as u32);
     ("nodelist.local_node_pos".to_owned(), position)
@@ -131,6 +134,7 @@ pub(crate) fn default_config_version(node: NodeId) -> KeyValue {
     (key, Value::U64(0))
 }
 
+/// Returns the key `runtime.members.N.status` for a node that has left the ring.
 pub(crate) fn left(node: NodeId) -> KeyValue {
     (
         format!("runtime.members.{node}.status"),

@@ -149,7 +149,7 @@ const LINK: [KeyGroup; 3] = [
     ),
 ];
 
-/// The keys of each connection, below [`connection_prefix`].
+/// The keys of each client's connection, below [`connection_prefix`].
 const CONNECTION: [KeyGroup; 3] = [
     (kind::I32, &["queueing"]),
     (kind::U32, &["queued", "sent", "flow_control"]),
@@ -207,6 +207,7 @@ pub(crate) struct TotemStatistics {
     pub(crate) is_representative: bool,
 }
 
+/// Adds the keys `stats.srp.*` and `stats.pg.*`.
 pub(crate) fn add_totem(keys: &mut Statistics, totem: &TotemStatistics) {
     add_zeros(keys, "stats", &TOTEM);
     let counters = totem.counters;
@@ -236,6 +237,7 @@ pub(crate) fn add_totem(keys: &mut Statistics, totem: &TotemStatistics) {
     }
 }
 
+/// Adds the keys `stats.knet.handle.*`, which count compression and encryption.
 pub(crate) fn add_knet(keys: &mut Statistics) {
     add_zeros(keys, "stats.knet.handle", &KNET);
 }
@@ -270,6 +272,7 @@ pub(crate) fn add_connection(keys: &mut Statistics, connection: &Connection, nam
     set(keys, format!("{prefix}.procname"), name);
 }
 
+/// Adds the keys `stats.ipcs.global.*`: the numbers of open and of closed connections.
 pub(crate) fn add_totals(keys: &mut Statistics, active: u64, closed: u64) {
     for (name, number) in [("active", active), ("closed", closed)] {
         let key = format!("stats.ipcs.global.{name}");
