@@ -84,6 +84,7 @@ impl<'a> Testbed<'a> {
         self.backend.nodes()
     }
 
+    /// Returns the present virtual time.
     #[must_use]
     pub fn now(&self) -> Duration {
         self.nodes().now()
@@ -125,9 +126,9 @@ impl<'a> Testbed<'a> {
         Ok(self.backend.server().watch(fd).map_err(DaemonError::from)?)
     }
 
-    /// Applies an operation outside the scenario's steps. The inner result is an error if the
-    /// operation is impossible. If the operation is a request to votequorum, the inner result
-    /// contains votequorum's answer.
+    /// Applies an operation, such as healing a partition, outside the scenario's steps. The inner
+    /// result is an error if the operation is impossible. If the operation is a request to
+    /// votequorum, the inner result contains votequorum's answer.
     pub fn operate(
         &mut self,
         operation: &Operation,
@@ -140,8 +141,8 @@ impl<'a> Testbed<'a> {
     }
 
     /// Runs the scenario's next step at once, without waiting for programs, and skips the time that
-    /// it would wait for. A step that needs a program's call or a shell command is skipped and
-    /// counts as a failure.
+    /// it would wait for. A step that needs a program's call (`on_call`) or a shell command
+    /// (`check`) is skipped and counts as a failure.
     pub fn force_step(&mut self) -> Result<()> {
         self.read_reports()?;
         self.state.player.splits.note(Reaction::Ignored);
@@ -221,8 +222,8 @@ impl<'a> Testbed<'a> {
     }
 
     /// Tells the scheduler of something done outside it that may have set threads running, such as
-    /// starting or waking a process. The scheduler must know that before it lets virtual time
-    /// advance.
+    /// starting or waking a process, or waiting for a debugger. The scheduler must know that before
+    /// it lets virtual time advance.
     pub fn note(&mut self, influence: Influence) {
         let is_start = matches!(influence, Influence::Starts(origin) if !origin.is_check);
         if is_start && !self.state.is_step_due_at_program_start() {

@@ -32,7 +32,7 @@ const DT_RELA: u64 = 7;
 const DT_RELASZ: u64 = 8;
 const DT_JMPREL: u64 = 23;
 
-/// An `Elf64_Dyn`: a tag and its value.
+/// An `Elf64_Dyn`, an entry of the dynamic section: a tag and its value.
 type DynamicEntry = [u64; 2];
 
 /// An `Elf64_Rela`: the offset of the slot to fill, a word whose upper half is the index of the
@@ -86,7 +86,8 @@ pub unsafe fn redirect_connect(prefix: &[u8], connect: u64) -> io::Result<usize>
 }
 
 impl Walk<'_> {
-    /// Overwrites the object's slots for `connect`, if its file name begins with `self.prefix`.
+    /// Overwrites the object's slots for `connect` with `self.connect`, if its file name begins
+    /// with `self.prefix`.
     ///
     /// # Safety
     ///

@@ -57,7 +57,8 @@ impl AwaitedFds {
         }
     }
 
-    /// Forgets all awaited descriptors but the first `count`, and closes their duplicates.
+    /// Forgets all awaited descriptors but the first `count`, because their wait has ended, and
+    /// closes their duplicates.
     pub(crate) fn truncate(&self, count: usize) {
         // As an entry, `FD_MASK` means descriptor -1 and no duplicate.
         let removed = self.used().iter().skip(count);
@@ -74,8 +75,8 @@ impl AwaitedFds {
             .filter_map(|entry| copy_in(entry.load(SeqCst)))
     }
 
-    /// Duplicates each awaited descriptor for which `is_closing` is true. Returns whether any
-    /// descriptor was duplicated.
+    /// Duplicates each awaited descriptor for which `is_closing` is true, so that the wait can
+    /// continue on the duplicate. Returns whether any descriptor was duplicated.
     pub(crate) fn duplicate(&self, is_closing: impl Fn(c_int) -> bool) -> bool {
         let mut has_copied = false;
         for entry in self.used() {

@@ -3,9 +3,9 @@
 //!
 //! A program may close or overwrite any descriptor number. That endangers two kinds of descriptors:
 //!
-//! * The library's [private](super::private) descriptors. To the program they must look unused:
-//!   `close`, `dup`, `fstat` and `fcntl` fail with `EBADF`, `close_range` and `closefrom` skip
-//!   them, and `dup2` first moves them to another number.
+//! * The library's [private](super::private) descriptors, such as its sockets to the simulator. To
+//!   the program they must look unused: `close`, `dup`, `fstat` and `fcntl` fail with `EBADF`,
+//!   `close_range` and `closefrom` skip them, and `dup2` first moves them to another number.
 //! * The program's descriptors for which another thread is [waiting](super::awaited). The kernel
 //!   would keep such a file open until the wait ends, so the waiter first gets a duplicate.
 //!
@@ -50,8 +50,8 @@ pub(crate) fn refusal(fd: c_int) -> Option<c_int> {
     is_private(fd).then(|| fail(libc::EBADF))
 }
 
-/// Calls `original` as an unannounced wait if `command` waits for a file lock. Returns `None` for
-/// any other command.
+/// If `command` makes `fcntl` wait for a file lock, calls `original` as an unannounced wait, after
+/// which the thread may need a new turn. Returns `None` for any other command.
 fn await_lock(command: c_int, original: impl FnOnce() -> c_int) -> Option<c_int> {
     matches!(command, libc::F_SETLKW | libc::F_OFD_SETLKW).then(|| unannounced::call(original))
 }
@@ -63,8 +63,9 @@ pub(crate) fn closing(fd: c_int) -> Option<c_int> {
     refusal(fd)
 }
 
-/// Prepares for `dup2(source, target)`, which closes `target`. Fails with `EBADF` if `source` is
-/// private. After `None`, the caller must make the call.
+/// Prepares for `dup2(source, target)`, which closes `target`, and moves a private descriptor away
+/// from that number. Fails with `EBADF` if `source` is private. After `None`, the caller must make
+/// the call.
 pub(crate) fn replacing(source: c_int, target: c_int) -> Option<c_int> {
     refusal(source).or_else(|| {
         before_closing(target, target);
@@ -82,7 +83,7 @@ fn close_around_private(mut first: c_int, last: c_int) -> c_int {
         // SAFETY: these calls take no pointers, and close only descriptors that the program has
         // asked to close.
         keeping_errno(|| unsafe {
-            // Older kernels lack `close_range`.
+            // Close the gap below `private`, one by one if the kernel lacks `close_range`.
             if first < private && direct!(SYS_close_range(first, private - 1)) < 0 {
                 (first..private).for_each(|fd| _ = direct!(SYS_close(fd)));
             }

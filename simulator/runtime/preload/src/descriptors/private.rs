@@ -88,8 +88,8 @@ impl PrivateFd {
         self.socket.store(both, SeqCst);
     }
 
-    /// Switches to a duplicate, because the program wants the old number. The old number stays open
-    /// until the program replaces it.
+    /// Switches to a duplicate, because the program wants the old number, as in `dup2`. The old
+    /// number stays open until the program replaces it.
     pub(crate) fn renumber(&self) {
         if let Some(copy) = self.get().and_then(copy_high) {
             self.store(copy);
@@ -144,6 +144,7 @@ pub(crate) fn move_high(fd: c_int) -> c_int {
     copy_high(fd).inspect(|_| close(fd)).unwrap_or(fd)
 }
 
+/// Duplicates a descriptor to a high number.
 pub(crate) fn copy_high(fd: c_int) -> Option<c_int> {
     let copy_from = |first: c_int| {
         // SAFETY: `F_DUPFD_CLOEXEC` takes no pointers.

@@ -30,7 +30,7 @@ pub(crate) struct Disk(Clock);
 
 /// How a failing disk answers a call: with an error, or with a short write.
 pub(crate) struct Refusal {
-    /// The call's `errno`, which is used only if `part` is 0.
+    /// The `errno` for the program's write or sync, which is used only if `part` is 0.
     pub(crate) error: c_int,
     /// The number of bytes that the disk still accepts as a short write. With 0, the call fails
     /// with `error`.
@@ -67,8 +67,8 @@ impl Disk {
         Some(Refusal { error, part })
     }
 
-    /// Sends `action` on a new connection, and waits for the reply. `DiskAction` says what the
-    /// number in the reply means.
+    /// Sends `action` to the simulator on a new connection, and waits for the reply. `DiskAction`
+    /// says what the number in the reply means.
     fn ask(self, action: DiskAction) -> Option<u64> {
         atomically(|| {
             let socket = connection::open(self.0)?;
@@ -171,7 +171,8 @@ impl StoredFile {
         self.disk.tell(DiskAction::HidesSyncs(self.id, syncs));
     }
 
-    /// Reports a sync of this file, and sleeps for the virtual time that it takes.
+    /// Reports a sync of this file by the function `call`, and sleeps for the virtual time that it
+    /// takes.
     pub(crate) fn sync(self, call: &'static str) {
         let file = self.id;
         let action = |until| DiskAction::Syncs { file, until };

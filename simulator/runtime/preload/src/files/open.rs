@@ -67,10 +67,11 @@ unsafe fn replace_proc_file(path: *const c_char, fd: c_int) -> c_int {
     fd
 }
 
+/// A buffer on the stack for the simulated content of a file in `/proc`.
 type ProcText = std::io::Cursor<[u8; 128]>;
 
-/// Writes the virtual uptime and the real idle time. `fd` is a descriptor of the real
-/// `/proc/uptime`.
+/// Writes the content of `/proc/uptime`: the virtual uptime, and the real idle time. `fd` is a
+/// descriptor of the real file.
 fn write_uptime(fd: c_int, text: &mut ProcText) -> Option<()> {
     let now = clock_gettime::read(Epoch::Boot)?;
     let mut actual = [0_u8; 64];

@@ -63,6 +63,7 @@ pub(crate) fn await_input(
     if (is_device && file.st_rdev != FUSE) || timeout != [0; 2] {
         return None;
     }
+    // Wait until the descriptor is readable, and only then read.
     attempt().or_else(|| {
         set_errno(reason);
         let wait = Wait::new(clock, WaitKind::Polling, call, NEVER).restarting();
@@ -154,6 +155,7 @@ interpose! {
         // SAFETY: the program passes `count` valid parts, as readv(2) requires. There is a first
         // part if any bytes were read.
         unsafe {
+            // `transfer_parts` handles a socket with a timeout.
             transfer_parts(Receive, fd, parts, count).or_else(|| {
                 let result = read_in_turn(fd, |fd| original(fd, parts, count));
                 Some(if result > 0 { after_read(fd, *parts, result) } else { result })

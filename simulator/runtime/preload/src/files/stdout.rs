@@ -22,6 +22,7 @@ unsafe extern "C" {
 #[unsafe(link_section = ".init_array")]
 static BUFFER_LINES: extern "C" fn() = buffer_lines;
 
+/// Runs when the library is loaded.
 extern "C" fn buffer_lines() {
     first_process::identify();
     let is_inherited = first_process::has_same_output();

@@ -69,6 +69,7 @@ pub(crate) fn flags_of(fd: c_int) -> c_int {
     keeping_errno(|| unsafe { libc::fcntl(fd, libc::F_GETFL) }).max(0)
 }
 
+/// Returns whether a descriptor has `O_SYNC` or `O_DSYNC`, so that each write syncs the file.
 pub(crate) fn is_synchronous(fd: c_int) -> bool {
     // `O_SYNC` includes the bit of `O_DSYNC`.
     flags_of(fd) & libc::O_DSYNC != 0
@@ -110,8 +111,8 @@ interpose! {
         sync_file("syncfs", fd, || unsafe { original(fd) })
     }
 
-    /// Reports a sync of all files, and then leaves the call to the original. The original returns
-    /// nothing, so callers ignore this result.
+    /// Reports a sync of all files, sleeps for the virtual time that it takes, and then leaves the
+    /// call to the original. The original returns nothing, so callers ignore this result.
     fn sync() -> c_int {
         Disk::current()?.sync("sync", |until| DiskAction::SyncsAll { until });
         None

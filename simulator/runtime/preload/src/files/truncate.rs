@@ -27,8 +27,8 @@ fn resize(
     Some(result)
 }
 
-/// Reports a change. If `fd` has `O_SYNC`, also reports a sync, and sleeps for the virtual time
-/// that it takes.
+/// Reports how a call has changed a file. If `fd` has `O_SYNC`, also reports a sync, and sleeps for
+/// the virtual time that it takes.
 fn changed(file: StoredFile, fd: c_int, change: Change) {
     file.report(change);
     if file.disk.loses_writes() && is_synchronous(fd) {

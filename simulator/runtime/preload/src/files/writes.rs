@@ -96,6 +96,7 @@ impl Write {
     pub(crate) fn make(self, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
         let file = StoredFile::of(self.fd)?;
         let flags = flags_of(self.fd);
+        // Find out where in the file the write will begin.
         let start = match u64::try_from(self.offset) {
             _ if flags & libc::O_APPEND != 0 || self.flags & libc::RWF_APPEND != 0 => file.len,
             Ok(offset) => offset,
@@ -137,7 +138,7 @@ impl Write {
         Some(result)
     }
 
-    /// Writes at most `limit` bytes of the first buffer.
+    /// Writes at most `limit` bytes of the first buffer, as a failing disk does.
     fn write_short(self, limit: usize) -> ssize_t {
         let number = if self.offset < 0 {
             libc::SYS_write
@@ -255,6 +256,7 @@ interpose! {
         let original = writev::original()?;
         // SAFETY: the program passes `count` valid parts, as writev(2) requires.
         unsafe {
+            // The three cases are those of `write`.
             let plain = || unannounced::call(|| original(fd, parts, count));
             let write_file = |_| Write::of_parts(fd, parts, count).make(plain);
             let to_file = Disk::current().and_then(write_file);

@@ -43,6 +43,7 @@ pub(super) fn has_own_network() -> bool {
     ADDRESSES.has_any(&[Text::new(format_args!("own network"))]) == Ok(true)
 }
 
+/// Records that a program of the cluster listens at `address`.
 pub(super) fn add_port(protocol: Protocol, address: SocketAddr) {
     PORTS.append(format_args!("{}", port_line(protocol, address).as_str()));
 }

@@ -23,8 +23,8 @@ pub(crate) static REPORTS: ClusterFile = ClusterFile::new(reports::REPORTS, libc
 pub(crate) static ADDRESSES: ClusterFile = ClusterFile::new(reports::ADDRESSES, libc::O_APPEND);
 /// The list of the ports at which the cluster's own programs listen.
 pub(crate) static PORTS: ClusterFile = ClusterFile::new(reports::PORTS, libc::O_APPEND);
-/// The file through which the processes of a node share their debt for connecting to corosync: see
-/// `polling`.
+/// The file through which the processes of a node share their debt: the virtual time that must pass
+/// to make up for their attempts to connect to corosync. See `polling`.
 pub(super) static DEBTS: ClusterFile = ClusterFile::new(programs::DEBTS, 0);
 
 pub(crate) struct ClusterFile {
@@ -53,6 +53,8 @@ impl ClusterFile {
         attempts.find(|file| *file >= 0).ok_or_else(errno)
     }
 
+    /// Opens the file as a private descriptor, so that it stays usable after a call such as
+    /// `chroot`.
     fn keep(&self) {
         if self.kept.get().is_none() {
             if let Ok(file) = self.open() {

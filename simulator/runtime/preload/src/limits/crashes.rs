@@ -36,10 +36,12 @@ pub(crate) fn report_own_crash(info: &siginfo_t) {
         // This is no crash, although it will look like one to the parent.
         report(Fact::Sent { process, signal });
     } else if !first_process::is_descendant() {
-        // A program's first process reports a crash like any other failure.
+        // A program's first process, which Quorate has started, reports a crash like any other
+        // failure.
         exits::report_own_failure(Cause::Crash(signal));
     } else if !is_check() {
-        // A check is not under test, so its crashes are left out.
+        // This is a descendant of a first process. A check is not under test, so its crashes are
+        // left out.
         report(Fact::Crash {
             process,
             signal,

@@ -40,6 +40,7 @@ unsafe extern "C" {
 #[unsafe(link_section = ".init_array")]
 static START: extern "C" fn() = start;
 
+/// Runs when the library is loaded, and registers a handler that reports the exit status.
 extern "C" fn start() {
     extern "C" fn at_exit(status: c_int, _: *mut c_void) {
         report_exit_status(status);
@@ -58,8 +59,8 @@ extern "C" fn start() {
     ARE_REPORTED.store(true, Relaxed);
 }
 
-/// Returns whether this process has to report its own failure. Call this only from constructors,
-/// because it uses `dlopen`.
+/// Returns whether this process has to report its own failure: it runs on a node, but `quorate run`
+/// has not started it. Call this only from constructors, because it uses `dlopen`.
 pub(crate) fn is_unsupervised() -> bool {
     // `quorate run` sets the variable `BACKTRACE` for the programs that it supervises.
     if any_run_dir().is_none() || variable(BACKTRACE).is_some() || is_check() {
@@ -115,6 +116,7 @@ pub(super) fn omit_exit() {
     IS_EXIT_OMITTED.store(true, Relaxed);
 }
 
+/// Reports that this process exits with `status`, unless that is a success.
 pub(crate) fn report_exit_status(status: c_int) {
     // The kernel keeps only the lowest byte of an exit status.
     let status = status & 0xff;

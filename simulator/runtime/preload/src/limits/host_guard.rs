@@ -32,6 +32,7 @@ fn refuse(what: &str) -> Option<c_int> {
     Some(fail(libc::EPERM))
 }
 
+/// Refuses `what` like `refuse`, except inside a private node, where a reset ends only that node.
 fn refuse_unless_private(what: &str) -> Option<c_int> {
     // Only a private node has this file. It is opened just to see whether it exists.
     let mark = Text::new(format_args!("{NODE_PREFIX}{}/{NAMESPACES}", node()));
@@ -140,7 +141,8 @@ fn by_name(path: &[u8]) -> Option<&'static str> {
     })
 }
 
-/// Returns [`WATCHDOG`] or [`SYSRQ`] if `file` is such a file, whichever path has led to it.
+/// Returns [`WATCHDOG`] or [`SYSRQ`] if the descriptor `file` refers to a file that can reset the
+/// machine, whichever path has led to it.
 fn by_descriptor(file: c_int) -> Option<&'static str> {
     let status = status(file);
     let mut target = [0; 256];

@@ -23,7 +23,7 @@ use crate::support::interpose::interpose;
 use crate::support::text::Text;
 
 /// Refuses a `connect` or a send that might reach a live node, and otherwise reports its
-/// destination. Returns `None` if the call may proceed.
+/// destination. Returns -1 with `errno` for a refusal, and `None` if the call may proceed.
 ///
 /// # Safety
 ///
@@ -73,7 +73,7 @@ pub(crate) unsafe fn refuse_or_report(
 }
 
 /// Reports that a socket connects or sends to an address. A repeated report within one [`period`]
-/// is usually left out.
+/// of 10 ms is usually left out.
 fn report_sending(socket: Socket) {
     static RECENT: [AtomicU64; 64] = [const { AtomicU64::new(0) }; 64];
     let key = (socket.inode, socket.address, period());

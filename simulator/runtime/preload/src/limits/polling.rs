@@ -43,6 +43,7 @@ struct Price {
     allowance: u64,
 }
 
+/// The price of an attempt to connect to corosync.
 const CONNECTION: Price = Price {
     cost: 8 * MILLISECOND,
     allowance: 8000 * MILLISECOND,
@@ -103,7 +104,7 @@ pub(crate) fn charge_sdk_query() {
     charge_process(SDK_QUERY, &PAID_OFF);
 }
 
-/// Charges a debt of this process alone.
+/// Charges a debt of this process alone, which is stored in `paid_off`.
 fn charge_process(price: Price, paid_off: &AtomicU64) {
     charge(price, |change| {
         let new = change(paid_off.load(Relaxed));

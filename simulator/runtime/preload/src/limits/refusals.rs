@@ -10,8 +10,8 @@ use super::report::{period, report};
 use crate::processes::environment::run_dir;
 use crate::support::kernel::direct;
 
-/// The most failed calls that a process reports in one [`period`], so that a loop cannot fill the
-/// log.
+/// The most failed calls that a process reports in one [`period`] of 10 ms, so that a loop cannot
+/// fill the log.
 const MOST_REPORTS: u32 = 10;
 
 /// Reports that a connection to `service` has found the node's corosync down. Connections of
@@ -38,6 +38,7 @@ fn report_unless_frequent(fact: Fact<'_>) {
     static PERIOD: AtomicU64 = AtomicU64::new(0);
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let now = period();
+    // A new period begins a new count.
     if PERIOD.swap(now, Relaxed) != now {
         COUNT.store(0, Relaxed);
     }

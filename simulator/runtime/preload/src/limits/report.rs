@@ -11,6 +11,7 @@ use crate::time::clock::{Clock, kernel_now};
 
 const LONGEST_NAME: usize = 64;
 
+/// Returns the name of this process for a report: escaped, without spaces, and of limited length.
 pub(super) fn own_name() -> Text {
     let name = Text::new(format_args!("{}", program_name().escape_ascii()));
     // A daemon may have changed its title, and spaces separate the fields of a report.

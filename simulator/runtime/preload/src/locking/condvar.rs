@@ -58,8 +58,9 @@ unsafe fn park(
     condition: *mut pthread_cond_t,
     mutex: *mut pthread_mutex_t,
 ) -> c_int {
-    // A shared variable has a count that each signal changes. Note its value now. Only polling
-    // notices such a change, so the kind of wait depends on whether the variable is shared.
+    // A variable that processes share has a count that each signal changes. Note its value now.
+    // Only polling notices such a change, so the kind of wait depends on whether the variable is
+    // shared.
     // SAFETY: the caller passes a valid variable. After a signal from this process, which may then
     // unmap the variable, the variable is not read again.
     let shared = unsafe { SharedCondition::of(condition) }.map(|it| (it, it.first_count()));
@@ -96,8 +97,8 @@ unsafe fn park(
     error.or(result.err()).unwrap_or(0)
 }
 
-/// Wakes at least `count` parked threads, if there are so many. Returns true if it has certainly
-/// woken a thread.
+/// Wakes at least `count` of the threads that are parked for a condition variable, if there are so
+/// many. Returns true if it has certainly woken a thread.
 ///
 /// # Safety
 ///

@@ -4,8 +4,8 @@
 //! place: if the call has a timeout, and always with a seeded schedule. It then tries the lock
 //! through the original timed function, so that no attempt blocks for long.
 //!
-//! `turns::regain` waits for a turn, and `turns::may_stall` also marks a stall point. They and
-//! `turns::clock` return `None` without a seeded schedule.
+//! `turns::regain` waits for a turn, and `turns::may_stall` also marks a *stall point*, a call at
+//! which the thread may stall. They and `turns::clock` return `None` without a seeded schedule.
 
 use libc::{c_int, clockid_t, pthread_mutex_t, pthread_rwlock_t, pthread_spinlock_t, timespec};
 use quorate_preload_protocol::waits::WaitKind;
@@ -132,9 +132,9 @@ pub(crate) unsafe fn lock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> {
     })
 }
 
-/// Unlocks a mutex and wakes its parked waiters, like the interposed `pthread_mutex_unlock`, but
-/// without a stall point. Returns 0 or an error number, or `None` if the C library lacks the
-/// function.
+/// Unlocks a mutex and wakes the threads that wait for it in this library, like the interposed
+/// `pthread_mutex_unlock`, but without a stall point. Returns 0 or an error number, or `None` if
+/// the C library lacks the function.
 ///
 /// # Safety
 ///

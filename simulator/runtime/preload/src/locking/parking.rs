@@ -22,8 +22,8 @@ static PARKED: AtomicUsize = AtomicUsize::new(0);
 static TICKETS: AtomicU64 = AtomicU64::new(0);
 
 /// Parks the calling thread at `address`, and alternates between the non-blocking `attempt` and
-/// `block`, as [`Wait::until`] does. The argument of `attempt` says whether [`wake`] has chosen
-/// this thread since the previous attempt.
+/// `block` until there is a result or a timeout, as [`Wait::until`] does. The argument of `attempt`
+/// says whether [`wake`] has chosen this thread since the previous attempt.
 pub(crate) fn until<R>(
     wait: Wait<'_>,
     address: usize,
@@ -57,8 +57,9 @@ pub(crate) fn until<R>(
     })
 }
 
-/// Removes the calling thread from the queue of `address`. If the thread was woken but has not
-/// tried the object since, this wakes the next waiter, so that no wake-up is lost.
+/// Removes the calling thread from the queue of `address`. This cleanup handler runs when the
+/// thread stops waiting. If the thread was woken but has not tried the object since, this wakes the
+/// next waiter, so that no wake-up is lost.
 extern "C-unwind" fn leave(address: *mut c_void) {
     let is_woken =
         ThreadSlot::own().is_some_and(|slot| slot.address.swap(0, SeqCst) != address as usize);

@@ -1,5 +1,8 @@
 //! Interposes the functions for POSIX semaphores. Python's locks and libqb's clients also wait on
 //! these.
+//!
+//! With a seeded schedule, `turns::regain` waits for a turn, and `turns::may_stall` also marks a
+//! call at which the thread may stall.
 
 use libc::{c_int, clockid_t, sem_t, timespec};
 

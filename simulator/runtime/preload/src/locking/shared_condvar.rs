@@ -47,7 +47,7 @@ fn flags_field() -> Option<usize> {
 }
 
 impl SharedCondition {
-    /// Returns `None` unless the variable is shared between processes.
+    /// Wraps a condition variable if it is shared between processes, and otherwise returns `None`.
     ///
     /// # Safety
     ///
@@ -57,8 +57,8 @@ impl SharedCondition {
         (unsafe { field(condition, flags_field()?) } & 1 != 0).then_some(Self(condition))
     }
 
-    /// Returns the address of the lower half of glibc's 64-bit count, which this library uses as a
-    /// futex.
+    /// Returns the address of the lower half of glibc's 64-bit count of waits, which this library
+    /// uses as a futex.
     fn word(self) -> *mut u32 {
         self.0
             .cast::<u32>()
@@ -97,8 +97,8 @@ impl SharedCondition {
         cancellable(wait) == 0 || errno() != libc::ETIMEDOUT
     }
 
-    /// Changes the count, and so wakes all threads, in any process, that wait for the variable
-    /// through this library.
+    /// Changes the count by a `pthread_cond_timedwait` that times out at once, and so wakes all
+    /// threads, in any process, that wait for the variable through this library.
     pub(super) fn notify(self) {
         let mut mutex = libc::PTHREAD_MUTEX_INITIALIZER;
         // SAFETY: the variable and the local mutex are valid, and the C library does not bind a

@@ -37,8 +37,9 @@ pub(crate) enum Object {
     Other,
 }
 
-/// Returns the wait of a call with the absolute deadline `until`, on the clock of `epoch`. Returns
-/// `None` if the process runs in real time, or if the deadline is null or invalid.
+/// Returns the wait of a call such as `sem_timedwait` with the absolute deadline `until`, on the
+/// clock of `epoch`. Returns `None` if the process runs in real time, or if the deadline is null or
+/// invalid.
 ///
 /// # Safety
 ///
@@ -54,8 +55,8 @@ pub(crate) unsafe fn timed(
     Some(Wait::absolute(clock, call, epoch, time))
 }
 
-/// Returns the wait of a call without a deadline. Returns `None` without a seeded schedule, so that
-/// the C library does the waiting.
+/// Returns the wait of a call without a deadline, such as `pthread_mutex_lock`. Returns `None`
+/// without a seeded schedule, so that the C library does the waiting.
 pub(crate) fn untimed(call: &'static str) -> Option<Wait<'static>> {
     Some(Wait::new(turns::regain()?, WaitKind::Parked, call, NEVER))
 }
@@ -88,9 +89,9 @@ pub(crate) fn wait(
     };
     let wait = Wait { kind, ..wait };
     let park = |socket, timeout| wait.park(socket, timeout);
-    // Between attempts, the thread is parked until the object is released (`Parked`), waits for the
-    // turns of other threads (`Retrying`), or blocks in the original for a short real time
-    // (`Sliced`).
+    // Between attempts, the thread is parked in this library's queue until the object is released
+    // (`Parked`), waits for the turns of other threads (`Retrying`), or blocks in the original for
+    // a short real time (`Sliced`).
     let result = match kind {
         WaitKind::Parked => result_by(&past).map_or_else(
             || parking::until(wait, address, |_| result_by(&past), park),

@@ -34,7 +34,8 @@ pub(super) enum Access {
 }
 
 impl Access {
-    /// Returns whether this is a read that must be held back for a waiting writer.
+    /// Returns whether this is a read of `lock` that must be held back, because the lock prefers
+    /// writers and a writer is waiting.
     ///
     /// # Safety
     ///

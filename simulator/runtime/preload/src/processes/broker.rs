@@ -39,8 +39,8 @@ pub(crate) fn prepare() -> Option<c_int> {
     None
 }
 
-/// Replaces `socket` by a connection that is made through the broker connection, and returns
-/// whether that succeeded. Leaves `errno` unchanged.
+/// Replaces `socket` by one end of a socket pair, and sends the other end through the broker
+/// connection. Returns whether that succeeded. Leaves `errno` unchanged.
 pub(crate) fn connect(socket: c_int) -> bool {
     let reason = errno();
     let mut ends = [0; 2];
@@ -61,6 +61,7 @@ pub(crate) fn connect(socket: c_int) -> bool {
     connected
 }
 
+/// Defines replacements for the functions after which the cluster's directory may be out of reach.
 macro_rules! interpose_changes {
     ($($name:ident($($argument:ident: $type:ty),*);)*) => {
         interpose! {

@@ -72,6 +72,7 @@ static OWN_PATH: AtomicPtr<c_char> = AtomicPtr::new(std::ptr::null_mut());
 #[unsafe(link_section = ".init_array")]
 static SAVE: extern "C" fn() = save;
 
+/// Runs when the library is loaded.
 extern "C" fn save() {
     super::first_process::identify();
     let own_path = object_of(save as *const _).dli_fname;
@@ -141,7 +142,8 @@ pub(crate) fn run_dir() -> Option<&'static CStr> {
     RUN_DIR.get()
 }
 
-/// Returns the node's directory. Unlike [`run_dir`], this also works on a real node.
+/// Returns the node's directory. Unlike [`run_dir`], this also works on a real node
+/// (`QUORATE_REAL_DIR`).
 pub(crate) fn any_run_dir() -> Option<&'static CStr> {
     run_dir().or_else(|| variable(c"QUORATE_REAL_DIR"))
 }
@@ -166,7 +168,8 @@ pub(crate) fn is_check() -> bool {
     variable(c"QUORATE_CHECK").is_some()
 }
 
-/// Returns the id of this process's node, or 0 outside a cluster.
+/// Returns the id of this process's node, from the name of the node's directory, or 0 outside a
+/// cluster.
 pub(crate) fn node() -> u32 {
     let id = || {
         let mut parts = any_run_dir()?.to_bytes().rsplit(|byte| *byte == b'/');
@@ -223,7 +226,8 @@ fn value_of<'a>(entry: &'a CStr, name: &CStr) -> Option<&'a [u8]> {
 /// Pieces need no allocation, as in this library's path, a space and the old `LD_PRELOAD`.
 type Variable<'a> = (&'static CStr, [&'a [u8]; 3]);
 
-/// The name and value of a variable that is different for each new program, such as its random key.
+/// The name and value of a variable that is different for each new program, such as the key from
+/// which it derives its random numbers.
 pub(crate) type Extra<'a> = Option<(&'static CStr, &'a [u8])>;
 
 /// Returns the variables, including `extra`, that must be added to or replaced in `envp`, so that a

@@ -18,9 +18,9 @@ use crate::support::interpose::interpose;
 use crate::timers::posix_timers;
 use crate::waits::unannounced;
 
-/// Calls `exec`, and keeps the simulator's state correct across it. After a successful call, the
-/// simulator deletes the process's POSIX timers, as the kernel would, and the parent of a `vfork`
-/// has to ask for a turn.
+/// Calls `exec`, a closure that makes a call such as `execve`, and keeps the simulator's state
+/// correct across it. After a successful call, the simulator deletes the process's POSIX timers, as
+/// the kernel would, and the parent of a `vfork` has to ask for a turn.
 fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     posix_timers::during_exec(|| turns::during_exec(exec))
 }
@@ -34,7 +34,7 @@ fn spawned<R>(call: &'static str, result: R) -> R {
 }
 
 /// Calls `start` with the environment for a new program: `envp`, plus the cluster's variables and
-/// the program's random key. Returns `None` if there is no memory.
+/// the key for the program's random numbers. Returns `None` if there is no memory.
 ///
 /// # Safety
 ///
@@ -49,8 +49,9 @@ pub(crate) unsafe fn with_child_env<R>(
     })
 }
 
-/// Calls an original that starts a program, through [`with_child_env`]. The environment is the
-/// argument after `;`. If there is no memory, the result is `$no_memory(ENOMEM)`.
+/// Calls an original that starts a program, such as `execve`, through [`with_child_env`]. The
+/// environment is the argument after `;`. If there is no memory, the result is
+/// `$no_memory(ENOMEM)`.
 macro_rules! start {
     ($original:ident($($argument:expr),*; $envp:expr $(, $flags:expr)?), $no_memory:expr) => {{
         let original = $original::original()?;
@@ -164,6 +165,8 @@ interpose! {
     }
 }
 
+/// Replaces `execv`, by calling the interposed `execve`.
+///
 /// # Safety
 ///
 /// The arguments must be valid for `execv`.
@@ -174,6 +177,8 @@ unsafe extern "C-unwind" fn execv(path: *const c_char, argv: Strings) -> c_int {
     unsafe { execve(path, argv, current()) }
 }
 
+/// Replaces `execvp`, by calling the interposed `execvpe`.
+///
 /// # Safety
 ///
 /// The arguments must be valid for `execvp`.

@@ -17,12 +17,13 @@ use quorate_preload_protocol::programs::{self, UNKNOWN_PROCESS};
 use super::environment::{FIRST_PROCESS, variable};
 use crate::support::fd::status;
 
-/// One half of the variable's value: 16 hexadecimal digits, the lowest first. The width is fixed so
-/// that the two numbers can overwrite the placeholder in place.
+/// A process id or the identity of an output, as one half of the variable's value: 16 hexadecimal
+/// digits, the lowest first. The width is fixed so that the two numbers can overwrite the
+/// placeholder in place.
 type Digits = [u8; UNKNOWN_PROCESS.len() / 2];
 
-/// Makes this process the first process, unless an ancestor has already overwritten the
-/// placeholder.
+/// Marks this process as the first process by writing its id and output into the variable, unless
+/// an ancestor has already overwritten the placeholder.
 pub(crate) fn identify() {
     if variable(programs::FIRST_PROCESS).map(CStr::to_str) != Some(Ok(UNKNOWN_PROCESS)) {
         return;

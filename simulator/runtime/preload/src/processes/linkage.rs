@@ -8,6 +8,8 @@ use std::ffi::{CStr, c_char, c_int, c_void};
 
 use libc::dl_phdr_info;
 
+/// The tags of an ELF dynamic section: its end, a required library, and the address of the string
+/// table.
 const DT_NULL: u64 = 0;
 const DT_NEEDED: u64 = 1;
 const DT_STRTAB: u64 = 5;
@@ -24,6 +26,8 @@ pub(crate) fn requires_any(mut names: &[&str]) -> bool {
     unsafe { libc::dl_iterate_phdr(Some(visit), (&raw mut names).cast()) != 0 }
 }
 
+/// Returns whether one loaded object requires a library whose file name begins with one of `names`.
+///
 /// # Safety
 ///
 /// `object` must be the dynamic linker's description of an object that is still loaded.

@@ -135,7 +135,8 @@ pub(crate) unsafe fn check_in_path(file: *const c_char) {
     }
 }
 
-/// Appends the program and its obstacle to the cluster's file [`NOT_PRELOADED`].
+/// Appends the program at `path` to the cluster's file [`NOT_PRELOADED`], with the reason why its
+/// calls cannot be intercepted.
 fn record(run_dir: &CStr, obstacle: Obstacle, path: &CStr) {
     let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND;
     let file = open_in_cluster(run_dir, NOT_PRELOADED, flags);

@@ -116,8 +116,8 @@ pub(super) unsafe fn before_reexec(path: *const c_char, arguments: Strings) {
     }
 }
 
-/// Ends the process with a message if a cluster was requested, but the process has none. Call this
-/// before the process connects to the machine's corosync.
+/// Ends the process with a message if `QUORATE_SCENARIO` or `QUORATE_OPTIONS` requests a cluster,
+/// but the process has none. Call this before the process connects to the machine's corosync.
 pub(crate) fn forbid_corosync() {
     if !is_cluster_requested() {
         return;
@@ -191,6 +191,7 @@ fn c_string(path: PathBuf) -> Option<CString> {
     CString::new(path.into_os_string().into_vec()).ok()
 }
 
+/// Prints one line to standard error, which consists of the program's name and `parts`.
 fn print(parts: &[&[u8]]) {
     let start = [b"quorate: ", environment::program_name(), b": "];
     for part in start.iter().chain(parts).chain(&[&b"\n"[..]]) {

@@ -180,8 +180,8 @@ macro_rules! interpose_installers {
 interpose_installers!(signal bsd_signal sysv_signal __sysv_signal sigset);
 
 /// With a seeded schedule, waits for a turn, and tells the simulator that this thread is about to
-/// send a signal. If `sends` is false, as for signal 0, this only waits. Returns `None`, so that
-/// the original is called.
+/// send a signal, as with `kill`. If `sends` is false, as for signal 0, this only waits. Returns
+/// `None`, so that the original is called.
 pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     let (clock, reason) = (turns::regain()?, errno());
     if sends {
@@ -191,6 +191,7 @@ pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     None
 }
 
+/// Defines replacements for functions that send a signal, such as `tgkill`.
 macro_rules! interpose_senders {
     ($($name:ident($($argument:ident: $type:ty),*);)*) => {
         interpose! {

@@ -18,6 +18,7 @@ use crate::tools::debugger;
 /// register.
 pub(crate) type Routine = unsafe extern "C-unwind" fn(*mut c_void) -> *mut c_void;
 
+/// The program's start function for a new thread, and its argument.
 type Start = (Routine, *mut c_void);
 
 /// Runs first in a new thread: waits for a turn, and then calls the program's start function.
@@ -66,6 +67,7 @@ extern "C" fn before_fork() {
     random_stream::before_fork();
 }
 
+/// Resets the library's state in the child of a `fork`, and waits for the child's first turn.
 extern "C" fn in_child() {
     random_stream::in_child();
     connection::forget_all();

@@ -25,6 +25,7 @@ const INDEX_AT_CFA: isize = if cfg!(target_arch = "x86_64") {
 };
 
 /// The index of the first argument in `execl`'s list that all supported CPUs pass on the stack.
+/// Earlier arguments may be in registers.
 const ON_STACK: usize = 7;
 
 unsafe extern "C" {

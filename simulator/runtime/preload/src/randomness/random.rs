@@ -15,7 +15,8 @@ use crate::waits::unannounced;
 /// replaces the bytes from this stream by bytes from the seed.
 static DEVICE_STREAM: AtomicPtr<FILE> = AtomicPtr::new(std::ptr::null_mut());
 
-/// Fills a buffer with bytes from the seed. Returns `None` if there is no seed.
+/// Fills a buffer with bytes from the seed in `QUORATE_RANDOM_SEED`. Returns `None` if there is no
+/// seed.
 ///
 /// # Safety
 ///
@@ -37,6 +38,7 @@ fn number() -> Option<u64> {
 /// Returns whether a descriptor is `/dev/random` or `/dev/urandom`.
 fn is_device(fd: c_int) -> bool {
     let meta = keeping_errno(|| status(fd));
+    // The device numbers are 1:8 for `/dev/random` and 1:9 for `/dev/urandom`.
     meta.st_mode & libc::S_IFMT == libc::S_IFCHR
         && [libc::makedev(1, 8), libc::makedev(1, 9)].contains(&meta.st_rdev)
 }
@@ -148,8 +150,8 @@ pub(crate) fn after_fopen(fd: c_int, stream: *mut FILE) {
     }
 }
 
-/// Interposes `fread` and its variants. Interposing `read` is not enough, because streams use the C
-/// library's internal `read`.
+/// Interposes `fread` and its variants, for `/dev/random` and `/dev/urandom`. Interposing `read` is
+/// not enough, because streams use the C library's internal `read`.
 macro_rules! interpose_streams {
     ($($read:ident($($capacity:ident)?))*) => {
         interpose! {

@@ -77,8 +77,8 @@ fn next_key() -> u64 {
     Rng::new(key ^ USES.fetch_add(1, Ordering::Relaxed)).next_u64()
 }
 
-/// Returns an endless sequence of bytes, a different one at each call, or `None` if there is no
-/// seed.
+/// Returns an endless sequence of pseudo-random bytes, a different one at each call, or `None` if
+/// there is no seed.
 pub(crate) fn bytes() -> Option<impl Iterator<Item = u8>> {
     let mut rng = Rng::new(is_seeded().then(next_key)?);
     Some(std::iter::repeat_with(move || rng.next_u64()).flat_map(u64::to_le_bytes))

@@ -111,7 +111,8 @@ impl ThreadSlot {
         OWN.get().is_none_or(|own| !std::ptr::eq(own, self)) && self.socket.is_of_this_process()
     }
 
-    /// Returns the thread's private descriptors. Does not check that they are still open.
+    /// Returns the thread's private descriptors: its socket, its epoll instance, and duplicates of
+    /// the descriptors for which it waits. Does not check that they are still open.
     pub(crate) fn numbers(&self) -> impl Iterator<Item = c_int> {
         self.awaited
             .copies()
@@ -245,8 +246,8 @@ impl Connection {
         while send() < 0 && errno() == libc::EINTR {}
     }
 
-    /// Reports an event without blocking for a reply. `number` is that of the wait that the event
-    /// concerns, or 0.
+    /// Reports an event to the simulator without blocking for a reply. `number` is that of the wait
+    /// that the event concerns, or 0.
     pub(crate) fn tell(self, kind: WaitKind, number: u64) {
         self.send(request(kind, number));
     }

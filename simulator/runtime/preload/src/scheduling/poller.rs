@@ -26,7 +26,8 @@ pub(crate) type Descriptors<'a> = &'a dyn Fn(&mut dyn FnMut(c_int, c_short)) -> 
 /// polls them itself.
 pub(crate) const MAX_FDS: usize = 128;
 
-/// Whether the process has ever created a signalfd.
+/// Whether the process has ever created a signalfd, which the simulator cannot watch in a thread's
+/// place.
 static HAS_SIGNALFD: AtomicBool = AtomicBool::new(false);
 
 /// The descriptor of one thread's epoll instance, or 0 if it has none.

@@ -27,8 +27,8 @@ use crate::time::clock::Clock;
 use crate::time::cpu_time;
 use crate::tools::debugger;
 
-/// The most stall points that a thread may pass in one turn. A thread that polls a variable under a
-/// mutex would otherwise keep out the thread that changes it.
+/// The most stall points, such as lock operations, that a thread may pass in one turn. A thread
+/// that polls a variable under a mutex would otherwise keep out the thread that changes it.
 const LONGEST_TURN: u32 = 100_000;
 
 /// Whether the threads of this process take turns. This library's constructor sets the flag, so the
@@ -36,8 +36,8 @@ const LONGEST_TURN: u32 = 100_000;
 static ARE_ENABLED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
-    /// The number of this thread's latest turn. The turn is over once the clock page shows another
-    /// number.
+    /// The number of this thread's latest turn. The turn is over once the simulator publishes
+    /// another number in shared memory.
     static TURN: Cell<u64> = const { Cell::new(NO_TURNS) };
     /// The number of stall points until this thread stalls, or 0 if no stall is due. The simulator
     /// chooses it in [`WaitReply::stall_point`].

@@ -105,7 +105,8 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// Creates a wait that lasts until the program's clock of `epoch` shows `time`, in nanoseconds.
+    /// Creates a wait that lasts until the program's clock shows `time`, in nanoseconds. `epoch`
+    /// says whether that is a monotonic clock or the date.
     pub(crate) fn absolute(clock: Clock, call: &'static str, epoch: Epoch, time: u64) -> Self {
         Self {
             date: (epoch == Epoch::Unix).then_some(time),
@@ -135,6 +136,7 @@ impl<'a> Wait<'a> {
         Self { on_signal, ..self }
     }
 
+    /// Returns this wait with the descriptors that can end it.
     pub(crate) fn watching(mut self, descriptors: Descriptors<'a>) -> Self {
         self.descriptors = Some(descriptors);
         self
@@ -164,6 +166,7 @@ impl<'a> Wait<'a> {
                 }
             }
             self.deadline = self.current_deadline();
+            // There is no result, so give up after an error of `block`, or at the deadline.
             if error != 0 || self.clock.now() >= self.deadline {
                 set_errno(reason);
                 break Err(if error == 0 { libc::ETIMEDOUT } else { error });
@@ -442,6 +445,7 @@ pub(crate) unsafe fn kernel_poll_raw(
     unsafe { ppoll(fds, count as libc::nfds_t, timeout, pointer(mask)) }
 }
 
+/// Converts an optional reference to a pointer that may be null.
 pub(crate) fn pointer<T>(argument: Option<&T>) -> *const T {
     argument.map_or(std::ptr::null(), std::ptr::from_ref)
 }

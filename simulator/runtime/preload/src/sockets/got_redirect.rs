@@ -3,8 +3,9 @@
 
 use std::ffi::{CStr, c_char, c_int};
 
-/// Exports `quorate_got::redirect_connect`. Returns how many of the libraries whose file names
-/// begin with `prefix` do not import `connect`, or a negated `errno`.
+/// Makes the loaded libraries whose file names begin with `prefix` call the function at the address
+/// `connect` in place of the original. Returns how many of them do not import `connect`, or a
+/// negated `errno`.
 ///
 /// # Safety
 ///

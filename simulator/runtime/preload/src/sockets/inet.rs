@@ -45,6 +45,7 @@ pub(crate) fn is_unmapped(address: *const sockaddr) -> bool {
     keeping_errno(|| unsafe { direct!(SYS_futex(word, COMPARE, 0, 0, word, 0)) } < 0 && errno() == libc::EFAULT)
 }
 
+/// Returns whether a socket uses TCP or UDP, or `None` for any other descriptor.
 pub(crate) fn protocol_of(fd: c_int) -> Option<Protocol> {
     match option(fd, libc::SO_PROTOCOL, 0) {
         libc::IPPROTO_TCP => Some(Protocol::Tcp),

@@ -80,7 +80,7 @@ fn is_trusted(dir: c_int) -> bool {
     // SAFETY: `geteuid` takes no pointers. The direct call returns the kernel's value, like
     // `status`, even under fakeroot.
     let own = unsafe { direct!(SYS_geteuid(0)) } as libc::uid_t;
-    // `status` gives all zeros after an error.
+    // `status` gives all zeros after an error. 0o022 are the write bits of the group and of others.
     let is_open = meta.st_mode != 0;
     is_open && (meta.st_uid == 0 || meta.st_uid == own) && meta.st_mode & 0o022 == 0
 }
@@ -113,6 +113,7 @@ fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]
     unsafe { connect(fd, address, len as socklen_t) }
 }
 
+/// The address of a Unix socket while its path is being built.
 struct SocketPath {
     address: sockaddr_un,
     len: usize,

@@ -149,6 +149,7 @@ impl TimedCall {
     }
 }
 
+/// Returns a message that has these buffers, and no address or control data.
 fn message_of(parts: *const iovec, count: usize) -> msghdr {
     // SAFETY: `msghdr` consists of integers and pointers, so all zeros is a valid value.
     let mut message: msghdr = unsafe { std::mem::zeroed() };
@@ -290,9 +291,9 @@ fn await_connection(fd: c_int, original: impl Fn(c_int) -> c_int) -> Option<c_in
     })
 }
 
-/// With a seeded schedule, waits for data, so that the thread takes it only in its turn, and calls
-/// `original` with a descriptor and flags. Returns `None` without such a schedule, or if the flags
-/// rule out blocking.
+/// Implements a call such as `recv` with a seeded schedule: waits for data, so that the thread
+/// takes it only in its turn, and calls `original` with a descriptor and flags. Returns `None`
+/// without such a schedule, or if the flags rule out blocking.
 fn receive(
     call: &'static str,
     fd: c_int,
@@ -311,8 +312,8 @@ fn receive(
         .or_else(|| Some(unannounced::call(|| original(fd, flags))))
 }
 
-/// Checks the destination of a message with [`refuse_or_report`]. Returns -1 with `errno` if the
-/// message must not be sent.
+/// Checks the destination of a message with [`refuse_or_report`], which keeps programs from live
+/// nodes. Returns -1 with `errno` if the message must not be sent.
 ///
 /// # Safety
 ///

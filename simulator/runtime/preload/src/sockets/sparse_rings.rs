@@ -16,6 +16,7 @@ interpose! {
 
     fn posix_fallocate(fd: c_int, offset: off_t, len: off_t) -> c_int {
         let original = posix_fallocate::original()?;
+        // For a ring buffer, report success without allocating anything.
         if is_ring(fd) {
             return Some(0);
         }

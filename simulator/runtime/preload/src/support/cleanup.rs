@@ -14,9 +14,11 @@ use std::mem::MaybeUninit;
 
 use libc::c_int;
 
+/// A cleanup handler, which gets the pointer that was registered with it.
 type Routine = extern "C-unwind" fn(*mut c_void);
 
-/// The C library's `struct _pthread_cleanup_buffer`.
+/// The C library's `struct _pthread_cleanup_buffer`: one entry in a thread's stack of cleanup
+/// handlers.
 #[repr(C)]
 struct CleanupBuffer {
     routine: Routine,
