@@ -56,6 +56,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     options.timeout = Some(RETRY * ATTEMPTS);
     let operation: Operation = toml::from_str(text).map_err(CommandError::usage)?;
     let mut code = CsError::CS_OK;
+    // Repeat the request while corosync is busy or cannot be reached yet.
     for _ in 0..ATTEMPTS {
         code = request(&options, &operation).map_or_else(|error| error.code(), |()| CsError::CS_OK);
         if ![CsError::CS_ERR_TRY_AGAIN, CsError::CS_ERR_LIBRARY].contains(&code) {
@@ -67,8 +68,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// Carries out a step of a scenario on the local corosync. Fails if the operation is not a request
-/// to corosync.
+/// Carries out a step of a scenario on the local corosync: sets votes or expected votes, reloads
+/// the configuration, or sets or deletes a cmap key. Fails for any other operation.
 fn request(options: &Options, operation: &Operation) -> Result<(), Error> {
     match operation {
         Operation::SetVotes(set) => VoteQuorum::connect(options)?.set_votes(set.node, set.votes),

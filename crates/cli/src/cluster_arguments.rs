@@ -89,9 +89,9 @@ impl ClusterArguments {
         self.scenario.is_some()
     }
 
-    /// Returns the default settings with which to start `scenario`'s cluster and `programs`. Each
-    /// subcommand overrides what it needs. Also raises this process's open-file limit as far as the
-    /// nodes require.
+    /// Returns the default settings with which to start `scenario`'s cluster and `programs`:
+    /// simulated nodes at the real pace. Each subcommand overrides what it needs. Also raises this
+    /// process's open-file limit as far as the nodes require.
     pub(crate) fn setup<'a>(
         &'a self,
         scenario: &'a Scenario,
@@ -152,6 +152,7 @@ impl ClusterArguments {
         Vec::from_iter(self.allow_users.then(|| "--allow-users".into()))
     }
 
+    /// Turns on, in `compat`, the defects of corosync that `--compat` names.
     pub(crate) fn add_compat(&self, compat: &mut Compat) -> anyhow::Result<()> {
         for word in &self.compat {
             // This is the function of `quorate_scenario`, not this method.
@@ -169,7 +170,7 @@ impl ClusterArguments {
         self.seed
     }
 
-    /// Returns the words of `--compat` without validating them.
+    /// Returns the defects of corosync that `--compat` names, without validating them.
     pub(crate) fn compat(&self) -> &[String] {
         &self.compat
     }
@@ -186,6 +187,8 @@ impl ClusterArguments {
         self.libraries
     }
 
+    /// Fails if `--nodes` or `--config` is combined with `--scenario`, which describes its own
+    /// cluster.
     pub(crate) fn refuse_second_cluster(&self) -> anyhow::Result<()> {
         if self.has_scenario() && self.has_cluster_option() {
             let option = if self.nodes.is_some() {

@@ -14,6 +14,8 @@ use quorate_spawn::confinement::{Sockets, corosync, restrict};
 
 use crate::output;
 
+/// The end of each warning. It names the programs whose connections the preload library cannot
+/// redirect.
 const ESCAPING: &str = "static and set-user-ID programs, and those of sudo, can reach it";
 
 /// The option of the commands that start programs.

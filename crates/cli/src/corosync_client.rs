@@ -42,9 +42,9 @@ pub(crate) fn connection_error(error: &Error) -> String {
     }
 }
 
-/// The field `client` of each recorded votequorum notification. The log of a simulated cluster uses
-/// that field to tell the receiving connections apart. Here only one connection tracks changes, so
-/// the number is fixed.
+/// The connection number in the field `client` of each recorded votequorum notification. The log of
+/// a simulated cluster uses that field to tell the receiving connections apart. Here only one
+/// connection tracks changes, so the number is fixed.
 const CLIENT: u64 = 1;
 
 /// The maximum number of attempts to read the state of all nodes without a membership change in
@@ -100,6 +100,8 @@ impl Connections {
         Ok(LogEvent::Configured { keys })
     }
 
+    /// Asks corosync for the membership and the votes of all nodes, in the form in which a
+    /// recording stores them.
     pub(crate) fn view(&self) -> Result<View, Error> {
         Ok(query(&self.queries)?.view)
     }
@@ -154,6 +156,7 @@ pub(crate) struct QuorumState {
     /// The result of `votequorum_getinfo` for the local node.
     pub(crate) local: Info,
     pub(crate) ring: RingId,
+    /// The members, the totals of votes, and the state of each known node.
     pub(crate) view: View,
 }
 
@@ -213,7 +216,8 @@ struct Membership {
 }
 
 impl Membership {
-    /// Asks votequorum to send both notifications now, and blocks until they have arrived.
+    /// Asks votequorum to send its NODELIST and QUORUM notifications now, and blocks until they
+    /// have arrived.
     fn query(votequorum: &VoteQuorum) -> Result<Self, Error> {
         votequorum.track(TrackFlags::CURRENT)?;
         let mut membership = Self::default();
@@ -250,6 +254,7 @@ fn sorted<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
     items
 }
 
+/// Formats an event of the quorum service as a line for the log.
 fn quorum_event(event: &quorum::Event) -> String {
     let list = |nodes: &[NodeId]| String::from_iter(nodes.iter().map(|node| format!(" {node}")));
     match event {

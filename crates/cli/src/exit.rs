@@ -9,6 +9,7 @@ use quorate_scenario::Verdict;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
     Success,
+    /// The subcommand could not do what the user asked for.
     Failure,
     /// `quorate check --strict` has found a dangerous setting, or an edit of corosync.conf that is
     /// not known to be safe.
@@ -40,9 +41,10 @@ impl Exit {
         matches!(self, Self::Success | Self::Program(0))
     }
 
-    /// Returns the exit status for the verdict of a `quorate run` or `quorate serve`. A run for
-    /// which the machine has lacked memory, descriptors or disk space has no verdict, and ends with
-    /// the status 125.
+    /// Returns the exit status for the verdict of a `quorate run` or `quorate serve`: 123 if an
+    /// expectation has failed, else 125 if the event log is incomplete, else the status of a failed
+    /// program, or 0. A run for which the machine has lacked memory, descriptors or disk space has
+    /// no verdict, and ends with the status 125.
     ///
     /// The header of `simulator/model/scenario/src/verdict.rs` lists the expectations that give the
     /// status 123. A run also ends with 123 if a failed program's own status is 123; the run then

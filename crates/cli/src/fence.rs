@@ -76,6 +76,8 @@ enum Action {
 /// input cannot exhaust its memory.
 const LONGEST_INPUT: u64 = 1 << 20;
 
+/// The description of the agent's parameters and actions, which a fencer requests by the action
+/// `metadata`.
 const METADATA: &str = r#"<?xml version="1.0"?>
 <resource-agent name="fence_quorate" shortdesc="Fence agent for nodes that Quorate simulates">
   <longdesc>Powers a node of the simulated cluster in which it runs off and on.</longdesc>
@@ -128,6 +130,7 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     };
     let action = arguments.action.or(input.action).unwrap_or(Action::Reboot);
     let delay = arguments.delay.or(input.delay).unwrap_or(0);
+    // Two actions need no cluster, and two begin with the delay.
     match action {
         Action::Metadata => return Ok(output::print(METADATA).map(|()| Exit::Success)?),
         Action::ValidateAll => return Ok(Exit::Success),

@@ -104,7 +104,8 @@ impl FileIdentity {
 }
 
 /// Returns the existing files, such as programs and scripts, that occur as words in the commands of
-/// `scenario` or in the commands `others`. These files count as inputs.
+/// `scenario` or in the commands `others`. These files count as inputs, which no output may
+/// overwrite.
 ///
 /// The output of an earlier run is left out. A check may read the log, and the next run must still
 /// be allowed to replace that log.

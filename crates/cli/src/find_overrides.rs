@@ -7,11 +7,11 @@
 use quorate_search::stored::Remark;
 use quorate_timeline::text::truncate;
 
-/// The maximum number of characters with which a command is quoted.
+/// The maximum number of characters with which a command is quoted. A longer command is cut off.
 const COMMAND_WIDTH: usize = 100;
 
-/// Prints a line for each change that the command line has made to a find. This is for a find that
-/// is replayed by itself, outside a directory of `--finds`.
+/// Prints a line for each change that the command line has made to the programs and properties of a
+/// find. This is for a find that is replayed by itself, outside a directory of `--finds`.
 pub(crate) fn show(remarks: &[Remark]) {
     let is_change = |remark: &&Remark| !matches!(remark, Remark::Kept { .. });
     for remark in remarks.iter().filter(is_change) {

@@ -16,8 +16,8 @@
 
 use clap::Command;
 
-/// The end of the short help of `quorate run` and `quorate search`, which lists only the options
-/// that the guides use.
+/// A hint that ends the short help of `quorate run` and `quorate search`, which lists only the
+/// options that the guides use.
 pub(crate) const MORE: &str = "--help lists all options, the exit statuses and examples.";
 
 /// A part of a help text that is wrapped as a whole: a paragraph, a table row, or an example.

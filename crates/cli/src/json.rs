@@ -8,6 +8,7 @@ use crate::output;
 /// the version.
 const VERSION: u32 = 1;
 
+/// The result of a subcommand, serialized with the key `version` before its own keys.
 #[derive(Serialize)]
 struct Versioned<'a, T> {
     version: u32,

@@ -30,19 +30,21 @@ pub(crate) struct LockGroup {
     locks: Option<Vec<Lock>>,
 }
 
+/// The result of asking the processes of libncssdk for their lock table.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum TableState {
+    /// A process has sent the lock table.
     Answered,
     /// No process uses libncssdk, so no lock is held.
     Empty,
     /// No process has answered in time, so the lock table is unknown.
     Silent,
-    /// The group has no room for this command's process, so the lock table is unknown.
+    /// libncssdk's cpg group has no room for this command's process, so the lock table is unknown.
     Full,
 }
 
-/// A lock, with its holder and its waiters in order.
+/// A lock, with the process that holds it and the processes that wait for it, in order.
 #[derive(Debug, Serialize)]
 struct Lock {
     /// The key that names the lock, with its bytes escaped to printable ASCII.

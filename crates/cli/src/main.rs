@@ -128,6 +128,7 @@ fn run_with_large_stack() -> Result<Exit, CommandError> {
     ended.unwrap_or(Ok(Exit::Internal))
 }
 
+/// Starts one program, and returns the program's exit status.
 fn run_launch(arguments: &launch::Launch) -> Result<Exit, CommandError> {
     if arguments.options.confine {
         confinement::Confinement::default().apply();

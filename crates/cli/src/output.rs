@@ -46,6 +46,7 @@ impl Color {
     }
 }
 
+/// Writes text to standard output, with its control characters escaped.
 pub(crate) fn print(text: impl Display) -> anyhow::Result<()> {
     let mut output = Text::default();
     output.lines(text);
@@ -82,7 +83,7 @@ pub(crate) fn report(message: impl Display) {
     eprint(format_args!("quorate: {message}"));
 }
 
-/// Prints why a run has failed. On a terminal, the first line is red.
+/// Prints why a run has failed, on standard error. On a terminal, the first line is red.
 pub(crate) fn failure(message: impl Display) {
     let message = format!("quorate: {message}");
     let mut text = Text::default();
@@ -106,8 +107,9 @@ pub(crate) fn warn(message: impl Display) {
 }
 
 /// Calls `run`, which starts the user's programs, and returns its exit status. Meanwhile their
-/// standard output goes through a [`Relay`], which delays their SIGPIPE if the reader, such as
-/// `head`, exits early. If the copying has lost output, a success becomes [`Exit::Internal`].
+/// standard output goes through a [`Relay`], a pipe that a thread copies to the real standard
+/// output. This delays their SIGPIPE if the reader, such as `head`, exits early. If the copying has
+/// lost output, a success becomes [`Exit::Internal`].
 pub(crate) fn relayed(
     run: impl FnOnce() -> Result<Exit, CommandError>,
 ) -> Result<Exit, CommandError> {

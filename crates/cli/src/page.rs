@@ -19,8 +19,11 @@ use quorate_timeline::text::{Text, truncate};
 const EVENT_LINES: u16 = 5;
 
 pub(crate) const PLAIN: Style = Style::new();
+/// The style of a line with good news, such as a quorate node.
 pub(crate) const GOOD: Style = Style::new().fg(Color::Green);
+/// The style of a line that needs attention, such as a partition or a link that is down.
 pub(crate) const WARNING: Style = Style::new().fg(Color::Yellow);
+/// The style of a line with bad news, such as lost quorum or a failed expectation.
 pub(crate) const BAD: Style = Style::new().fg(Color::Red).add_modifier(Modifier::BOLD);
 /// The style of a node that is down, or whose state is outdated.
 pub(crate) const ABSENT: Style = Style::new().add_modifier(Modifier::DIM);
@@ -28,6 +31,7 @@ const HEADING: Style = Style::new().add_modifier(Modifier::BOLD);
 /// The style of the bars at the top and the bottom of the screen.
 const BAR: Style = Style::new().add_modifier(Modifier::REVERSED);
 
+/// One node's entry in the table of nodes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Row {
     pub(crate) style: Style,
@@ -41,14 +45,16 @@ pub(crate) struct Row {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Page {
     pub(crate) title: String,
+    /// A few lines about the cluster as a whole, such as whether it is quorate.
     pub(crate) summary: Vec<(Style, String)>,
+    /// The line with the column titles, above the rows of the nodes.
     pub(crate) heading: String,
     pub(crate) rows: Vec<Row>,
     /// A line for each recent event of the cluster, with the oldest event first.
     pub(crate) events: Vec<String>,
     /// The index of the first visible row, if the rows do not all fit on the screen.
     pub(crate) scroll: usize,
-    /// The help line at the bottom of the screen.
+    /// The help line at the bottom of the screen, which lists the keys that the user can press.
     pub(crate) keys: &'static str,
 }
 

@@ -28,10 +28,10 @@ use quorate_spawn::environment::{find_program, other_preloads};
 
 use crate::exit::CommandError;
 
-/// Executes this command again without `QUORATE_SCENARIO` and `QUORATE_OPTIONS`, if it stands in
-/// for a program. A subcommand that starts programs is also executed again without them if the
-/// preload library is loaded, so that its children start no further clusters. In all other cases,
-/// does nothing.
+/// Executes this command again without `QUORATE_SCENARIO` and `QUORATE_OPTIONS`, as the equivalent
+/// `quorate run`, if the preload library has executed it in place of a program. A subcommand that
+/// starts programs is also executed again without them if the preload library is loaded, so that
+/// its children start no further clusters. In all other cases, does nothing.
 pub(crate) fn consume_variables() -> Result<(), CommandError> {
     let scenario = env::var_os(variable(SCENARIO));
     if scenario.is_none() && env::var_os(variable(OPTIONS)).is_none() {

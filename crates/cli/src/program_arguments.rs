@@ -107,6 +107,7 @@ impl ProgramArguments {
             node: named.first().copied(),
             replaces: self.replace.clone(),
         });
+        // Put the typed command into the `[[program]]` entries that it replaces.
         let replaced = self.replaced(scenario, typed, &named)?;
         for &index in &replaced {
             scenario.programs[index].words = typed.to_vec();
@@ -188,8 +189,9 @@ impl ProgramArguments {
 }
 
 /// Splits the words after the first `--` into the main program's command line and the programs of
-/// `--on`. `on` is the value of the first `--on`, which precedes the words. Without it, all words
-/// belong to the main program.
+/// `--on`. For example, `--on 2 -- a --on 3 -- b -- c` runs `a` on node 2, `b` on node 3, and `c`
+/// as the main program. `on` is the value of the first `--on`, which precedes the words. Without
+/// it, all words belong to the main program.
 fn split_commands<'a>(
     words: &'a [OsString],
     on: Option<&str>,

@@ -29,7 +29,8 @@ pub(crate) struct PropertyArguments {
 }
 
 impl PropertyArguments {
-    /// Returns the properties of the command line, without those of a scenario.
+    /// Returns the properties of `--invariant`, `--progress` and `--eventually`, without those of a
+    /// scenario.
     pub(crate) fn given(&self) -> anyhow::Result<Properties> {
         if self.all_nodes && self.invariant.is_empty() && self.eventually.is_empty() {
             bail!("--all-nodes: requires --invariant or --eventually");

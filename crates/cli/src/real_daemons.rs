@@ -58,8 +58,8 @@ impl RealArguments {
     }
 }
 
-/// Saves `logs`, given as file names and contents, in a new temporary directory, and tells the user
-/// where they are.
+/// Saves the logs of real daemons, given as file names and contents, in a new temporary directory,
+/// and tells the user where they are.
 pub(crate) fn keep_logs(logs: &[(String, Vec<u8>)]) {
     let save = || {
         let directory = nix::unistd::mkdtemp(&std::env::temp_dir().join("corosync-logs-XXXXXX"))?;

@@ -61,12 +61,14 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
+/// The pause between two attempts to connect to corosync.
 const RETRY: Duration = Duration::from_millis(100);
 
 /// The state of `quorate record`, which outlasts each connection to corosync.
 struct Recorder {
     options: Options,
     log: RecordingFile,
+    /// The time between two polls of the members and their votes.
     interval: Duration,
     /// A descriptor that is readable while SIGINT, SIGTERM or SIGHUP is pending.
     termination: SignalFd,

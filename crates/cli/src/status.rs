@@ -68,6 +68,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     })
 }
 
+/// The bits of `votequorum_info.flags`, each with the name under which `quorate status` shows it.
 const FLAGS: [(u32, &str); 11] = [
     (VOTEQUORUM_INFO_TWONODE, "two_node"),
     (VOTEQUORUM_INFO_QUORATE, "quorate"),
@@ -82,6 +83,7 @@ const FLAGS: [(u32, &str); 11] = [
     (VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO, "qdevice_extra_info"),
 ];
 
+/// Returns the names of the bits that are set in a value of `votequorum_info.flags`.
 fn flags(bits: u32) -> Vec<&'static str> {
     let set = FLAGS.iter().filter(|(bit, _)| bits & bit != 0);
     set.map(|(_, name)| *name).collect()
@@ -93,14 +95,16 @@ fn flags(bits: u32) -> Vec<&'static str> {
 pub(crate) struct Snapshot {
     /// The `cluster_name` of corosync.conf.
     cluster: Option<String>,
-    /// The local node.
+    /// The id of the local node.
     node: u32,
     /// The ring id, in hexadecimal as corosync's tools print it.
     ring: String,
     quorate: bool,
     expected_votes: u32,
+    /// The highest expected votes of any member.
     highest_expected: u32,
     total_votes: u32,
+    /// The number of votes that the cluster needs to be quorate.
     quorum: u32,
     flags: Vec<&'static str>,
     nodes: Vec<Node>,

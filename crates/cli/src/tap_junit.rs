@@ -17,8 +17,8 @@ use quorate_scenario::{Check, CommandResult, Verdict};
 const WHITE_SPACE: [(char, &str, &str); 2] =
     [('\n', "\u{2028}", "&#10;"), ('\t', "\u{2029}", "&#9;")];
 
-/// Returns the output of the check's command if it has one, or else, if the check has failed, the
-/// output of the run's programs.
+/// Returns the output that a report shows with `check`: the output of the check's command if it has
+/// one, or else, if the check has failed, the output of the run's programs.
 fn output_of<'a>(verdict: &'a Verdict, check: &'a Check) -> Option<&'a str> {
     match &check.command {
         Some(command) => Some(&command.output),
@@ -114,8 +114,8 @@ pub(crate) fn junit(verdict: &Verdict) -> String {
     })
 }
 
-/// Escapes control characters, and replaces line breaks and tabs by the placeholders of
-/// [`WHITE_SPACE`].
+/// Prepares a text for the JUnit report: escapes control characters, and replaces line breaks and
+/// tabs by the placeholders of [`WHITE_SPACE`].
 fn xml_text(text: &str) -> String {
     let [(line_break, line_mark, _), (tab, tab_mark, _)] = WHITE_SPACE;
     let lines: Vec<_> = text.split(line_break).map(escape).collect();

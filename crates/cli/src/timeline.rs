@@ -70,12 +70,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
 }
 
 impl Arguments {
+    /// Reads the log into a timeline, which can be drawn as text or SVG.
     fn timeline(&self) -> anyhow::Result<Timeline> {
         let mut builder = Builder::new(self.shown()?);
         files::read_log(&self.log, |line, _| Ok(builder.add(&line.record)?))?;
         Ok(builder.finish(&self.title()))
     }
 
+    /// Reads the log, and returns the HTML page for `--html`.
     fn page(&self) -> anyhow::Result<String> {
         let mut page = html::Page::new(self.shown()?);
         files::read_log(&self.log, |line, _| {
@@ -102,6 +104,8 @@ impl Arguments {
         Ok(shown)
     }
 
+    /// Returns the style of a timeline that is drawn as text. It follows the terminal and the
+    /// locale, unless `--width`, `--ascii` or `--color` is given.
     fn style(&self) -> Style {
         let set = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(set);

@@ -212,7 +212,7 @@ impl<L: Link> Cfg<L> {
         self.with_link_status(|links| links.iter().map(texts).collect())
     }
 
-    /// Works like [`Self::link_status`], but lends the names and states to `read` instead of
+    /// Works like [`Self::link_status`], but lends the links' names and states to `read` instead of
     /// copying them.
     ///
     /// # Errors

@@ -88,6 +88,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         CheckError::OldFile(_) | CheckError::Down(_) => CommandError::usage(error),
         CheckError::Simulation(_) => CommandError::new(error, Exit::Failure),
     })?;
+    // Write the scenarios with which the user can replay what the report describes.
     match &arguments.scenarios {
         Some(directory) if verdict.has_scenarios() => {
             write_scenarios(directory, &question, &verdict).map_err(|error| {
@@ -111,6 +112,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     })
 }
 
+/// Reads a corosync.conf or a hosts file.
 fn read(path: &Path) -> Result<SourceFile, CommandError> {
     let name = path.display().to_string();
     match quorate_conf::input::bytes(path) {

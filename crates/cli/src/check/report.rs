@@ -117,8 +117,8 @@ pub(super) fn report(verdict: &Assessment, has_colors: bool) -> Text {
 }
 
 impl Report {
-    /// Appends a list item for each statement, with a mark that shows whether it is good or bad
-    /// news.
+    /// Appends a list item for each statement about the cluster, such as which failures it
+    /// survives. A mark shows whether the statement is good or bad news.
     fn statements(&mut self, statements: &[Statement]) {
         for statement in statements {
             let (color, mark) = match statement.sign {
@@ -140,6 +140,7 @@ impl Report {
             .changes
             .iter()
             .any(|change| change.reload == ReloadEffect::Refused);
+        // List each changed key with the effect that a reload has on it.
         for change in edit.changes.iter().take(SHOWN) {
             let (color, mark, effect) = match change.reload {
                 ReloadEffect::Applied if is_refused => (
@@ -204,6 +205,8 @@ impl Report {
                 self.line(&[(BAD, format!("{file}: {text}"))]);
             }
         }
+        // List each error as `LINE:COLUMN: REASON`, followed by corosync's own message if it has
+        // one.
         for error in errors.iter().take(SHOWN) {
             let place = [error.line, error.column].map(|n| n.unwrap_or(0).to_string());
             self.item(BAD, &format!("{}:", place.join(":")), &error.reason);
@@ -224,7 +227,8 @@ impl Report {
         }
     }
 
-    /// Appends the line "and N more" if a list was cut off. `items` is the list's full length.
+    /// Appends the line "and N more" if a list was cut off after `SHOWN` entries. `items` is the
+    /// list's full length.
     fn more(&mut self, items: usize) {
         if items > SHOWN {
             self.item(
@@ -261,6 +265,7 @@ impl Report {
     /// Appends a row to the table of failures. The row takes as many lines as its longest wrapped
     /// cell.
     fn table_line(&mut self, color: &str, cells: [&str; 4]) {
+        // Wrap each cell, and then print one line of every cell at a time until all are used up.
         let mut columns =
             [0, 1, 2, 3].map(|column| wrap(cells[column], COLUMNS[column]).into_iter());
         let mut indent = "";

@@ -69,8 +69,8 @@ pub(crate) fn ctl(arguments: &Ctl) -> Result<Exit, CommandError> {
     })
 }
 
-/// Stops the cluster, and prints the failures and warnings that it has collected. This command does
-/// the printing, because a server in the background has no terminal.
+/// Stops the cluster, and prints the failures and warnings that it has collected, such as crashed
+/// programs. This command does the printing, because a server in the background has no terminal.
 fn stop(client: Client) -> Result<Exit, CommandError> {
     // Only a decisive failure, such as a crash or a failed expectation, fails this command. A
     // script may provoke other failures on purpose, so they are only warnings.
@@ -108,11 +108,13 @@ fn command_line() -> String {
 
 /// Translates a subcommand into a request, sends that to the cluster, and waits for the reply.
 fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
+    // Most subcommands stand for an operation of a scenario, with the node names resolved to ids.
     let mut nodes = NodeResolver(&mut client);
     let change = |operation| Request::from(&operation);
     let request = match command {
         Command::List | Command::Stop => unreachable!("they have their own functions"),
-        // The JSON also has the old key names, which scripts may read.
+        // Only `status` prints a reply. Its JSON also has the old key names, which scripts may
+        // read.
         Command::Status { json } => {
             let status = client.status(ALL_EVENTS)?;
             if *json {
@@ -170,6 +172,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             on: on.as_ref().map(|on| nodes.one(on)).transpose()?,
         })),
         &Command::Setexpected { votes, ref on } => {
+            // Without `--on`, the first node that is up makes the request.
             let node = match on {
                 Some(node) => nodes.one(node)?,
                 None => {
@@ -191,6 +194,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
                 Device::Unregister => DeviceAction::Unregister,
             },
         })),
+        // This command reads the file, and the request carries its content to the cluster.
         Command::Reload { file } => {
             let text = quorate_conf::input::bytes(file);
             let text = text.map_err(CommandError::usage)?;
@@ -262,6 +266,7 @@ impl NodeResolver<'_> {
         })
     }
 
+    /// Returns the id of the single node that an argument names, such as `2` or a host name.
     fn one(&mut self, word: &str) -> Result<NodeId, CommandError> {
         self.read(|names| names.node(word).map(NodeId))
     }

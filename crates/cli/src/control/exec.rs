@@ -102,6 +102,7 @@ pub(crate) fn exec(arguments: &Exec, ignores_interrupt: bool) -> Result<Exit, Co
         }
         NotPreloaded::from_now(cluster)
     });
+    // With `--in-place`, the program replaces this process, and has `name` as its `argv[0]`.
     if let Some(name) = &arguments.in_place {
         let status = entry.run_in_place(name, &arguments.words);
         return status

@@ -65,6 +65,7 @@ impl ClusterSelection {
     }
 }
 
+/// Returns the directory of a cluster, given the directory of one of its nodes.
 fn cluster_directory(run_dir: &Path) -> &Path {
     run_dir.parent().unwrap_or(run_dir)
 }

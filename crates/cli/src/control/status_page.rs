@@ -38,6 +38,7 @@ pub(crate) fn page(status: &Status) -> Page {
         let place = node.unwrap_or_else(|| "cluster".to_owned());
         format!("{:>18} {place:<10} {}", seconds(event.time_us), event.text)
     });
+    // At speed 0, virtual time advances only on request.
     let pace = match status.speed {
         0.0 => "on request".to_owned(),
         1.0 => "with real time".to_owned(),
@@ -57,10 +58,13 @@ pub(crate) fn page(status: &Status) -> Page {
     }
 }
 
+/// Formats a time in microseconds as seconds, as in `12.345678 s`.
 fn seconds(time_us: u64) -> String {
     format!("{}.{:06} s", time_us / 1_000_000, time_us % 1_000_000)
 }
 
+/// Returns `NAME(PID)` for the process of a connection, or only the process id if the name is
+/// unknown.
 fn program_name(connection: &Connection) -> String {
     match connection.program.as_str() {
         "" => connection.process.to_string(),
@@ -68,7 +72,8 @@ fn program_name(connection: &Connection) -> String {
     }
 }
 
-/// Returns the lines above the table of nodes.
+/// Returns the lines above the table of nodes: the number of quorate nodes, the partitions, the
+/// scenario's remaining steps and the failures.
 fn summary(status: &Status) -> Vec<(Style, String)> {
     // The first line counts the nodes. A paused or leaving node counts as up.
     let up = status
@@ -107,8 +112,8 @@ fn summary(status: &Status) -> Vec<(Style, String)> {
     summary
 }
 
-/// Returns one node's row of the table. `width` is the width of the column with the node ids, and
-/// `programs` lists the programs that are connected to the node.
+/// Returns one node's row in the table of nodes. `width` is the width of the column with the node
+/// ids, and `programs` lists the programs that are connected to the node.
 fn row(node: &NodeStatus, width: usize, programs: &str) -> Row {
     let (id, running) = (node.id, node.running.as_str());
     if node.state() == DaemonState::Down {

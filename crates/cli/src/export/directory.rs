@@ -50,8 +50,8 @@ impl Entry {
 }
 
 impl Content {
-    /// Returns what the manifest's checksum covers, which for a symbolic link is the name of its
-    /// target.
+    /// Returns the bytes that the manifest's checksum covers: the file's content, or for a symbolic
+    /// link the name of its target.
     fn bytes(&self) -> &[u8] {
         match self {
             Self::Text(text) => text.as_bytes(),
@@ -154,6 +154,7 @@ impl StagedFile {
         Ok(staged)
     }
 
+    /// Renames the file to its final name, which replaces an older version atomically.
     fn publish(self) -> anyhow::Result<()> {
         fs::rename(&self.temporary, &self.file).with_context(|| self.file.display().to_string())
     }

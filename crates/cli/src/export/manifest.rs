@@ -63,6 +63,7 @@ impl Manifest {
     }
 }
 
+/// Returns the manifest's line `NAME SIZE CHECKSUM` for a file.
 fn line(name: &str, content: &[u8]) -> String {
     let mut checksum = FnvHasher::default();
     checksum.write(content);

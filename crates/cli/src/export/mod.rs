@@ -108,7 +108,8 @@ fn manual() -> Vec<Entry> {
     entries
 }
 
-/// Fills in the template of a pkg-config file, for an export into the directory `prefix`.
+/// Replaces the `@NAME@` placeholders in the template of a pkg-config file, for an export into the
+/// directory `prefix`.
 fn fill_in(template: &str, prefix: &str) -> String {
     let log_directory = if Path::new("/etc/debian_version").exists() {
         "/var/log/corosync"

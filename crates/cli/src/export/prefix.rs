@@ -42,6 +42,8 @@ impl Prefix {
         Path::new(&self.0)
     }
 
+    /// Returns the path as the value of `prefix` in a pkg-config file, with its spaces escaped and
+    /// without a final slash.
     pub(super) fn for_pkgconfig(&self) -> String {
         self.0.trim_end_matches('/').replace(' ', "\\ ")
     }

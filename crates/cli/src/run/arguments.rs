@@ -176,6 +176,7 @@ pub(super) struct Plan {
     /// The local addresses of the run's own network, or `None` if it uses the machine's network.
     pub(super) own_addresses: Option<BTreeSet<IpAddr>>,
     pub(super) options: RunOptions,
+    /// The program to which `--debug` attaches a debugger, and when it does so.
     pub(super) debugging: Option<Debugging>,
     /// The directory in which the programs run, if that is not the working directory.
     pub(super) directory: Option<PathBuf>,
@@ -204,6 +205,7 @@ impl Arguments {
         self.properties
             .add_to(&mut scenario, directory.as_deref())?;
         scenario.timeout = self.timeout.or(scenario.timeout);
+        // Decide which programs run on which nodes.
         let names = NodeNames::of_config(&scenario.config);
         let placement = self.programs.place(&mut scenario, recorded)?;
         let main_node = placement.node;

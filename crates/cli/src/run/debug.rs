@@ -29,7 +29,8 @@ pub(super) struct DebugArguments {
 }
 
 impl DebugArguments {
-    /// Parses `--debug NODE[:NAME][@TIME]`. Returns `None` without that option.
+    /// Parses `--debug NODE[:NAME][@TIME]`, and checks it against the programs of the run. Returns
+    /// `None` without that option.
     pub(super) fn debugging(
         &self,
         names: &NodeNames,

@@ -17,7 +17,8 @@ use std::time::Duration;
 
 use quorate_schedule::{Activity, ActivityKind, WallClockNotice};
 
-/// What one run has collected, for the comparison with another run and to explain a failure.
+/// The events and logs that one run has collected, for the comparison with another run and to
+/// explain a failure.
 #[derive(Debug, Default)]
 pub(super) struct Trace {
     /// The virtual time and the JSON line of each event of the run.
@@ -54,6 +55,7 @@ fn index_of_difference<T: PartialEq>(first: &[T], second: &[T]) -> Option<usize>
     (0..longest).find(|&index| first.get(index) != second.get(index))
 }
 
+/// Returns the most probable reason why the events of two runs differ at the virtual time `at`.
 fn guess_cause(runs: &mut [Trace; 2], at: Duration) -> String {
     let mut notices = runs.iter().flat_map(|run| &run.notices);
     if let Some(WallClockNotice { program, what }) = notices.next() {

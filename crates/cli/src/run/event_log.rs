@@ -81,6 +81,7 @@ impl EventLog {
 }
 
 impl LogFile {
+    /// Writes all bytes, and waits whenever the pipe is full.
     fn write(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             match self.file.write(bytes) {

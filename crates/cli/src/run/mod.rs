@@ -102,6 +102,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
             ..Verdict::new(&plan.scenario)
         });
     })?;
+    // With `--replay`, add a failed check for each place where the recording cannot be reproduced.
     let deviations = plan
         .deviations
         .iter()
@@ -143,8 +144,8 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     Ok(exit)
 }
 
-/// Compares the two runs of `--check-determinism`. If they differ, prints the first difference and
-/// its probable cause, and returns a failed check.
+/// Compares the events of the two runs of `--check-determinism`. If they differ, prints the first
+/// difference and its probable cause, and returns a failed check.
 fn compare_runs(traces: [Trace; 2]) -> Option<Check> {
     let (difference, cause) = determinism::difference(traces)?;
     output::failure(format_args!("the second run differs: {difference}"));
@@ -168,8 +169,8 @@ fn warn_of_old_find(scenario: &Scenario) {
     }
 }
 
-/// Starts a test cluster, and runs the programs of `plan` in it. `keep` is the directory in which
-/// to save the nodes' files.
+/// Starts a test cluster, and runs the programs of `plan` in it. Returns the verdict, and the
+/// events and logs that explain it. `keep` is the directory in which to save the nodes' files.
 fn run_once(
     arguments: &Arguments,
     plan: &Plan,

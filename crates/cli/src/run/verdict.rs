@@ -53,7 +53,8 @@ pub(super) fn take_standard_output() -> io::Result<File> {
 /// Writes the test reports that the options `--tap` and `--junit` ask for.
 pub(super) struct Reports<'a> {
     arguments: &'a Arguments,
-    /// The original standard output, if a report goes there.
+    /// The original standard output, if a report goes there. Programs then print to standard error,
+    /// so that their output does not corrupt the report.
     standard_output: Option<File>,
 }
 

@@ -212,15 +212,16 @@ impl Arguments {
         }
     }
 
-    /// Returns the kinds of steps that this search can generate for `scenario`. These are the kinds
-    /// of `--operations all`.
+    /// Returns the kinds of steps, such as `kill` or `partition`, that this search can generate for
+    /// `scenario`. These are the kinds of `--operations all`.
     pub(super) fn possible_kinds(&self, scenario: &Scenario) -> Vec<StepKind> {
         let all = StepKind::ALL.into_iter();
         all.filter(|kind| self.obstacle(*kind, scenario).is_none())
             .collect()
     }
 
-    /// Returns why this search cannot generate steps of a kind, or `None` if it can.
+    /// Returns the reason why this search cannot generate steps of a kind, such as `cut`, or `None`
+    /// if it can. The reason is an error message for `--operations`.
     fn obstacle(&self, kind: StepKind, scenario: &Scenario) -> Option<&'static str> {
         if kind.is_simulated_only() && self.real.real {
             Some("only the simulation can do this; remove it, or --real")
@@ -268,6 +269,7 @@ impl Arguments {
             named.retain(|kind| !kinds.contains(kind));
             kinds.append(&mut named);
         }
+        // Remove last, so that the position of a `-NAME` in the list does not matter.
         for name in left_out {
             let unwanted = StepKind::named(&name[1..]).ok_or_else(|| unknown(name))?;
             // Only a power cut loses writes, so removing `power_off` also removes `lose_writes`.
@@ -281,6 +283,7 @@ impl Arguments {
         Ok(kinds)
     }
 
+    /// Returns the value of `--seed`, or else a new seed from the clock.
     fn seed(&self) -> u64 {
         self.cluster.seed().unwrap_or_else(|| {
             let since = std::time::SystemTime::UNIX_EPOCH
@@ -291,6 +294,7 @@ impl Arguments {
         })
     }
 
+    /// Returns the number of parallel runs: the value of `--jobs`, or else a default.
     fn jobs(&self, is_in_lockstep: bool) -> usize {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let default = match self.check {

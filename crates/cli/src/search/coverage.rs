@@ -13,7 +13,7 @@ use quorate_search::Explored;
 use quorate_search::histories::Novelty;
 use quorate_timeline::text::{plural, wrap};
 
-/// The width of the column with the titles of the rows.
+/// The width, in characters, of the column with the titles of the rows.
 const INDENT: usize = 14;
 
 /// Returns the table, wrapped to `width` columns. The enabled operations, and the events of the
@@ -61,8 +61,8 @@ fn items(counts: &Counts) -> Vec<String> {
         .collect()
 }
 
-/// Formats one row of the table, wrapped to `width` columns. An item is split only if it is longer
-/// than a line.
+/// Formats one row of the table: `title`, and then `items`, separated by commas and wrapped to
+/// `width` columns. An item is split only if it is longer than a line.
 fn row(title: &str, items: &[String], width: usize) -> String {
     let (space, mut lines) = (width - INDENT - 1, Vec::<String>::new());
     for item in items {

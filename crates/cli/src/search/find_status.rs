@@ -12,8 +12,8 @@ use crate::find_overrides;
 /// Until a find is shrunk, this note stands where a search would say how reliably the find fails.
 pub(super) const NOT_SHRUNK: &str = "not shrunk yet, which the next search will do";
 
-/// Returns the status, followed by the ways in which the find's run differed from the stored
-/// version.
+/// Returns the status of a find, such as "still fails", followed by the ways in which the find's
+/// run differed from the stored version.
 pub(super) fn text(find: &Find) -> String {
     let found_by = format!("found by {}", find.description.release);
     let verdict = match &find.status {
@@ -32,7 +32,8 @@ pub(super) fn text(find: &Find) -> String {
     })
 }
 
-/// Returns whether this search has tried to replay `find`, which an earlier search has stored.
+/// Returns whether this search has tried to replay `find`, which an earlier search has stored. The
+/// status of such a find is printed at once, so the summary at the end need not repeat it.
 pub(super) fn was_tried(find: &Find) -> bool {
     !matches!(
         find.status,
@@ -51,6 +52,7 @@ fn counts(passes: Passes) -> String {
     }
 }
 
+/// Returns the message that a find has passed with its own seed, and in `variants` further runs.
 pub(super) fn passed(variants: usize) -> String {
     format!(
         "it passed with its own seed, and in {} with other seeds and timings",
@@ -58,7 +60,8 @@ pub(super) fn passed(variants: usize) -> String {
     )
 }
 
-/// Returns the line that a search prints for a find.
+/// Returns the line that a search prints for a find: its directory, its status, and how reliably it
+/// fails.
 pub(super) fn line(find: &Find) -> String {
     let mut parts = vec![text(find)];
     if find.runs > 0 {

@@ -23,7 +23,8 @@ const WIDTH: usize = 120;
 pub(super) enum Stage<'a> {
     Running,
     Ended {
-        /// The statistics of the histories, or `None` if the search has run none.
+        /// The statistics of the histories, such as how many have run and failed, or `None` if the
+        /// search has run none.
         explored: Option<&'a Explored>,
         /// The errors and warnings of the search.
         notes: Vec<String>,
@@ -63,7 +64,8 @@ fn document(options: &Options, mut finds: Vec<&Find>, stage: &Stage<'_>) -> Stri
     html::document(&title, &body)
 }
 
-/// Returns the HTML that goes above the list of finds, and the HTML that goes below it.
+/// Returns the HTML that goes above and below the list of finds. Above go the search's errors and
+/// warnings, or a note that it has not ended. Below goes the coverage table.
 fn describe(stage: &Stage<'_>) -> (String, String) {
     let Stage::Ended { explored, notes } = stage else {
         return (
@@ -82,6 +84,8 @@ fn describe(stage: &Stage<'_>) -> (String, String) {
     (block(&notes.join("\n")), coverage.unwrap_or_default())
 }
 
+/// Returns the section for one find: its failure, status and steps, the command that replays it,
+/// and links to its files.
 fn section(options: &Options, find: &Find) -> String {
     let stored = &find.description;
     let class = if find.fails_search() { "fails" } else { "" };
@@ -120,6 +124,7 @@ fn section(options: &Options, find: &Find) -> String {
     )
 }
 
+/// Returns HTML links to the files of a find that are meant for a human reader.
 fn links(find: &Find) -> String {
     // Percent-encode the name, because a user may have renamed the directory to anything.
     let name = find

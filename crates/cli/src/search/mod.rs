@@ -110,7 +110,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     })
 }
 
-/// Runs new histories, or with `--retry` the one given scenario. `runs` is the value of `--runs`.
+/// Runs new histories, or with `--retry` the one failing scenario. `runs` is the value of `--runs`.
 fn run_work(search: &mut Search<'_>, work: Work, runs: Option<u64>) -> Result<(), SearchError> {
     match work {
         Work::Explore(generator) => search.run(generator),

@@ -41,11 +41,13 @@ pub(super) struct Plan {
 pub(super) enum Work {
     /// Look for new failures in the histories of this generator.
     Explore(Generator),
-    /// For `--retry`, run one scenario that has failed before, with other seeds and timings.
+    /// For `--retry`, run one scenario that has failed before, with other seeds and timings, to see
+    /// whether it still fails.
     Retry(Adopted),
 }
 
 impl Work {
+    /// Returns the scenario on which all runs of the search are based.
     pub(super) fn scenario(&self) -> &Scenario {
         match self {
             Self::Explore(generator) => generator.scenario(),
@@ -148,6 +150,7 @@ impl Arguments {
             keys.insert("default_node".to_owned(), node.0.into());
         }
         let has_typed_program = typed.is_some() || !placement.others.is_empty();
+        // Write the programs and the properties into the table.
         let (main, programs) = as_scenario_programs(placement, &scenario);
         base_scenario::set_main(&mut table, main.as_ref());
         base_scenario::set_default_node(&mut table, &scenario, node, main.is_some());
@@ -191,8 +194,8 @@ impl Arguments {
         keys
     }
 
-    /// Decides what the search does with the scenario in `combined`. `name` is the scenario's name
-    /// in error messages.
+    /// Decides what the search does with the scenario in `combined`: it appends random steps, or
+    /// with `--retry` repeats the scenario itself. `name` is the scenario's name in error messages.
     ///
     /// `--retry` of a find uses `retry_find` instead.
     fn work(&self, name: &str, combined: &Combined) -> anyhow::Result<Work> {
@@ -212,8 +215,8 @@ impl Arguments {
         self.generator(base, combined.node).map(Work::Explore)
     }
 
-    /// Returns the generator that appends random steps to `base`. `node` is where the command of
-    /// `--check` runs.
+    /// Returns the generator that appends random steps to `base`, with the kinds of `--operations`
+    /// and at most `--steps` of them. `node` is where the command of `--check` runs.
     fn generator(&self, base: BaseScenario, node: NodeId) -> anyhow::Result<Generator> {
         let kinds = self.kinds(base.scenario())?;
         let check = self.check.clone().map(|command| HistoryCheck {

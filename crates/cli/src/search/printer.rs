@@ -16,6 +16,7 @@ use super::progress::{Bar, above_bars, failure, report};
 use super::{coverage, find_status, html_overview, results};
 use crate::output;
 
+/// The hint that is printed if a failure has recurred in only some of its replays.
 const NOT_DETERMINISTIC: &str = "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs";
 
 /// Prints the events of a search, which reports them through the trait [`Observer`].
@@ -131,8 +132,8 @@ impl Printer<'_> {
         ));
     }
 
-    /// Prints the kinds of steps that the search could have generated but has not. This keeps the
-    /// user from overrating a search that has found nothing.
+    /// Prints the kinds of steps, such as `pause`, that the search could have generated but has
+    /// not. This keeps the user from overrating a search that has found nothing.
     fn report_untried(&self, explored: &Explored, generator: &Generator) {
         let mut untried = self.arguments.possible_kinds(generator.scenario());
         // A kind that is not enabled also counts as tried if it has run among the random steps
@@ -166,6 +167,8 @@ pub(super) fn show_steps(synopsis: &Synopsis) {
     }
 }
 
+/// Prints the steps of a scenario that has failed, and the last lines that its programs have
+/// printed.
 fn show_synopsis(synopsis: &Synopsis) {
     show_steps(synopsis);
     if !synopsis.last_words.is_empty() {

@@ -46,11 +46,13 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// Dropping the value removes the bar from the screen.
 pub(super) struct Bar {
     bar: ProgressBar,
-    /// When progress was last printed as a plain line.
+    /// When progress was last printed as a plain line, which replaces the bar if there is no
+    /// terminal.
     reported: Mutex<Instant>,
 }
 
 impl Bar {
+    /// Creates a bar that is full after this number of runs.
     pub(super) fn of_runs(runs: u64) -> Self {
         Self::new(ProgressBar::new(runs), "{wide_bar} {msg}, {eta} left")
     }

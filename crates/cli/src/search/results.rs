@@ -25,6 +25,7 @@ use super::{coverage, html_overview};
 use crate::files::{create, write};
 use crate::output;
 
+/// The error message for a search whose runs have all passed, but prove nothing.
 pub(super) const NOTHING_TESTED: &str = "the search has tested nothing, because no step or fault has \
     reached a living program; keep your program running, or give the search a property";
 
@@ -199,6 +200,8 @@ fn timeout_warning(runs: LongRuns) -> Option<String> {
     })
 }
 
+/// Returns the test case of a find. The case fails if the find has failed or could not run, and is
+/// skipped if the search has ended before examining the find fully.
 fn test_case_of_find(find: &Find) -> Check {
     let name = find.directory.display().to_string();
     let failure = match &find.status {
@@ -243,9 +246,9 @@ fn skipped_test_cases(explored: &Explored) -> Vec<Check> {
         .collect()
 }
 
-/// Saves a history that has exceeded `--timeout` in parallel with other runs, but has passed alone.
-/// `origin` names its run in the warning. The file goes next to that of `--output`, or else into
-/// the directory for temporary files.
+/// Saves a history that has exceeded `--timeout` in parallel with other runs, but has passed alone,
+/// and prints a warning with the file's path. `origin` names its run in the warning. The file goes
+/// next to that of `--output`, or else into the directory for temporary files.
 pub(super) fn keep_slow(arguments: &Arguments, options: &Options, origin: &str, history: &History) {
     let seed = history.seed();
     let why = format!("{origin} exceeded --timeout, and passed when it ran again alone");

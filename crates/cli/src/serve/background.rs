@@ -16,7 +16,7 @@ use crate::exit::Exit;
 
 /// Starts the server in the background, and returns when its cluster is ready or has failed to
 /// start. The server then has none of the standard streams of this command's caller open, and is
-/// not that caller's child.
+/// not that caller's child. `owner` is the process of `--owner`, with whose exit the cluster stops.
 pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
     let words = std::env::args_os().skip(1).map(|word| match word.to_str() {
         Some("--detach") => "--detached".into(),

@@ -103,6 +103,7 @@ enum Pace {
     Manual,
 }
 
+/// Parses the factor of `--speed`.
 fn speed(text: &str) -> Result<f64, &'static str> {
     let speed = text.parse().ok();
     let speed = speed.filter(|speed| (0.001..=1000.0).contains(speed));
@@ -237,6 +238,7 @@ fn name_error(name: &ClusterName, error: DriverError) -> anyhow::Error {
     }
 }
 
+/// Returns the text that tells the user that the cluster is ready, and which commands use it.
 fn introduction(name: &ClusterName, scenario: &Scenario) -> String {
     const MAX_LISTED: usize = 16;
     let nodes = scenario.config.nodes();
@@ -263,8 +265,8 @@ fn introduction(name: &ClusterName, scenario: &Scenario) -> String {
     text
 }
 
-/// Returns a descriptor that becomes readable when the owner exits. Fails if the owner is not this
-/// process's parent, except in the `detached` background server.
+/// Returns a descriptor that becomes readable when the process of `--owner` exits. Fails if the
+/// owner is not this process's parent, except in the `detached` background server.
 fn watch_owner(owner: i32, detached: bool) -> anyhow::Result<OwnedFd> {
     let exit = exit_descriptor(owner).with_context(|| format!("--owner {owner}"))?;
     // If the owner has already exited, its process id may have been reused. So check, after opening

@@ -54,7 +54,7 @@ Exit status: 0; 1 with --once if there is nothing to show.";
 /// The pause between two queries of the cluster's state.
 const INTERVAL: Duration = Duration::from_millis(200);
 
-/// The maximum number of corosync's events that the page keeps.
+/// The maximum number of corosync's events that the page keeps. Older events are dropped.
 const MAX_EVENTS: usize = 256;
 
 /// The cluster that `quorate watch` shows. Each variant has what is needed to connect, and the

@@ -105,6 +105,7 @@ fn is_quit(key: KeyEvent) -> bool {
     matches!(key.code, KeyCode::Char('q') | KeyCode::Esc) || (key.code, key.modifiers) == control_c
 }
 
+/// Changes the page's scroll position as a key asks for. `area` is the size of the screen.
 fn scroll(page: &mut Page, key: KeyCode, area: Rect) {
     let last = page.last_scroll(area);
     let now = page.scroll.min(last);
