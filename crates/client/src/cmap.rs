@@ -25,13 +25,13 @@ use zerocopy::IntoBytes;
 /// The most keys that [`Cmap::keys`] reads, so that an endless list cannot block the caller.
 const KEYS_MAX: usize = 1 << 16;
 
-/// The size in bytes of the longest value in `stats.*`, which is the name of a process. Corosync
-/// writes a statistic into its reply whatever buffer size the request states, so such a request
-/// must always state at least this size.
+/// The size in bytes of the longest value among corosync's statistics (`stats.*`), which is the
+/// name of a process. Corosync writes a statistic into its reply whatever buffer size the request
+/// states, so such a request must always state at least this size.
 const STATISTIC_MAX: usize = 16;
 
 /// The initial value of `Connection::shared_word`. No process that shares the connection has asked
-/// to select a map, so the connection is known to use `Map::ICMAP`.
+/// to select a map (configuration or statistics), so the connection is known to use `Map::ICMAP`.
 const NEVER_SELECTED: u32 = 0;
 
 /// Defines the enum `Value` and its conversions from a table of cmap's number types. A row
@@ -66,7 +66,8 @@ macro_rules! numbers {
                 number.unwrap_or_else(|| Self::Other(kind, bytes.to_vec()))
             }
 
-            /// Passes the value's `cmap_value_types_t` and its bytes to `write`.
+            /// Passes the value's `cmap_value_types_t` and its bytes to `write`, in the form in
+            /// which a request stores them.
             fn encode<T>(&self, write: impl FnOnce(u8, &[u8]) -> T) -> T {
                 match self {
                     $(Self::$Type(number) => write(value_type::$kind, &number.to_ne_bytes()),)*
@@ -146,6 +147,7 @@ impl From<RawEvent<'_>> for Event {
     }
 }
 
+// Defines a wrapper of `u32` with one constant for each line: see `flags.rs`.
 flags! {
     /// `CMAP_TRACK_*`: selects which changes of keys a subscription by `Cmap::track_add` reports.
     TrackFlags {

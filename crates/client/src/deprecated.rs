@@ -71,6 +71,7 @@ impl Cpg {
     }
 }
 
+/// Gives each listed session type the deprecated method `poll`, which waits for an event.
 macro_rules! poll {
     ($($Session:ident),*) => {$(
         #[doc(hidden)]

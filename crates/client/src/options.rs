@@ -8,10 +8,13 @@ use std::cell::Cell;
 use std::ffi::{OsStr, OsString};
 use std::time::Duration;
 
+/// The environment variable that names the directory of a simulated node's sockets.
 const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
+/// The environment variable that sets the timeout for the daemon's replies, in milliseconds.
 const TIMEOUT: &str = "QUORATE_TIMEOUT_MS";
 
+/// The environment variable whose value 0 turns busy polling off.
 const BUSY_POLL: &str = "QUORATE_BUSY_POLL";
 
 /// The limit on a message's size, in bytes, that a client requests when it connects to cmap or cpg,
@@ -111,6 +114,7 @@ impl Options {
         )?)
     }
 
+    /// Returns the settings that `quorate_ipc` needs for a connection to this service.
     pub(crate) fn for_connection(&self, service: Service) -> quorate_ipc::Options {
         let max_msg_size = match self.endpoint {
             Endpoint::RunDir(_) if IS_THREAD_OF_NCSSDK.get() => MARKED_MESSAGE_SIZE,

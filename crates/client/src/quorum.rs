@@ -10,7 +10,7 @@ pub use quorate_proto::{NodeId, RingId};
 use quorate_proto::{WordReply, votequorum::NODES_MAX};
 use zerocopy::IntoBytes;
 
-/// `QUORUM_MODEL_V0`, which every daemon has.
+/// `QUORUM_MODEL_V0`: the original version of the events, which every daemon has.
 const MODEL_V0: u32 = 0;
 
 /// `QUORUM_MODEL_V1`, whose events contain the whole ring id, and list the nodes that have joined
@@ -49,6 +49,7 @@ pub enum Event {
 #[doc(hidden)]
 impl From<RawEvent<'_>> for Event {
     fn from(event: RawEvent<'_>) -> Self {
+        // The quorum events of both models become the same variant.
         match event {
             RawEvent::Quorum {
                 quorate,

@@ -259,6 +259,7 @@ macro_rules! linked_session {
 }
 pub(crate) use linked_session;
 
+/// Converts the plain numbers in a message of the daemon to node ids.
 pub(crate) fn nodes(ids: &[u32]) -> Vec<quorate_proto::NodeId> {
     ids.iter().copied().map(Into::into).collect()
 }
@@ -479,9 +480,9 @@ impl Link for Resumable<'_> {
 #[derive(Debug)]
 pub(crate) struct Session<L = Connection> {
     pub(crate) link: L,
-    /// A cache of which newer requests the daemon supports. It is `None` if the session wraps an
-    /// existing connection. Such a session sends every request unchecked, as corosync's C libraries
-    /// do.
+    /// A cache of which newer requests the daemon supports, because an unknown request crashes an
+    /// old corosync. It is `None` if the session wraps an existing connection. Such a session sends
+    /// every request unchecked, as corosync's C libraries do.
     features: Option<Box<Features>>,
 }
 
@@ -587,8 +588,9 @@ impl<L: Link> Session<L> {
         }
     }
 
-    /// Sends a request whose reply has a variable length, and returns that length. Fails unless the
-    /// reply reports success, and has this `id` and at least `least` bytes.
+    /// Sends a request whose reply has a variable length, receives the reply into `reply`, and
+    /// returns its length. Fails unless the reply reports success, and has this `id` and at least
+    /// `least` bytes.
     pub(crate) fn call_at_least<R: FromBytes + IntoBytes + Immutable>(
         &self,
         request: &[u8],
@@ -620,7 +622,8 @@ impl<L: Link> Session<L> {
         checked.map_err(|error| self.refused_or_malformed(error))
     }
 
-    /// Sends a request whose reply is only a header with this id.
+    /// Sends a request whose reply is only a header with this id. The header reports success or an
+    /// error.
     pub(crate) fn status(&self, request: &[u8], id: i32) -> Result<(), Error> {
         self.call::<ResponseHeader>(request, id).map(drop)
     }
@@ -634,8 +637,9 @@ impl<L: Link> Session<L> {
         self.check(&reply, len, id, reply.len())
     }
 
-    /// Converts `error` to the session's error. A malformed message also ends the connection,
-    /// because nothing that the daemon sends afterwards can be trusted.
+    /// Converts the daemon's rejection of a request, or the defect of its message, to the session's
+    /// error. A malformed message also ends the connection, because nothing that the daemon sends
+    /// afterwards can be trusted.
     pub(crate) fn refused_or_malformed(&self, error: ReplyError) -> Error {
         match error {
             ReplyError::Rejected(_) => error.into(),

@@ -24,6 +24,7 @@ use quorate_proto::votequorum::{
 pub use quorate_proto::{NodeId, NodeState, RingId};
 use zerocopy::{FromZeros, IntoBytes};
 
+// Defines a wrapper of `u32` with one constant for each line: see `flags.rs`.
 flags! {
     /// `VOTEQUORUM_INFO_*`: the flags of an [`Info`]. The flags `QDEVICE_*` describe the node that
     /// you have asked about. All others describe the local node.
@@ -87,6 +88,7 @@ pub struct Info {
 #[doc(hidden)]
 impl From<&InfoReply> for Info {
     fn from(reply: &InfoReply) -> Self {
+        // The name ends at its first NUL.
         let name = reply.qdevice_name.split(|byte| *byte == 0).next();
         Self {
             node: reply.nodeid.into(),

@@ -80,6 +80,8 @@ impl TestCluster {
         let thread = Builder::new().name("quorate".to_owned()).spawn(move || {
             match start_server(own_name, &scenario, pace, log) {
                 Ok(mut server) => {
+                    // Tell the event loop which thread and process are the test that controls the
+                    // cluster.
                     server.set_test_thread(test_thread);
                     server.set_owner(Some(std::process::id()));
                     // Sending cannot fail, because the caller is waiting for this message.

@@ -13,13 +13,16 @@
 
 use std::time::{Duration, Instant};
 
+/// The longest time that a wait spins before it blocks.
 const MAX_SPIN: Duration = Duration::from_micros(50);
 /// The duration below which a wait counts as quick. Such a wait consists mostly of blocking and
 /// waking up, so spinning is worthwhile.
 const QUICK_WAIT: Duration = Duration::from_micros(100);
+/// The shortest streak that can be required before a wait spins.
 const MIN_STREAK: u32 = 4;
 /// The factor by which a failed spin raises the required streak.
 const BACKOFF: u32 = 4;
+/// The longest streak that can be required.
 const MAX_STREAK: u32 = 4096;
 
 /// The number of polls after which a spin stops if the clock has not advanced at all. Time is then
@@ -98,7 +101,8 @@ impl BusyPoll {
         self.streak >= self.needed
     }
 
-    /// Records a wait that has blocked for `time`, and whether it has `found` a message.
+    /// Records a wait that has blocked for `time`, and whether it has `found` a message. A quick,
+    /// successful wait extends the streak, and any other wait ends it.
     pub(crate) fn record_wait(&mut self, time: Duration, found: bool) {
         if found && time < QUICK_WAIT {
             self.streak += 1;

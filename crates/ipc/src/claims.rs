@@ -27,6 +27,7 @@ const CLAIMED: u64 = 0xff;
 const OFFERED_SHIFT: u32 = 8;
 /// The bit mask of the count of offered events.
 const OFFERED: u64 = 0xff << OFFERED_SHIFT;
+/// The bit position at which the `OfferNumber` starts.
 const NUMBER_SHIFT: u32 = 16;
 
 /// The serial number of an offer. It keeps a thread with the copies of an old offer from claiming
@@ -34,8 +35,8 @@ const NUMBER_SHIFT: u32 = 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OfferNumber(u64);
 
-/// Offers the ring's next `count` events. The caller holds the connection's lock, and has withdrawn
-/// the previous offer.
+/// Offers the ring's next `count` events, and returns the number that [`claim`] needs. The caller
+/// holds the connection's lock, and has withdrawn the previous offer.
 pub(crate) fn offer(word: &AtomicU64, count: u8) -> OfferNumber {
     let number = (word.load(Ordering::Relaxed) >> NUMBER_SHIFT) + 1;
     let offer = number << NUMBER_SHIFT | u64::from(count) << OFFERED_SHIFT;
@@ -67,6 +68,7 @@ pub(crate) fn is_open(word: &AtomicU64, offer: OfferNumber) -> bool {
 
 #[inline(always)]
 fn has_unclaimed(word: u64, offer: OfferNumber) -> bool {
+    // The offer is still the current one, and fewer events were claimed than offered.
     word >> NUMBER_SHIFT == offer.0 && word & CLAIMED < (word & OFFERED) >> OFFERED_SHIFT
 }
 

@@ -14,6 +14,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+/// The environment variable that names the directory of a simulated node's sockets.
 const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
 /// If this file exists, libqb uses sockets in the file system instead of abstract sockets.
@@ -25,10 +26,15 @@ const FILESYSTEM_DIRS: &[&str] = &["/var/run", "/tmp"];
 /// A library service of the corosync daemon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Service {
+    /// The configuration map: corosync's key-value store of settings and statistics.
     Cmap,
+    /// Administration of the daemon: link status, reloading the configuration, and shutdown.
     Cfg,
+    /// Closed process groups: ordered multicast among the processes of a cluster.
     Cpg,
+    /// The quorum state and the membership, independent of the quorum provider.
     Quorum,
+    /// The quorum provider that counts votes.
     VoteQuorum,
 }
 
@@ -182,8 +188,8 @@ pub(crate) fn try_concat(parts: &[&[u8]]) -> Result<Vec<u8>, Error> {
     Ok(whole)
 }
 
-/// Checks that only the program's user or root can create a socket in `dir`. Another user could
-/// otherwise pose as the daemon.
+/// Checks that only the program's user or root can create a socket in `dir`, the directory that
+/// `QUORATE_RUN_DIR` names. Another user could otherwise pose as the daemon.
 fn check_run_dir(dir: &Path) -> Result<(), Error> {
     let meta = fs::metadata(dir).map_err(|e| Error::system("stat", e))?;
     if !meta.is_dir() {
@@ -192,12 +198,14 @@ fn check_run_dir(dir: &Path) -> Result<(), Error> {
     if !is_trusted_owner(meta.uid()) && !may_be_root(meta.uid()) {
         return Err(Error::Untrusted("QUORATE_RUN_DIR belongs to another user"));
     }
+    // These are the write permissions of the group and of others.
     if meta.mode() & 0o022 != 0 {
         return Err(Error::Untrusted("QUORATE_RUN_DIR can be written by others"));
     }
     Ok(())
 }
 
+/// Returns whether `uid` is root or the program's effective user.
 pub(crate) fn is_trusted_owner(uid: u32) -> bool {
     uid == 0 || uid == sys::effective_uid()
 }

@@ -19,9 +19,9 @@ pub fn ring(data: &[u8]) {
     in_files(data);
 }
 
-/// Reads and appends chunks while the words of a ring in memory are overwritten, as by a hostile
-/// daemon. The input's first byte sets the ring's size. Each further six bytes are one action: its
-/// kind, an index or a length, and a 32-bit value.
+/// Reads and appends chunks (messages) while the words of a ring in memory are overwritten, as by a
+/// hostile daemon. The input's first byte sets the ring's size. Each further six bytes are one
+/// action: its kind, an index or a length, and a 32-bit value.
 fn in_memory(data: &[u8]) {
     let (size, mut steps) = data.split_first().unwrap_or((&0, &[]));
     let memory = Memory::new(4 + usize::from(*size));
@@ -96,6 +96,7 @@ fn in_files(data: &[u8]) {
             u32::from_ne_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]),
         );
         match kind % 8 {
+            // Change the length of the header file or of the data file.
             _ if kind & 0x80 != 0 => {
                 let cut = if at % 2 == 0 { &header } else { &chunks };
                 let len = u64::from(value % 16384);
@@ -115,6 +116,7 @@ fn in_files(data: &[u8]) {
                 ) {
                     assert!(len <= at);
                 }
+                // The read must not have written beyond the part of the buffer that it was given.
                 assert!(buffer[capacity..].iter().all(|byte| *byte == 0xEE));
                 buffer.fill(0xEE);
             }

@@ -8,7 +8,9 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 /// The length of each path field of a [`ConnectionResponse`], including the terminating NUL.
 pub const PATH_LEN: usize = 4096;
 
+/// The `connection_type` for datagram sockets.
 pub const TYPE_SOCKET: u32 = 0;
+/// The `connection_type` for rings in shared memory.
 pub const TYPE_SHM: u32 = 1;
 
 /// The first message from a client to the daemon.

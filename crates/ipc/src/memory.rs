@@ -3,6 +3,7 @@
 use crate::atomic::{AtomicU32, AtomicU64};
 use crate::ring::Words;
 
+/// The indexes, semaphore and data words of a ring, on the heap instead of in shared files.
 pub(crate) struct Memory {
     write_index: AtomicU32,
     read_index: AtomicU32,

@@ -43,7 +43,7 @@ impl ProcStatus {
         self.last_number(b"Seccomp:") != Some(0)
     }
 
-    /// Returns the process id as `getpid` would.
+    /// Returns the process id as `getpid` would. A seccomp filter may forbid `getpid` itself.
     pub(crate) fn process_id(&self) -> Option<u32> {
         // A long list of groups can push the id in the innermost namespace out of the buffer.
         self.last_number(b"NStgid:").or(self.last_number(b"Tgid:"))

@@ -43,8 +43,8 @@ static FORKING_THREADS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 /// first call.
 static HAS_HANDLERS: OnceBool = OnceBool::new();
 
-/// Registers the fork handlers, unless an earlier call has done so. Returns false if memory is out.
-/// `_Fork` and the raw system call run no handlers. Internal to Quorate.
+/// Registers the fork handlers with `pthread_atfork`, unless an earlier call has done so. Returns
+/// false if memory is out. `_Fork` and the raw system call run no handlers. Internal to Quorate.
 #[doc(hidden)]
 pub fn watch_forks() -> bool {
     // Runs in the parent, just before it forks.
@@ -78,11 +78,13 @@ pub fn keep_connections_from_children() -> Result<(), Error> {
     close_on_fork::enable_in_this_thread()
 }
 
+/// Returns the slot of `ANCESTORS` for the process of this generation.
 fn ancestor(generation: u32) -> &'static AtomicU32 {
     &ANCESTORS[generation as usize % ANCESTORS.len()]
 }
 
-/// Records the calling process's id, by which its descendants find out whether it has ended.
+/// Records the calling process's id in `ANCESTORS`, so that its descendants can find out whether it
+/// has ended.
 pub(crate) fn record_own_id(id: u32) {
     ancestor(generation()).store(id, Ordering::Relaxed);
 }
@@ -141,9 +143,10 @@ impl Forks {
             .is_some_and(|mut ancestors| ancestors.all(has_ended))
     }
 
-    /// Returns whether the caller must clean up after `process`. That requires that `process` is
-    /// known to have ended. If it is an ancestor of the caller, all processes between the two must
-    /// have ended too, because they inherit that duty first.
+    /// Returns whether the caller must clean up after `process`, for example leave a group that it
+    /// has joined by a shared connection. That requires that `process` is known to have ended. If
+    /// it is an ancestor of the caller, all processes between the two must have ended too, because
+    /// they inherit that duty first.
     pub(crate) fn is_heir_of(&self, process: u32) -> bool {
         // The heirs are the ancestors that come after `process` in the chain. There are none if
         // `process` is not in the chain.

@@ -50,6 +50,7 @@ pub(crate) const CHUNK_MARGIN: usize = 12;
 /// The byte offset of the write index in a ring's header file. The following constants are such
 /// offsets too.
 pub(crate) const WRITE_INDEX: usize = 0;
+/// The offset of the read index.
 pub(crate) const READ_INDEX: usize = 4;
 /// The offset of the ring's length in words.
 pub(crate) const WORD_SIZE: usize = 8;
@@ -60,6 +61,7 @@ pub(crate) const REFERENCES: usize = 8204;
 pub(crate) const SEMAPHORE: usize = 8208;
 /// The offset of the semaphore's count of unread chunks.
 pub(crate) const COUNT: usize = SEMAPHORE + if cfg!(target_endian = "big") { 4 } else { 0 };
+/// The offset of the semaphore's count of waiting threads.
 pub(crate) const WAITERS: usize = SEMAPHORE + if cfg!(target_endian = "big") { 0 } else { 4 };
 /// The offset of the daemon's level of flow control, in the request ring.
 pub(crate) const FLOW_CONTROL: usize = 8240;
@@ -118,8 +120,8 @@ pub(crate) fn next(at: usize, len: usize, words: usize) -> usize {
 }
 
 /// Validates `len` and `magic`, the two words of a chunk's header, and returns the payload's length
-/// in bytes. The payload may have at most `max` bytes, and the chunk must fit into a ring of
-/// `words` words.
+/// in bytes. The chunk must be committed. The payload may have at most `max` bytes, and the chunk
+/// must fit into a ring of `words` words.
 #[inline(always)]
 pub(crate) fn payload_len(len: u32, magic: u32, max: usize, words: usize) -> Result<usize, Error> {
     if magic != COMMITTED {
@@ -132,7 +134,8 @@ pub(crate) fn payload_len(len: u32, magic: u32, max: usize, words: usize) -> Res
     Ok(len)
 }
 
-/// Takes the chunk at index `at` out of the ring, and advances `at`.
+/// Takes the chunk at index `at` out of the ring: copies it into `room`, truncated if necessary,
+/// frees its space, and advances `at`.
 ///
 /// Must be called once for each decrement of the semaphore. Returns the chunk's length.
 #[cfg(any(test, fuzzing))]
@@ -148,8 +151,8 @@ pub(crate) fn consume(
     Ok(chunk.len)
 }
 
-/// Appends a chunk at index `at`, and advances `at`. Splits the payload in two, so that tests cover
-/// messages in several parts.
+/// Appends a chunk at index `at`, and advances `at`. Fails if the ring is full. Splits the payload
+/// in two, so that tests cover messages in several parts.
 #[cfg(any(test, fuzzing, loom))]
 pub(crate) fn produce(ring: &impl SharedRing, at: &mut usize, payload: &[u8]) -> Result<(), Error> {
     if !ring.has_room(*at, payload.len())? {
@@ -163,8 +166,8 @@ pub(crate) fn produce(ring: &impl SharedRing, at: &mut usize, payload: &[u8]) ->
 }
 
 /// Returns whether a payload of `len` bytes fits between the write index `at` and the read index
-/// `read`. Equal indexes can mean a full or an empty ring, so `pending` is then asked whether a
-/// chunk is unread.
+/// `read`, in a ring of `words` words. Equal indexes can mean a full or an empty ring, so `pending`
+/// is then asked whether a chunk is unread.
 #[inline(always)]
 pub(crate) fn fits(
     len: usize,

@@ -77,9 +77,9 @@ impl CpgBuffer {
         Ok(())
     }
 
-    /// Returns the last event and the vector for a reassembled message. Also writes a NUL behind
-    /// the event, because programs read a message as a string, which usually works with corosync's
-    /// own library.
+    /// Returns the bytes of the last event, and the vector for a reassembled message. Also writes a
+    /// NUL behind the event, because programs read a message as a string, which usually works with
+    /// corosync's own library.
     pub(super) fn parts(&mut self) -> (&mut [u8], &mut Vec<u8>) {
         let (event, rest) = self.words.as_mut_bytes().split_at_mut(self.len);
         if let Some(next) = rest.first_mut() {

@@ -20,7 +20,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use zerocopy::IntoBytes;
 
-/// The initial value of `Connection::shared_word`.
+/// The initial value of `Connection::shared_word`: no process has joined a group by this connection
+/// yet.
 const NEVER_JOINED: u32 = 0;
 /// Marks a retired connection. This value is neither a process id, nor the negative number that
 /// `getpid` returns if a sandbox refuses the call.
@@ -52,7 +53,8 @@ enum Step {
     AnnounceClose,
     /// Send `Leave` for the member with this process id.
     Leave(u32),
-    /// Send `Finalize`, although the connection stays open in other processes.
+    /// Send `Finalize` after a forked child has left its group, although the connection stays open
+    /// in other processes.
     Retire,
     /// Send a harmless query, whose reply proves that corosync has read all earlier multicasts.
     /// This forked child must not leave the group, because another process has joined it. But the
@@ -120,13 +122,14 @@ impl<L: Link> Cpg<L> {
         connection.shared_word().load(Ordering::Relaxed) == RETIRED
     }
 
-    /// Stores this process's id after a join, so that the processes that share the connection know
-    /// which of them must leave the group.
+    /// Stores this process's id in `Connection::shared_word` after a join, so that the processes
+    /// that share the connection know which of them must leave the group.
     pub(super) fn record_join(&self) {
         let word = self.session.link.connection().shared_word();
         word.store(std::process::id(), Ordering::Relaxed);
     }
 
+    /// Chooses the sequence of requests by which this process ends the session: see `Step`.
     fn first_step(&self, group: &[u8]) -> Step {
         let connection = self.session.link.connection();
         if connection.is_own() {

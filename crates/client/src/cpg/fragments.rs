@@ -17,10 +17,12 @@ pub struct CpgFragments(Vec<Unfinished>);
 /// message.
 type Sender = (u32, u32);
 
+/// The fragments of one sender's message that have arrived so far, joined in `data`.
 #[derive(Debug)]
 struct Unfinished {
     sender: Sender,
-    /// The length in bytes that the first fragment has announced. `data` never exceeds this length.
+    /// The length in bytes of the whole message, as its first fragment has announced it. `data`
+    /// never exceeds this length.
     total: usize,
     data: Vec<u8>,
 }
@@ -32,8 +34,8 @@ impl CpgFragments {
     }
 
     /// Adds a fragment to its sender's unfinished message, and returns the message if it is
-    /// complete. `total` is the length of the whole message, and `kind` is a `fragment_kind`. If
-    /// memory is out or the lengths do not add up, the message is dropped.
+    /// complete. `total` is the length of the whole message, and `kind` is the fragment's position
+    /// from `fragment_kind`. If memory is out or the lengths do not add up, the message is dropped.
     pub(super) fn add(
         &mut self,
         sender: Sender,

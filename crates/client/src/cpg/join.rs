@@ -33,9 +33,11 @@ enum JoinStep {
     /// After a busy join, ask for the local node's id, which is needed to look for this process
     /// among the members of its previous group.
     LocalNode,
-    /// Ask for the members of the previous group. The field is the local node's id.
+    /// Ask for the members of the previous group, to see whether this process is still among them.
+    /// The field is the local node's id.
     Members(NodeId),
-    /// Join one last time, because the previous group no longer lists this process.
+    /// Join one last time, because the previous group no longer lists this process. If the daemon
+    /// still answers `CS_ERR_BUSY`, the join fails.
     LastJoin,
 }
 

@@ -222,7 +222,8 @@ impl<L: Link> Cpg<L> {
     }
 
     /// Sends the current fragment, which is encoded in `message.request`, and takes the daemon's
-    /// reply. After `IpcError::Pending`, the next call resumes the same request.
+    /// reply. After `IpcError::Pending`, the next call resumes the same request. Fails without
+    /// sending if the daemon applies flow control.
     fn send_fragment(&self, message: &mut CpgOutgoing) -> Result<(), Error> {
         if !message.is_admitted {
             self.session.link.connection().check_flow_control()?;
@@ -236,8 +237,9 @@ impl<L: Link> Cpg<L> {
 }
 
 impl CpgOutgoing {
-    /// Returns whether the current fragment should be sent again after `error`. A first fragment is
-    /// not repeated after `CS_ERR_TRY_AGAIN`, because the program loses nothing by starting again.
+    /// Returns whether the current fragment should be sent again after `error`. That is so after
+    /// flow control or `CS_ERR_TRY_AGAIN`, up to `MAX_TRIES` times. A first fragment is not
+    /// repeated after `CS_ERR_TRY_AGAIN`, because the program loses nothing by starting again.
     fn may_retry(&self, error: &Error) -> bool {
         let is_stopped = matches!(error, Error::Ipc(IpcError::FlowControl));
         let is_rejected = is_rejection(error, CsError::CS_ERR_TRY_AGAIN);

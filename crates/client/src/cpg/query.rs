@@ -97,6 +97,10 @@ impl<L: Link> Cpg<L> {
     /// Starts an iteration over a snapshot of the groups or members, and returns the daemon's handle
     /// for it. `kind` is one of [`quorate_proto::cpg::iter_kind`]. `group` is empty unless that kind
     /// asks for the members of one group.
+    ///
+    /// # Errors
+    ///
+    /// As any request: see [`Error`].
     #[doc(hidden)]
     pub fn iteration_start(&self, kind: u32, group: &[u8]) -> Result<u64, Error> {
         let request = IterInit::new(validate_group(group)?, kind);
@@ -117,6 +121,10 @@ impl<L: Link> Cpg<L> {
     }
 
     /// Ends an iteration, so that the daemon frees its snapshot.
+    ///
+    /// # Errors
+    ///
+    /// As any request: see [`Error`].
     #[doc(hidden)]
     pub fn iteration_end(&self, iteration: u64) -> Result<(), Error> {
         let request = IterFinalize::new(iteration);

@@ -17,7 +17,7 @@ use quorate_proto::cpg::{Event as RawEvent, Message};
 /// membership change of a group with a hundred members.
 const SMALL: usize = 8 * 1024 + 256;
 
-/// A buffer on the stack for an event of up to about 8 KiB.
+/// A buffer on the stack for an event of up to about 8 KiB, for `Cpg::try_next_small_event`.
 #[derive(Debug, Default)]
 pub struct CpgSmallBuffer(RecvArray<SMALL>);
 
@@ -69,6 +69,7 @@ event_methods! {
 
 impl<L: Link> Cpg<L> {
     /// Takes the next queued event into `buffer` like [`Cpg::next_event`], but never blocks.
+    /// `fragments` holds the connection's unfinished messages.
     ///
     /// # Errors
     ///

@@ -82,8 +82,8 @@ impl CpgState {
 #[derive(Debug, Default)]
 pub(super) struct ForkSafeMutex<T> {
     mutex: Mutex<T>,
-    /// The [`process::generation`] of the process that has used the mutex last, or 0 before its
-    /// first use.
+    /// The [`process::generation`] (the depth in the tree of forks) of the process that has used
+    /// the mutex last, or 0 before its first use.
     generation: AtomicU32,
 }
 

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 pub(crate) enum Feature {
     /// The requests that select a map of cmap and that reopen the log files, since corosync 3.0.0.
     MapsAndLogFiles,
-    /// The request that selects `QUORUM_MODEL_V1`, since corosync 3.1.0.
+    /// The request that selects the quorum service's `QUORUM_MODEL_V1`, since corosync 3.1.0.
     QuorumModel1,
     /// The cfg requests that ask for the state of a node's links, and that subscribe to shutdown
     /// events. Corosync has them since 3.1.1. But versions 3.1.1 and 3.1.2 are treated as lacking

@@ -64,7 +64,8 @@ pub struct Call {
     /// True until the first step, which computes `deadline`.
     is_new: Cell<bool>,
     deadline: Cell<Option<Instant>>,
-    /// How long the call blocks next, before it checks the connection again.
+    /// How long the call blocks next, before it checks the connection again. The time doubles with
+    /// each wait, up to `MAX_CHECK_INTERVAL`.
     interval: Cell<Duration>,
     /// The request's number, or `None` until the request is sent.
     ticket: Cell<Option<u32>>,
@@ -137,8 +138,9 @@ impl Call {
         self.ticket.get()
     }
 
-    /// Records that a request without a reply has been sent, so that the next step does not send it
-    /// again. `ticket` then returns `Some(0)`, which is not a request's number.
+    /// Records that a request without a reply, such as a multicast, has been sent, so that the next
+    /// step does not send it again. `ticket` then returns `Some(0)`, which is not a request's
+    /// number.
     pub(super) fn sent_without_reply(&self) {
         self.ticket.set(Some(0));
     }
@@ -157,11 +159,13 @@ impl Call {
         Error::Pending(Pause::new(until, limit))
     }
 
+    /// Returns whether the call has decided to spin for its reply.
     pub(super) fn spins(&self) -> bool {
         self.spins.get()
     }
 
-    /// Acts like [`Self::pause`], with a time limit that doubles each time.
+    /// Returns an error like [`Self::pause`], with a time limit that doubles each time, up to
+    /// [`MAX_CHECK_INTERVAL`].
     fn pause_with_backoff(&self, until: Until) -> Error {
         let interval = self.interval.get();
         self.interval.set((interval * 2).min(MAX_CHECK_INTERVAL));
@@ -258,8 +262,8 @@ impl<T: Transport> CallStep<'_, T> {
         }
     }
 
-    /// Wakes one call that waits for its turn, after a reply was taken. `found` is false if that
-    /// reply belongs to another call.
+    /// Wakes one call that waits for its turn, after a reply was taken. Also unregisters this call
+    /// as a waiter. `found` is false if the reply belongs to another call.
     #[inline(always)]
     fn end_turn(&self, found: bool) {
         if self.call.waits.get() {
@@ -344,6 +348,7 @@ impl<T: Transport> CallStep<'_, T> {
         let until = self.transport.start_wait();
         match until.map_err(|error| self.conn.mark_broken(error))? {
             None => Ok(None),
+            // There is no reply, and none can come any more.
             Some(_) if has_ended => {
                 self.transport.end_wait();
                 Err(self.conn.mark_broken(Error::Disconnected))

@@ -16,8 +16,8 @@ use crate::handshake::{ConnectionResponse, TYPE_SHM, TYPE_SOCKET};
 pub(super) enum Channel {
     /// Rings in mapped files, which is the usual case.
     Mmap(Rings<MmapRing>),
-    /// Rings that are accessed by system calls, for a daemon whose user is unknown: see
-    /// `file_ring.rs`.
+    /// Rings that are accessed by system calls, for a daemon whose user is unknown. It might
+    /// truncate a mapped file, which would crash the client with SIGBUS: see `file_ring.rs`.
     File(Rings<FileRing>),
     /// Datagram sockets, for a corosync that is configured to use them.
     Datagrams(Datagrams),

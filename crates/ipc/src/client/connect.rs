@@ -21,8 +21,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use zerocopy::{FromZeros, IntoBytes};
 
-/// Returns the size in bytes of the messages that the service needs. The daemon must not grant
-/// less, unless the client has asked for less.
+/// Returns the size in bytes of the messages that the service needs. The daemon must not grant less
+/// in the handshake, unless the client has asked for less.
 fn min_msg_size(service: Service) -> u32 {
     match service {
         // Every member must be able to receive the largest multicast.
@@ -126,6 +126,7 @@ impl Connecting {
         let daemon = Endpoint::classify(self.is_system, self.uid)?;
         // Only the handshake needed the credentials of the daemon.
         let _ = sys::set_option(setup.as_fd(), libc::SO_PASSCRED, 0);
+        // The daemon must have accepted the client, and granted a usable message size.
         let response = &*self.response;
         check_header(&response.header)?;
         if response.max_msg_size < self.options.max_msg_size.min(min_msg_size(self.service)) {
@@ -150,6 +151,7 @@ impl Connecting {
             start: Instant::now(),
             forks: Forks::now(),
             reports_refusals: !self.is_system && self.options.max_msg_size != MARKED_MESSAGE_SIZE,
+            // No process has sent a request without a reply yet.
             sender: 0.into(),
             closed: AtomicBool::new(false),
             broken: AtomicBool::new(false),
@@ -189,6 +191,7 @@ impl Connection {
     }
 }
 
+/// Fails if the response to the handshake is malformed or refuses the connection.
 fn check_header(header: &ResponseHeader) -> Result<(), Error> {
     if header.id != AUTHENTICATE {
         return Err(Error::Protocol("the connection response has a wrong id"));

@@ -54,7 +54,7 @@ pub(super) enum Removal {
     AtClose,
 }
 
-/// Removes a connection's files and directory, and ignores failures.
+/// Removes a connection's files and directory from `/dev/shm`, and ignores failures.
 #[derive(Debug)]
 pub(super) struct Cleanup {
     removal: Removal,

@@ -10,6 +10,7 @@ use crate::sys::{self, FixedMapping};
 use std::fs::File;
 use std::sync::atomic::Ordering;
 
+/// The file's size in bytes.
 const LEN: usize = 24;
 /// The byte offset of the requests' level of flow control.
 pub(super) const FLOW_CONTROL: usize = 4;
@@ -31,6 +32,7 @@ pub(super) enum ControlFile {
 }
 
 impl ControlFile {
+    /// Checks that the file that the daemon has named has the size of a control file.
     pub(super) fn check(file: &File) -> Result<(), Error> {
         if sys::fstat(file).is_ok_and(|file| file.st_size != LEN as i64) {
             return Err(Error::Protocol("the control file has a wrong size"));
@@ -50,7 +52,7 @@ impl ControlFile {
         }
     }
 
-    /// Reads the word at a byte offset: `FLOW_CONTROL` or a `Counter`.
+    /// Reads the 32-bit word at a byte offset: `FLOW_CONTROL` or a `Counter`.
     pub(super) fn get(&self, offset: usize) -> Result<u32, Error> {
         match self {
             Self::Mapped(words) => Ok(words.u32_at(offset).load(Ordering::Relaxed)),

@@ -23,6 +23,7 @@ use std::time::Duration;
 pub(super) struct Datagrams {
     /// The socket that sends requests and receives replies.
     calls: OwnedFd,
+    /// The socket that receives events.
     events: OwnedFd,
     control: ControlFile,
     cleanup: Cleanup,
@@ -53,8 +54,8 @@ impl Datagrams {
         })
     }
 
-    /// Receives a datagram into at most `max_len` bytes of `buf`, and decrements `counter`. Returns
-    /// the datagram's full length, or `None` if no datagram is queued.
+    /// Receives a datagram into at most `max_len` bytes of `buf`, and decrements `counter` in the
+    /// control file. Returns the datagram's full length, or `None` if no datagram is queued.
     fn take(
         &self,
         socket: &OwnedFd,

@@ -16,13 +16,14 @@ use std::fs::File;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-/// How many bytes at the start of a chunk are written with one system call, or read before the
-/// chunk's length is known. Most chunks are shorter, and every ring is longer.
+/// How many bytes at the start of a chunk (a message in the ring) are written with one system call,
+/// or read before the chunk's length is known. Most chunks are shorter, and every ring is longer.
 const HEAD_LEN: usize = 512;
 /// The length in bytes of the part of the header that contains a [`RingStatus`], which one system
 /// call reads.
 const STATUS_LEN: usize = FLOW_CONTROL + 4 - REFERENCES;
 
+/// A ring whose header file and data file are read and written with `pread` and `pwrite`.
 #[derive(Debug)]
 pub(crate) struct FileRing {
     header: Header,
@@ -78,11 +79,12 @@ impl Ring for FileRing {
         })
     }
 
-    /// Prepares to wait for the daemon's next message.
+    /// Prepares to wait for the daemon's next message. Returns `None` if a message is already in
+    /// the ring.
     ///
-    /// The client registers as a waiter once, and stays registered until the connection ends. It
-    /// waits most of the time, and needless wake-ups by the daemon cost less than registering for
-    /// each wait.
+    /// The client registers as a waiter of the ring's semaphore once, and stays registered until
+    /// the connection ends. It waits most of the time, and needless wake-ups by the daemon cost
+    /// less than registering for each wait.
     fn start_wait(&self) -> Result<Option<Until>, Error> {
         if !self.waits.swap(true, Ordering::Relaxed) {
             self.header.add(WAITERS, 1)?;
@@ -96,8 +98,9 @@ impl Ring for FileRing {
     /// Does nothing, because the client's one registration as a waiter must stay.
     fn forget_waiters(&self) {}
 
-    /// Always fails, because a ring that is accessed by system calls keeps no record of its posts.
-    /// The semaphore's value does not show a post, because the daemon decrements that value at some
+    /// Would tell whether a process that was killed while sending had posted the semaphore. Always
+    /// fails, because a ring that is accessed by system calls keeps no record of its posts. The
+    /// semaphore's value does not show a post, because the daemon decrements that value at some
     /// later time.
     fn is_posted(&self, _: u32) -> Result<bool, Error> {
         Err(Error::Protocol(
@@ -105,8 +108,9 @@ impl Ring for FileRing {
         ))
     }
 
-    /// Decrements the semaphore if it is positive. The check and the decrement are two system
-    /// calls. They cannot race, because only the client decrements, one thread at a time.
+    /// Decrements the semaphore if it is positive, and returns whether it was. The check and the
+    /// decrement are two system calls. They cannot race, because only the client decrements, one
+    /// thread at a time.
     fn try_wait(&self) -> Result<bool, Error> {
         let has_chunk = self.has_chunk()?;
         if has_chunk {
@@ -130,6 +134,7 @@ impl SharedRing for FileRing {
     }
 
     fn has_room(&self, at: usize, len: usize) -> Result<bool, Error> {
+        // Try the cached read index first, and fetch the daemon's only if the ring seems full.
         let pending = || Ok(self.header.get_untorn(COUNT)? > 0);
         let fits_before = |read| fits(len, at, read, self.size(), pending);
         if fits_before(self.read.load(Ordering::Relaxed))? {

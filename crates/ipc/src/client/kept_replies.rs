@@ -1,14 +1,15 @@
 //! Stores replies that their callers have not taken in time, so that later calls can proceed.
 //!
 //! A caller that does not take its reply may be gone, or may only be waiting for a CPU. A later
-//! call cannot tell which, so it moves the reply here, under the ticket of its request. A reply
-//! whose caller is gone stays until its space is needed.
+//! call cannot tell which, so it moves the reply here, under the *ticket* (the number) of its
+//! request. A reply whose caller is gone stays until its space is needed.
 
 use super::relaxed::{get, set};
 use std::ops::Range;
 use std::sync::atomic::{AtomicU32, Ordering, compiler_fence};
 use zerocopy::FromZeros;
 
+/// The most replies that a connection keeps at a time.
 const CAPACITY: usize = 256;
 
 /// Returns the size in bytes of the buffer for kept replies. The buffer's pages take no memory

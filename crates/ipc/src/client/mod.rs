@@ -90,7 +90,9 @@ pub struct Options {
 pub struct Connection {
     /// The stream socket of the handshake, which also carries the notification bytes.
     setup: OwnedFd,
+    /// The rings or datagram sockets that carry the messages.
     channel: Channel,
+    /// The kind of daemon at the other end, which decides how far the client trusts it.
     daemon: Daemon,
     /// The counters and indexes that this process shares with its forked children, and their lock.
     state: ForkShared<SharedState>,
@@ -106,9 +108,10 @@ pub struct Connection {
     /// Whether to tell a simulated node of multicasts that flow control refuses, so that the node
     /// can log them. The multicasts of libncssdk are not reported.
     reports_refusals: bool,
-    /// The [`process::generation`] of the process that has last sent a request without a reply, or
-    /// 0 if there was no such request. When that process drops the connection, it waits for the
-    /// daemon to read the request. A forked child inherits a copy of this value.
+    /// The [`process::generation`] (the depth in the tree of forks) of the process that has last
+    /// sent a request without a reply, such as a multicast, or 0 if there was no such request. When
+    /// that process drops the connection, it waits for the daemon to read the request. A forked
+    /// child inherits a copy of this value.
     sender: AtomicU32,
     /// Whether this process has called [`Self::close`].
     closed: AtomicBool,
@@ -165,8 +168,8 @@ impl Connection {
         complete(|| self.advance(&call, request, reply))
     }
 
-    /// Runs one step of [`Self::call`], and records the progress in `call`. Must be given the same
-    /// request each time.
+    /// Runs one step of [`Self::call`], and records the progress in `call`. Returns the reply's
+    /// length. Must be given the same request each time.
     ///
     /// # Errors
     ///
@@ -220,6 +223,7 @@ impl Connection {
         let result = self.advance(call, request, reply);
         let is_overdue = matches!(result, Err(Error::TimedOut)) && call.ticket().is_some();
         let is_corosync = self.daemon == Daemon::System;
+        // Keep waiting if corosync would execute the request even after a disconnect.
         if is_overdue && is_corosync && with_transport!(&self.channel, t => t.is_irrevocable())? {
             call.remove_timeout();
             return self.advance(call, request, reply);
@@ -296,6 +300,7 @@ impl Connection {
         }
     }
 
+    /// Returns whether the stream socket has hung up, without waiting.
     fn has_daemon_ended(&self) -> Result<bool, Error> {
         let [setup] = sys::wait_ready([(self.setup.as_fd(), sys::END)], Some(Duration::ZERO))?;
         Ok(setup.hung_up)

@@ -28,8 +28,8 @@ use zerocopy::FromZeros;
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(crate) struct SharedState {
-    /// The number of replies that were taken. A call that waits for its turn uses this word as a
-    /// futex.
+    /// The number of replies that were taken. Only one request may be unanswered at a time, so a
+    /// further call waits for its turn on this word as a futex.
     pub(super) received: AtomicU32,
     /// 1 if a call may be waiting for its turn, and otherwise 0. Whoever takes the outstanding
     /// reply must then wake that call.
@@ -56,14 +56,15 @@ pub(crate) struct SharedState {
     pub(super) peeked_bytes: AtomicU32,
     /// The number of `peeked_bytes` whose events were already taken.
     pub(super) used_bytes: AtomicU32,
+    /// The number of events removed from the ring.
     pub(super) removed_events: AtomicU32,
-    /// The value of `removed_events` when the last [`super::Offer`] was made. The difference tells
-    /// how many of the offer's events have left the ring.
+    /// The value of `removed_events` when the last [`super::Offer`] of copied events was made. The
+    /// difference tells how many of the offer's events have left the ring.
     pub(super) removed_before_offer: AtomicU32,
     /// The word in which threads claim offered events, so that each event is delivered once: see
     /// [`crate::claims`]. Changed without the lock.
     pub(super) claims: AtomicU64,
-    /// The number of the [`RingOp`] that is in progress, or 0 for none.
+    /// The [`RingOp`] that is in progress, as a number, or 0 for none.
     operation: AtomicU32,
     /// The value that `write_index`, `reply_index` or `event_index` gets when `operation` is
     /// committed.
@@ -78,6 +79,8 @@ pub(crate) struct SharedState {
     /// A word for the code of a service, which this crate only hands out: see
     /// [`super::Connection::shared_word`].
     pub(super) service_word: AtomicU32,
+    /// The replies that a later call has moved out of the ring, because their callers were slow to
+    /// take them.
     pub(super) kept: KeptReplies,
 }
 
@@ -102,7 +105,7 @@ impl SharedBusyPoll {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RingOp {
     None = 0,
-    /// A request without a reply is being written.
+    /// A request without a reply, such as a multicast, is being written.
     Send = 1,
     /// A request that expects a reply is being written.
     Call = 2,
@@ -138,8 +141,9 @@ impl SharedState {
         compiler_fence(Ordering::SeqCst);
     }
 
-    /// Stores the values that `begin` has recorded, after the ring was changed. Calling it twice is
-    /// harmless, so recovery can repeat a commit during which a process was killed.
+    /// Stores the index and the counters that `begin` has recorded, and clears the record. Call
+    /// this after the ring was changed. Calling it twice is harmless, so recovery can repeat a
+    /// commit during which a process was killed.
     #[inline(always)]
     pub(super) fn commit(&self, operation: RingOp) {
         compiler_fence(Ordering::SeqCst);
@@ -195,8 +199,8 @@ impl SharedState {
         set(&self.operation, RingOp::None as u32);
     }
 
-    /// Returns the number of announced requests, and the number of requests that still need their
-    /// notification byte.
+    /// Returns the number of requests whose notification byte was sent, and the number of requests
+    /// that still need theirs.
     #[inline(always)]
     pub(super) fn unannounced(&self) -> (u32, u32) {
         let announced = self.announced.load(Ordering::Acquire);

@@ -58,7 +58,7 @@ pub(super) const MAX_NOTIFY_BYTES: usize = 64;
 const MAX_BACKLOG: u32 = 224;
 
 /// The client's end of a ring, which consists of a header file and a data file. The header contains
-/// a semaphore that counts the unread chunks.
+/// a semaphore that counts the unread chunks (messages).
 pub(crate) trait Ring: SharedRing + Sized {
     /// Whether the ring is mapped, so that reading its indexes requires no system call.
     const IS_MAPPED: bool;
@@ -71,6 +71,7 @@ pub(crate) trait Ring: SharedRing + Sized {
     /// processes may still use the ring.
     fn detach(&self);
 
+    /// Reads from the ring's header whether the daemon can accept a request.
     fn status(&self) -> Result<RingStatus, Error>;
 
     /// Decrements the semaphore if it is positive, like `sem_trywait`, and returns whether it was.
@@ -88,6 +89,7 @@ pub(crate) trait Ring: SharedRing + Sized {
     /// semaphore is already positive.
     fn start_wait(&self) -> Result<Option<Until>, Error>;
 
+    /// Unregisters the waiter that [`Self::start_wait`] has registered.
     fn end_wait(&self);
 
     /// Resets the semaphore's count of waiters, which includes threads that were cancelled or
@@ -177,8 +179,9 @@ impl<R: Ring> Rings<R> {
         Ok(chunk.len)
     }
 
-    /// Copies announced events into `buf`, and offers them: see
-    /// [`super::Connection::offer_events`].
+    /// Copies announced events into `buf`, and offers them, so that threads can claim the copies
+    /// without the lock: see [`super::Connection::offer_events`]. Returns `None` if no event was
+    /// copied.
     pub(super) fn offer<'a>(
         &self,
         state: &SharedState,
@@ -380,6 +383,7 @@ impl<R: Ring> Transport for Rings<R> {
         // wait. After a fork, the thread counts them afterwards, because its process could be
         // killed in between.
         let counts_first = self.forks.is_unforked();
+        // Repeat as long as at least one request lacks its byte.
         while let (announced, due @ 1..) = state.unannounced() {
             let due = due.min(MAX_NOTIFY_BYTES as u32);
             // `announce` reserves the bytes for this thread, and fails if another was faster.

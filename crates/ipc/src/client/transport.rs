@@ -72,8 +72,8 @@ pub(super) trait Transport {
     /// the reply's length.
     fn receive(&self, state: &SharedState, buf: &mut RecvBuf<'_>) -> Result<Option<usize>, Error>;
 
-    /// Prepares to wait for the next reply. Returns the condition to wait for, or `None` if the
-    /// reply has arrived.
+    /// Prepares to wait for the next reply. Returns the condition to wait for, such as a futex
+    /// change or a readable socket, or `None` if the reply has arrived.
     fn start_wait(&self) -> Result<Option<Until>, Error>;
 
     /// Ends the wait for a reply that [`Self::start_wait`] has prepared.
