@@ -103,6 +103,8 @@ impl Nodes for Cluster {
         })
     }
 
+    /// For `link_down` and `link_up`, skips the check that the simulation can model the resulting
+    /// network, because another change of a link follows at the same instant.
     fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         let (Operation::LinkDown(link) | Operation::LinkUp(link)) = operation else {
             return self.apply(operation);
@@ -127,6 +129,7 @@ impl Nodes for Cluster {
     }
 }
 
+/// Converts a node's votequorum state into the status that expectations and `quorate ctl` use.
 fn engine_status(engine: &Engine, info: &NodeInfo) -> NodeStatus {
     let has = |flag| info.flags & flag != 0;
     let (node, seq) = (engine.ring().node.0, engine.ring().seq);

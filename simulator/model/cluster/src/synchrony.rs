@@ -82,7 +82,8 @@ pub struct Checker {
     rings: BTreeMap<SortableRingId, RingHistory>,
 }
 
-/// What the checker remembers of one running node.
+/// What the checker remembers of one running node: its present ring, and the last message from each
+/// sender.
 #[derive(Clone, Debug, Default)]
 struct NodeHistory {
     ring: Option<SortableRingId>,
@@ -115,8 +116,8 @@ struct RingHistory {
     left: usize,
 }
 
-/// The report of the first node that has made a transition, with which the other nodes' reports
-/// must agree.
+/// The report of the first node that has made a transition (corosync's transitional membership),
+/// with which the other nodes' reports must agree.
 #[derive(Clone, Debug)]
 struct Transition {
     reporter: u32,

@@ -1,10 +1,12 @@
 //! Looks up the users and groups that the section `uidgid` names, in `/etc/passwd` and
 //! `/etc/group`.
 
+/// Returns the id of a user, who is given by number or by a name in `/etc/passwd`.
 pub(super) fn user(name: &str) -> Option<u32> {
     account_id("/etc/passwd", name)
 }
 
+/// Returns the id of a group, which is given by number or by a name in `/etc/group`.
 pub(super) fn group(name: &str) -> Option<u32> {
     account_id("/etc/group", name)
 }

@@ -13,7 +13,8 @@ use crate::advice::Advice;
 use crate::keys::node_key;
 use crate::nodelist::NodeConfig;
 
-/// The nodes and links that will not work although corosync accepts the file.
+/// The nodes and links that will not work although corosync accepts the file, and the warnings
+/// about them.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Addresses {
     /// The nodes that will not start or will not join the cluster. Such a node has no address,
@@ -45,7 +46,8 @@ impl fmt::Display for Address {
     }
 }
 
-/// Returns whether no other machine can reach the address.
+/// Returns whether an address is a loopback or unspecified address, which no other machine can
+/// reach.
 pub(super) fn is_host_only(address: IpAddr) -> bool {
     address.is_loopback() || address.is_unspecified()
 }

@@ -32,7 +32,8 @@ pub struct Advice {
 }
 
 impl Advice {
-    /// Creates advice without a fix. `sets` and `removes` add the fix afterwards.
+    /// Creates advice on `key` without a *fix*, which is an edit that a program can apply. `sets`
+    /// and `removes` add the fix afterwards.
     pub fn new(key: &str, reason: impl Into<String>, change: impl Into<String>) -> Self {
         Advice {
             key: key.to_owned(),

@@ -34,7 +34,7 @@ pub(super) fn check_state_dir(keys: &Keys, machine: &Machine) -> Result<(), Reje
 }
 
 /// Makes the checks that `corosync -t` omits: of `system.priority`, the quorum provider with its
-/// options, and `totem.window_size`.
+/// options, and `totem.window_size`. Appends the errors to `rejections`.
 pub(super) fn check_daemon(keys: &Keys, totem: &Totem, rejections: &mut Vec<Rejection>) {
     let was_valid = rejections.is_empty();
     let mut fail = |problem, key: &str, values: &[String]| {

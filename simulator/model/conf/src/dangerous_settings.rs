@@ -74,6 +74,7 @@ struct VoteOptions {
 }
 
 impl ClusterConfig {
+    /// Returns whether `quorum.provider` selects votequorum.
     #[must_use]
     pub fn has_votequorum(&self) -> bool {
         self.keys.str("quorum.provider") == Some("corosync_votequorum")
@@ -103,6 +104,7 @@ impl ClusterConfig {
             let provider = Advice::new(key, reason, "set it to corosync_votequorum");
             advice.push(provider.sets(key, "corosync_votequorum").splitting());
         }
+        // No node has a second link, so the network is a single point of failure.
         if nodes > 1 && self.nodes.iter().all(|node| node.links().count() <= 1) {
             advice.push(self.advise_on_single_link());
         }

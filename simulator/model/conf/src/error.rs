@@ -31,7 +31,8 @@ pub struct ConfigError {
 }
 
 impl ConfigError {
-    /// Returns every possible value of the field `rule`.
+    /// Returns corosync's message for every kind of error, which are the possible values of the
+    /// field `rule`.
     pub fn rules() -> impl Iterator<Item = &'static str> {
         Problem::all().map(Problem::message)
     }
@@ -80,6 +81,7 @@ pub enum KeyError {
     Rejected(#[from] Rejection),
 }
 
+/// An error that names the cmap key at fault, but not yet a place in a file.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("{}", self.reason())]
 pub struct Rejection {

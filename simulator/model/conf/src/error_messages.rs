@@ -36,6 +36,7 @@ macro_rules! problems {
                 }
             }
 
+            /// Returns Quorate's explanation, with `values` filled in.
             pub(crate) fn reason(self, values: &[String]) -> String {
                 match self {
                     $(Problem::$name => fill($reason, values),)*
@@ -292,6 +293,7 @@ impl Problem {
         )
     }
 
+    /// Returns every kind of error that corosync reports, including the errors of votequorum.
     pub(crate) fn all() -> impl Iterator<Item = Problem> {
         let quorum = QuorumError::ALL.iter().copied().map(Problem::Quorum);
         LISTED.iter().copied().chain(quorum)

@@ -61,7 +61,7 @@ impl ClusterConfig {
     }
 
     /// Returns how often corosync-qdevice contacts its server and polls the local corosync. Both
-    /// intervals follow from `quorum.device.timeout`.
+    /// intervals follow from `quorum.device.timeout`, which defaults to 10 seconds.
     #[must_use]
     pub fn heartbeat(&self) -> Heartbeat {
         let timeout = self.keys.u32("quorum.device.timeout").unwrap_or(10_000);

@@ -117,7 +117,8 @@ struct Utf16<R> {
     file: R,
     /// Decodes one 16-bit code unit in the file's byte order.
     unit: fn([u8; 2]) -> u16,
-    /// The latest part of the file, converted to UTF-8.
+    /// The latest part of the file, converted to UTF-8. The cursor marks how much of it has been
+    /// consumed.
     part: Cursor<String>,
 }
 

@@ -220,6 +220,8 @@ const KEY_TYPES: &[(Section, KeyType, &[&str])] = &[
     (Section::ResourceLimits, KeyType::U64, &["poll_period"]),
 ];
 
+/// Returns the type to which corosync converts the key `name` in this section. A key without a
+/// special type is a string.
 pub(super) fn type_in(section: Section, name: &str) -> KeyType {
     let mut rows = KEY_TYPES.iter();
     let row = rows.find(|(other, _, names)| *other == section && names.contains(&name));

@@ -248,8 +248,9 @@ impl Keys {
         }
     }
 
-    /// Performs the deleting half of a reload: returns `self` without the keys that the new `file`
-    /// lacks and that begin with a prefix in `RELOADED`. No value is updated.
+    /// Performs the deleting half of a reload: returns a running corosync's keys (`self`) without
+    /// the keys that the new `file` lacks and that begin with a prefix in `RELOADED`. No value is
+    /// updated.
     pub fn kept(&self, file: &Keys) -> Self {
         let kept = self.0.iter().filter(|(key, _)| {
             file.get(key).is_some() || !RELOADED.iter().any(|prefix| key.starts_with(prefix))
@@ -313,7 +314,7 @@ impl Keys {
         positions
     }
 
-    /// Returns the positions of the nodes in ascending order.
+    /// Returns the positions `N` of the keys `nodelist.node.N.…` in ascending order.
     pub(super) fn node_positions(&self) -> Vec<usize> {
         let mut positions = self.node_order();
         positions.sort_unstable();
@@ -321,6 +322,8 @@ impl Keys {
     }
 }
 
+/// Returns the cmap name of a node's key, such as `nodelist.node.2.nodeid` for position 2 and the
+/// name `nodeid`.
 pub(super) fn node_key(position: usize, name: &str) -> String {
     format!("nodelist.node.{position}.{name}")
 }

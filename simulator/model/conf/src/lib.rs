@@ -86,7 +86,8 @@ const MAX_ERRORS: usize = 100;
 /// nodes, links and timeouts that follow from the keys. The node list must be present.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClusterConfig {
-    /// The machine on which this file was validated, and on which a reloaded file is validated too.
+    /// The machine (known host names and existing files) on which this file was validated, and on
+    /// which a reloaded file is validated too.
     machine: Arc<Machine>,
     /// The file's settings as cmap keys, plus the node ids that corosync derives from addresses.
     pub keys: Keys,
@@ -148,7 +149,8 @@ impl ClusterConfig {
     }
 
     /// Parses a corosync.conf, and validates its keys with `check`, which applies corosync's rules
-    /// for a start or for a reload. Reports the errors of the parser and of `check` together.
+    /// for a start or for a reload. Reports the errors of the parser and of `check` together, each
+    /// with its place in the text.
     fn read(
         machine: &Machine,
         file: &str,
@@ -235,8 +237,8 @@ impl ClusterConfig {
         })
     }
 
-    /// Assembles a configuration from validated keys and their `totem`. Fails if the node list is
-    /// empty or has duplicate ids.
+    /// Assembles a configuration from validated keys and from `totem`, which has their links and
+    /// timeouts. Fails if the node list is empty or has duplicate ids.
     fn with_totem(keys: Keys, totem: Totem) -> Result<Self, Rejection> {
         let nodes = nodelist::nodes(&keys, &totem)?;
         Ok(ClusterConfig {
@@ -342,6 +344,7 @@ impl ClusterConfig {
         moved.fold(0, |bits, (link, _)| bits | 1 << link)
     }
 
+    /// Returns the `Machine` on which this configuration's host names and paths were looked up.
     pub fn machine(&self) -> &Machine {
         &self.machine
     }
@@ -351,6 +354,7 @@ impl ClusterConfig {
         &self.keys
     }
 
+    /// Returns `totem.cluster_name`, if the key is set.
     #[must_use]
     pub fn cluster_name(&self) -> Option<&str> {
         self.keys.str("totem.cluster_name")

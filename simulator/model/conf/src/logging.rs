@@ -98,8 +98,8 @@ pub(super) fn check(keys: &Keys, machine: &Machine) -> Vec<Rejection> {
     rejections
 }
 
-/// Checks the [`SUBSYSTEM_KEYS`] of one section, such as `logging` or
-/// `logging.logger_subsys.QUORUM`.
+/// Checks the log targets, priorities and other [`SUBSYSTEM_KEYS`] of one section, such as
+/// `logging` or `logging.logger_subsys.QUORUM`.
 fn check_section(keys: &Keys, machine: &Machine, section: &str, rejections: &mut Vec<Rejection>) {
     for (name, check) in SUBSYSTEM_KEYS {
         let key = format!("{section}.{name}");

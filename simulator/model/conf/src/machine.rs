@@ -22,7 +22,8 @@ pub(super) enum IpVersion {
 }
 
 impl IpVersion {
-    /// Returns a phrase for error messages that says which node addresses are valid.
+    /// Returns a phrase for error messages that says which node addresses are valid with this
+    /// `totem.ip_version`, such as "an IPv4 address or a host name with one".
     pub(super) fn expected(self) -> &'static str {
         match self {
             IpVersion::V4 => "an IPv4 address or a host name with one",
@@ -57,6 +58,7 @@ pub struct Machine {
     /// Whether the configuration is meant for other machines, whose host names and files can't be
     /// checked here.
     other: bool,
+    /// Whether the answers of the system's resolver are cached for the rest of the process.
     remembers_lookups: bool,
 }
 

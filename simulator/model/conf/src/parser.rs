@@ -87,6 +87,7 @@ pub(super) struct Setting {
 }
 
 impl Parsed {
+    /// Fails with all recorded errors, if there are any.
     fn require_no_errors(mut self) -> Result<Self, ConfigError> {
         let errors = std::mem::take(&mut self.errors);
         ConfigError::join(errors).map_or(Ok(self), Err)
@@ -137,7 +138,8 @@ struct Parser<'a> {
     /// The `N` of `nodelist.node.N.…` for the open section `node`, or else for the next such
     /// section.
     node_position: usize,
-    /// The keys of the open `interface` or logging subsection that are held back until it closes.
+    /// The keys of the open `interface` or logging subsection that are held back until it closes,
+    /// because their names depend on its `linknumber`, `subsys` or `name`.
     items: Vec<(String, Value)>,
     /// The values of `memberaddr` in the current interface section, with the latest value first.
     members: Vec<Value>,
@@ -232,6 +234,7 @@ fn split_line(text: &[u8], separator: usize) -> (Range<usize>, Range<usize>) {
 }
 
 impl Parser<'_> {
+    /// Records an error, unless it may be a mere consequence of an earlier syntax error.
     fn report(&mut self, rejection: Rejection, span: SourceSpan) {
         let is_consequence = self.has_syntax_error && rejection.problem.may_follow_syntax_error();
         self.has_syntax_error |= rejection.problem.is_syntax_error();
@@ -284,8 +287,8 @@ impl Parser<'_> {
         }
     }
 
-    /// Returns the path of `name` in the open section. Fails with `too_long` if the path does not
-    /// fit into corosync's buffer.
+    /// Returns the path of `name` in the open section, such as `totem.interface.linknumber`. Fails
+    /// with `too_long` if the path does not fit into corosync's buffer.
     fn full_path(&self, name: &str, too_long: Problem) -> Result<String, Rejection> {
         let outer = self.open.last().map_or("", |open| &open.path);
         if outer.len() + name.len() + 1 >= KEY_BUFFER {
@@ -439,8 +442,8 @@ impl Parser<'_> {
         }
     }
 
-    /// Handles a key of the section `uidgid`. If the file is for another machine, an unknown
-    /// account is skipped.
+    /// Handles a key of the section `uidgid`, which must be `uid` or `gid` with the number or name
+    /// of an account. If the file is for another machine, an unknown account is skipped.
     fn add_account(&mut self, name: &str, text: &[u8], place: &Place) -> Result<(), Rejection> {
         let (find, problem): (fn(&str) -> Option<u32>, _) = match name {
             "uid" => (accounts::user, Problem::UnknownUser),
@@ -537,8 +540,8 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Removes the key `name` from `items`, and returns its value. If the key is repeated, its last
-    /// value counts.
+    /// Removes the key `name`, such as `subsys`, from `items`, and returns its value. If the key is
+    /// repeated, its last value counts.
     fn take_item(&mut self, name: &str) -> Option<String> {
         let mut last = None;
         self.items.retain(|(other, value)| {

@@ -83,7 +83,8 @@ fn tool_of(line: &str) -> Option<&'static str> {
     heading.map(|(_, tool)| *tool)
 }
 
-/// Describes a line that was copied along with the file from a terminal or a forum.
+/// Describes a line that was copied along with the file from a terminal or a forum, for example as
+/// "a shell prompt".
 fn describe_stray_line(line: &str) -> Option<&'static str> {
     let lower = line.to_lowercase();
     // Prompts look like "root@n1:~# cat", "[root@n1 ~]$ cat", "n1:~ # cat" or "$ cat".

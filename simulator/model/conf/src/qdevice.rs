@@ -48,7 +48,8 @@ const RANGES: [(&str, i64, i64); 5] = [
     ("net.connect_timeout", 1000, 120_000),
 ];
 
-/// The on/off keys of `quorum.device`, each with its third permitted value, if any.
+/// The on/off keys of `quorum.device`, each with its third permitted value, if any:
+/// `heuristics.mode` also accepts `sync`.
 const SWITCHES: [(&str, Option<&str>); 3] = [
     ("heuristics.mode", Some("sync")),
     ("net.tls", Some("required")),
@@ -94,6 +95,7 @@ impl ClusterConfig {
             return Vec::new();
         };
         let mut found = Vec::new();
+        // Check the model, and that the numeric and boolean keys have valid values.
         if device.model != "net" {
             let (key, reason) = ("quorum.device.model", "its only model is net");
             found.push(Advice::new(key, reason, "set it to net").sets(key, "net"));
@@ -141,6 +143,8 @@ impl ClusterConfig {
         found
     }
 
+    /// Adds advice to `found` for each key of `quorum.device` whose value corosync-qdevice can't
+    /// parse or finds out of range.
     fn validate_device_values(&self, found: &mut Vec<Advice>) {
         let mut validate = |name: &str, expected: String, is_valid: &dyn Fn(&str) -> bool| {
             let key = format!("quorum.device.{name}");
@@ -174,7 +178,8 @@ impl ClusterConfig {
         );
     }
 
-    /// Returns a warning if the devices start, but can never reach a common server.
+    /// Returns a warning if the devices start, but can never reach a common server at
+    /// `quorum.device.net.host`.
     fn unreachable_server(&self) -> Option<Advice> {
         let host = self.text(HOST)?;
         let address = self.machine.listed_address(&host);
@@ -227,11 +232,14 @@ impl ClusterConfig {
         })
     }
 
+    /// Returns whether `quorum.device.heuristics.mode` is set to anything but off.
     fn wants_heuristics(&self) -> bool {
         self.text(MODE)
             .is_some_and(|mode| is_on(&mode) != Some(false))
     }
 
+    /// Returns the number of heuristics commands, which are the keys
+    /// `quorum.device.heuristics.exec_NAME`.
     fn command_count(&self) -> usize {
         let commands = self.keys.below("quorum.device.heuristics.exec_");
         commands
@@ -283,6 +291,7 @@ impl ClusterConfig {
         Some(Advice::new(key, reason, format!("set it to at least {least}")).sets(key, least))
     }
 
+    /// Warns if the tie-breaker is a node id that no node has.
     fn advise_on_tie_breaker(&self) -> Option<Advice> {
         let key = "quorum.device.net.tie_breaker";
         let id: u32 = self.text(key)?.parse().ok()?;
@@ -336,9 +345,9 @@ impl ClusterConfig {
         }
     }
 
-    /// Returns a note if a cluster of more than two nodes uses the algorithm lms. While the server
-    /// is down, such a cluster loses quorum when any node fails. This is only a note and not a
-    /// warning, because the administrator may accept that.
+    /// Returns a note if a cluster of more than two nodes uses the algorithm lms (last man
+    /// standing). While the server is down, such a cluster loses quorum when any node fails. This
+    /// is only a note and not a warning, because the administrator may accept that.
     pub(super) fn note_on_lms(&self) -> Option<Advice> {
         let (nodes, votes) = (self.nodes.len(), self.device_config()?.votes);
         let is_lms = self.text(ALGORITHM).as_deref() == Some("lms") && self.has_single_votes();
@@ -363,6 +372,7 @@ fn is_same_host(name: &str, host: &str) -> bool {
     name == host || (!is_address && (adds_domain(name, host) || adds_domain(host, name)))
 }
 
+/// Returns advice to change to the algorithm ffsplit, with the one vote that it requires.
 fn use_ffsplit(reason: impl Into<String>) -> Advice {
     let change = "set it to ffsplit, with quorum.device.votes: 1";
     Advice::new(ALGORITHM, reason, change)

@@ -7,9 +7,11 @@ use crate::keys::Keys;
 /// Reads votequorum's configuration from the cmap keys below `quorum` and `nodelist`. A key of the
 /// wrong type counts as unset.
 pub fn quorum_config(keys: &Keys) -> QuorumConfig {
+    // These read a switch and a number of the section `quorum`.
     let on = |name: &str| keys.u8(&format!("quorum.{name}")).map(|value| value != 0);
     let number = |name: &str| keys.u32(&format!("quorum.{name}"));
     let default = QuorumConfig::default();
+    // Reads the id and the votes of the node at one position of the node list.
     let entry = |position: usize| {
         let number = |name: &str| keys.u32(&format!("nodelist.node.{position}.{name}"));
         NodelistEntry {

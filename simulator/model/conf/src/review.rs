@@ -142,8 +142,8 @@ impl Review {
     }
 }
 
-/// Returns the warnings that `config` gets only after the fix of `advice`. If corosync would refuse
-/// the fixed configuration, returns that error.
+/// Returns the warnings that `config` gets only after the edit that `advice` suggests. If corosync
+/// would refuse the fixed configuration, returns that error.
 fn new_weaknesses(config: &ClusterConfig, advice: &Advice) -> Vec<String> {
     let weaknesses = |config: &ClusterConfig| {
         let all = config.advice().into_iter().chain(config.note_on_lms());

@@ -64,12 +64,13 @@ const PARAMETERS: [(&str, Fallback); 20] = [
 /// token timeout.
 const TOKEN_COEFFICIENT: u32 = 650;
 
-/// The effective values of the tunable keys of the section `totem`.
+/// The effective values of the tunable keys of the section `totem`, with defaults filled in.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Parameters {
     /// The value of each entry of [`PARAMETERS`], at the entry's index.
     values: [u32; PARAMETERS.len()],
-    /// Further settings, which are kept only to be published below `runtime.config.totem`.
+    /// Two yes/no switches, and the level and model of compression. They are kept only to be
+    /// published below `runtime.config.totem`.
     others: [(&'static str, Value); 4],
 }
 
@@ -83,6 +84,7 @@ impl Parameters {
     /// Reads totem's parameters from cmap keys. `nodes` is the number of nodes on link 0, with
     /// which the token timeout grows.
     pub(super) fn read(keys: &Keys, nodes: usize) -> Self {
+        // First read the parameters that are not in `PARAMETERS`. A yes/no switch becomes 1 or 0.
         let flag = |name: &str, default| {
             let value = match keys.str(&format!("totem.{name}")) {
                 Some("yes") => 1,
@@ -161,6 +163,8 @@ impl Parameters {
         format!("the token timeout is {token} ms: {base} ms from {origin}, {addition}")
     }
 
+    /// Returns the parameters as the cmap keys `runtime.config.totem.*`, in which corosync
+    /// publishes them.
     pub(super) fn runtime_keys(&self) -> Vec<(String, Value)> {
         let numbers = PARAMETERS.iter().zip(self.values);
         let numbers = numbers.map(|((name, _), value)| (*name, Value::U32(value)));

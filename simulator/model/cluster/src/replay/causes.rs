@@ -68,7 +68,7 @@ pub(super) fn node_losses(nodes: &BTreeSet<u32>, rest: &[RecordedEvent]) -> Vec<
 }
 
 /// Returns a `SetVotes`, requested on the node `here`, for each node whose observed votes differ
-/// from those in `before`.
+/// from those in `before`, the simulated state of votequorum.
 pub(super) fn set_votes(here: NodeId, before: &View, observation: &Observation) -> Vec<Operation> {
     let changed = observation.nodes().iter().filter(|node| {
         let old = before.nodes.iter().find(|old| old.id == node.id);
@@ -85,8 +85,8 @@ pub(super) fn set_votes(here: NodeId, before: &View, observation: &Observation) 
 }
 
 /// Returns the alternative lists of operations, requested on the node `here`, that can lead from
-/// `before` to the observed view: none, setting the nodes' votes, setting the expected votes, or
-/// both. The simplest comes first.
+/// `before` to the observed state of votequorum: none, setting the nodes' votes, setting the
+/// expected votes, or both. The simplest comes first.
 pub(super) fn votes(here: NodeId, before: &View, observation: &Observation) -> Vec<Vec<Operation>> {
     let Some((_, now)) = &observation.view else {
         return vec![Vec::new()];
@@ -109,7 +109,7 @@ pub(super) fn votes(here: NodeId, before: &View, observation: &Observation) -> V
 }
 
 /// Returns the operations that take the members' quorum devices from their state in `before` to the
-/// observed state.
+/// observed state, by starting, stopping or unregistering them, or changing their votes.
 pub(super) fn devices(before: &View, observation: &Observation) -> Vec<Operation> {
     let Some((_, now)) = &observation.view else {
         return Vec::new();

@@ -8,9 +8,9 @@ use super::Deviation;
 use super::events::{Observation, RecordedEvent};
 use crate::log_text::{ParsedNotification as Parsed, parse_notification};
 
-/// Returns the deviations from `observation` in the order of the recording's lines. The last
-/// argument describes the simulated node: the virtual time, its notifications, and its view, which
-/// is `None` if the node is down.
+/// Returns the differences from `observation`, which is one recorded change, in the order of the
+/// recording's lines. The last argument describes the simulated node: the virtual time, its
+/// notifications, and its *view* (votequorum's state), which is `None` if the node is down.
 pub(super) fn deviations(
     event: &RecordedEvent,
     observation: &Observation,
@@ -67,6 +67,7 @@ fn is_same(one: &str, other: &str) -> bool {
     }
 }
 
+/// Describes each value in which two views differ.
 fn differences(recorded: &View, simulated: &View) -> Vec<String> {
     let mut differences = Vec::new();
     let mut differ = |name: &str, was: String, is: String| {

@@ -1,9 +1,9 @@
 //! Groups the lines of a recording into the events that a replay has to explain.
 //!
 //! One change of the cluster leaves several lines: for example a node list, a quorum notification,
-//! and the view that the recorder then queries from votequorum. The parser collects such lines into
-//! one [`Observation`]. Lines that show an operation directly, such as a changed cmap key, become
-//! that operation.
+//! and the state (*view*) that the *recorder*, `quorate record`, then queries from votequorum. The
+//! parser collects such lines into one [`Observation`]. Lines that show an operation directly, such
+//! as a changed cmap key, become that operation.
 //!
 //! These lines of a recording, shown without their JSON, give one observation and one operation:
 //!
@@ -24,7 +24,8 @@ use quorate_scenario::{Key, Operation, Reload};
 
 use crate::log_text::{ParsedNotification as Parsed, parse_notification, ring_number};
 
-/// An event that a replay must reproduce, with the number and the time of its first line.
+/// An event that a replay must reproduce, such as a new ring or a reload, with the number and the
+/// time of its first line.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct RecordedEvent {
     pub(super) line: usize,
@@ -86,6 +87,7 @@ impl Observation {
     }
 }
 
+/// Parses the `lines` of a recording of `node` into events. `file` names the recording in errors.
 pub(super) fn recorded_events(
     file: &str,
     lines: &[LogLine],
@@ -121,7 +123,8 @@ struct Parser<'a> {
     /// The sequence number in the last node list, or `None` if there has been no node list since
     /// the recorder last connected.
     ///
-    /// A view with a higher ring number was queried in the middle of a membership change.
+    /// A view with a higher ring number was queried in the middle of a membership change, and is
+    /// ignored.
     announced: Option<u64>,
     /// Whether the recorder has just connected, so that the next observation becomes an
     /// `EventKind::Up`.
@@ -198,7 +201,8 @@ impl Parser<'_> {
         self.recorded_events.push(RecordedEvent { line, at, event });
     }
 
-    /// Appends a reload with the configuration that the current cmap keys describe.
+    /// Appends a reload with the configuration that the current cmap keys describe. Fails if they
+    /// are not a valid configuration.
     fn reload(&mut self, line: usize, at: Duration) -> Result<(), LogError> {
         let config = Box::new(parse_config(self.file, line, &self.keys)?);
         let (file, loaded) = (self.file.to_owned(), Some((self.node, config)));

@@ -14,6 +14,7 @@ use quorate_engine::{NodeId, QuorumConfig};
 #[derive(Clone, Debug)]
 pub(crate) struct ConfigFile {
     pub(crate) config: Arc<ClusterConfig>,
+    /// The ids in the file's node list.
     pub(crate) ids: Arc<BTreeSet<NodeId>>,
     pub(crate) keys: Arc<Keys>,
     pub(crate) quorum: QuorumConfig,
@@ -40,8 +41,8 @@ pub(crate) struct RunningConfig {
     pub(crate) keys: Arc<Keys>,
     /// The nodes to which this node has configured links.
     pub(crate) known: Arc<BTreeSet<NodeId>>,
-    /// This node's entry in the node list. If a reload removes the entry, the previous entry is
-    /// kept.
+    /// This node's entry in the node list, with its addresses. If a reload removes the entry, the
+    /// previous entry is kept.
     own: NodeConfig,
 }
 

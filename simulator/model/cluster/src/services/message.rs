@@ -16,10 +16,11 @@ pub(crate) enum TotemMessage {
     /// messages.
     Cpg(CpgMessage, u64),
     /// The cpg leave of a process whose connection has closed, which can overtake its node's queued
-    /// cpg messages and so cause a dead member.
+    /// cpg messages. It may thus arrive before that process's join, and leave a dead process in the
+    /// group.
     ///
-    /// It is sent only with `Compat::dead_members`. Unlike `Cpg`, it does not wait for a new ring
-    /// to synchronize, and so has no serial number.
+    /// It is sent only with `Compat::dead_members`, to reproduce that bug of corosync. Unlike
+    /// `Cpg`, it does not wait for a new ring to synchronize, and so has no serial number.
     CpgOvertakingLeave(CpgMessage),
     /// One entry of the list of cpg processes that a node sends while a new ring synchronizes.
     CpgSync(CpgMessage),

@@ -23,6 +23,8 @@ pub(crate) use state::{Exit, Services};
 
 use quorate_engine::RingId;
 
+/// Converts a ring id from the type of votequorum's engine to the type that the client protocols
+/// send.
 pub fn ring_id(ring: RingId) -> quorate_proto::votequorum::RingId {
     quorate_proto::votequorum::RingId {
         nodeid: ring.node.0,

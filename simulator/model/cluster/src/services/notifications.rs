@@ -7,6 +7,7 @@ use quorate_proto::votequorum::{Event, Node};
 use super::ring_id;
 use crate::log_text;
 
+/// Returns the text by which the log shows a notification of votequorum.
 pub(crate) fn notification_text(context: u64, notification: &Notification) -> String {
     with_event(context, notification, |event| {
         log_text::notification(&event)

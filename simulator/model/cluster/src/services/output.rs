@@ -12,6 +12,7 @@ use quorate_engine::{ClientId, NodeId, Notification, Reply, RingId};
 /// [`Cluster::take_outputs`](crate::Cluster::take_outputs).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Output {
+    /// The virtual time at which the node produced the output.
     pub at: Duration,
     pub node: NodeId,
     pub kind: OutputKind,
@@ -74,6 +75,7 @@ pub enum OutputKind {
         number: u64,
         /// The node's cmap keys after the reload, or `None` if the node can't read the file.
         keys: Option<Arc<Keys>>,
+        /// Whether the node now runs with the new corosync.conf.
         accepted: bool,
     },
     /// The timer has expired for which [`start_timer`](crate::Cluster::start_timer) returned this

@@ -12,6 +12,7 @@ use super::output::OutputKind;
 /// value.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CorosyncProcess {
+    /// The node's votequorum, or `None` while the node is down.
     pub(super) engine: Option<Engine>,
     pub(super) cpg: Option<CpgService>,
     /// Whether this corosync has moved on from the first ring that it formed after its start. It
@@ -20,8 +21,9 @@ pub(super) struct CorosyncProcess {
     /// A new ring's node list for libquorum's clients. It is prepared when the ring forms, but as
     /// in corosync it is sent only once cpg has synchronized.
     pub(super) node_list: Option<OutputKind>,
-    /// Whether votequorum's phase has begun, and this node has yet to multicast its barrier. The
-    /// barrier is late if votequorum first waits for its quorum device.
+    /// Whether votequorum's phase of a synchronization has begun, and this node has yet to
+    /// multicast the `Barrier` which says that it has sent all its state. The barrier is late if
+    /// votequorum first waits for its quorum device.
     pub(super) owes_barrier: bool,
     /// The `totem.config_version` that this node has last multicast.
     pub(super) sent_config_version: u64,
@@ -54,6 +56,7 @@ pub(super) struct CorosyncProcess {
 /// when it is resumed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Deferred {
+    /// When the pause began.
     pub(super) since: Duration,
     pub(super) inputs: Vec<Input>,
     pub(super) service_timers: Vec<u64>,
@@ -80,7 +83,8 @@ impl CorosyncProcess {
             || (self.paused.is_none() && !self.service_timers.is_empty())
     }
 
-    /// Returns whether `timer` is going to expire by itself.
+    /// Returns whether votequorum's `timer` is going to expire by itself: it is running, and the
+    /// process is not paused.
     pub(super) fn awaits(&self, timer: Timer) -> bool {
         self.paused.is_none() && self.timers[timer_slot(timer)].is_some()
     }

@@ -112,6 +112,7 @@ pub(crate) struct Outbox {
     pub(crate) violation: Option<synchrony::Error>,
 }
 
+/// How a corosync process ends: at once, or by a clean stop that it announces to its ring.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Exit {
     Killed,
@@ -184,7 +185,7 @@ impl Services {
         &self.nodes[node].process.scheduling_misses
     }
 
-    /// Counts an `Fsync` or a `Stall`. Panics for any other event.
+    /// Counts an `Fsync` or a `Stall` of a node's programs. Panics for any other event.
     pub(crate) fn count_program_event(&mut self, node: Node, event: ClusterEvent) {
         let progress = &mut self.nodes[node].progress;
         match event {
@@ -203,14 +204,16 @@ impl Services {
         self.clients.get(&client).copied()
     }
 
-    /// Returns whether a timeout is going to change some node without further input. A
-    /// `last_man_standing_window` does not count.
+    /// Returns whether a timeout is going to change some node without further input: the node is
+    /// stopping, its quorum device has disconnected, or it waits for its cfg clients to agree to a
+    /// shutdown. A `last_man_standing_window` does not count.
     pub(crate) fn awaits_timeout(&self) -> bool {
         self.nodes
             .values()
             .any(|node| node.process.awaits_timeout())
     }
 
+    /// Returns whether a `last_man_standing_window` is running on any node that is not paused.
     pub(crate) fn awaits_last_man_standing(&self) -> bool {
         self.nodes
             .values()

@@ -103,8 +103,8 @@ pub(super) struct Totem {
     rejections: Vec<Rejection>,
 }
 
-/// One step of reading or validating the configuration. It may add the cmap keys that corosync
-/// generates.
+/// One step of reading or validating the configuration, such as `read_transport` or `check_crypto`.
+/// It may add the cmap keys that corosync generates.
 type Step = fn(&mut Totem, &mut Keys, &Machine) -> Result<(), Rejection>;
 
 const STARTUP_STEPS: [Step; 16] = [
@@ -126,6 +126,7 @@ const STARTUP_STEPS: [Step; 16] = [
     Totem::check_knet_features,
 ];
 
+/// The steps of a reload, which checks less than a start.
 const RELOAD_STEPS: [Step; 8] = [
     Totem::read_transport,
     Totem::reread_interfaces,
@@ -145,6 +146,8 @@ const RUNNING_STEPS: [Step; 4] = [
     Totem::read_parameters,
 ];
 
+/// Builds an error that points at the cmap key `key`. `values` fill the placeholders of the error's
+/// messages.
 fn rejection<const N: usize>(problem: Problem, key: &str, values: [&dyn ToString; N]) -> Rejection {
     Rejection::new(problem, values.map(ToString::to_string)).at(key)
 }
@@ -178,8 +181,8 @@ impl Totem {
         Self::run_steps(&RELOAD_STEPS, keys, machine)
     }
 
-    /// Reads the configuration of a live corosync. Most validation is skipped, because that
-    /// corosync has already accepted the keys.
+    /// Reads the transport, links and timeouts from the cmap keys of a live corosync. Most
+    /// validation is skipped, because that corosync has already accepted the keys.
     pub(super) fn running(keys: &mut Keys, machine: &Machine) -> Result<Self, Rejection> {
         Self::run_steps(&RUNNING_STEPS, keys, machine)
     }
@@ -197,7 +200,8 @@ impl Totem {
         Ok(totem)
     }
 
-    /// Returns a node's address on each link, indexed by link number.
+    /// Returns a node's address on each link, indexed by link number. The entry is `None` for a
+    /// link on which the node has no address.
     pub(super) fn addresses(&self, node: u32) -> Vec<Option<IpAddr>> {
         let address = |link: &Link| {
             let member = link.members.iter().find(|member| member.id == node);
@@ -242,12 +246,15 @@ impl Totem {
         (0..MAX_LINKS).filter(|link| !self.links[*link].members.is_empty())
     }
 
-    /// Returns a link's port and its `knet_transport`, or `None` if there is no such link.
+    /// Returns a link's port and its `knet_transport` (`udp` or `sctp`), or `None` if there is no
+    /// such link.
     pub(super) fn socket(&self, link: usize) -> Option<(u16, &str)> {
         let link = self.links.get(link)?;
         link.configured.then_some((link.port, &link.transport))
     }
 
+    /// Returns a link's ping settings, or `None` if there is no such link or the transport is not
+    /// knet.
     pub(super) fn pings(&self, link: usize) -> Option<Pings> {
         let link = self.links.get(link)?;
         (link.configured && self.transport == Transport::Knet).then(|| self.effective_pings(link))
@@ -285,6 +292,7 @@ impl Totem {
         !rejections.any(|rejection| rejection.problem.loses_member())
     }
 
+    /// Returns the links that exist, with their numbers.
     fn configured(&self) -> impl Iterator<Item = (usize, &Link)> {
         self.links
             .iter()

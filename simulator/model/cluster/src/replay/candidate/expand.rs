@@ -1,7 +1,10 @@
 //! Expands a candidate into its successors: one for each combination of operations that could have
 //! caused the next recorded observation.
 //!
-//! In all functions, `rest` is the remaining recording, which shows whether lost nodes return.
+//! A *candidate* is a simulated cluster with the operations that explain a recording so far. An
+//! *observation* is what the recorded node has seen of one change, and its *view* is votequorum's
+//! state afterwards. In all functions, `rest` is the remaining recording, which shows whether lost
+//! nodes return.
 //!
 //! For example, node 1 observes that its ring {1, 2, 3} has become {1, 2}, and node 3 returns
 //! later. One successor kills node 3, and another partitions it off. Both are simulated, and the
@@ -148,8 +151,8 @@ impl Candidate {
         candidates.collect()
     }
 
-    /// Returns one candidate for each set of operations that could have caused the observed change,
-    /// with those operations applied.
+    /// Returns one candidate for each set of operations that could have caused the observed change
+    /// of ring, quorum or votes, with those operations applied.
     pub(super) fn observe_change(
         &self,
         offset: TimeOffset,
@@ -245,7 +248,7 @@ impl Candidate {
         operations
     }
 
-    /// Returns the operations that cause `loss`, and adds the nodes that it cuts off to
+    /// Returns the kill and the partition that cause `loss`, and adds the nodes that it cuts off to
     /// `separated`.
     pub(super) fn lose_nodes(&mut self, loss: &causes::NodeLoss) -> Vec<Operation> {
         let mut operations = Vec::new();

@@ -66,7 +66,7 @@ impl Corosync<'_> {
         Some(result)
     }
 
-    /// Passes an input to votequorum, and applies the effects.
+    /// Passes an input to votequorum, and applies the effects. Does nothing if the node is down.
     pub(crate) fn handle(&mut self, input: Input) {
         let process = &mut self.state.process;
         let Some(engine) = &mut process.engine else {
@@ -93,6 +93,7 @@ impl Corosync<'_> {
         }
     }
 
+    /// Carries out one effect of votequorum.
     pub(super) fn apply(&mut self, effect: Effect) {
         match effect {
             Effect::Multicast(message) => {
@@ -105,6 +106,8 @@ impl Corosync<'_> {
                 context,
                 notification,
             } => {
+                // Log the notifications for programs, but not those for the simulated quorum
+                // device.
                 if self.state.process.device_client != Some(client) {
                     let text = notifications::notification_text(context, &notification);
                     self.record_notification(client, text);

@@ -80,7 +80,7 @@ impl Corosync<'_> {
     }
 
     /// Publishes in cmap the `totem.config_version` that the member `from` has multicast, and
-    /// remembers the highest version for `compare_config_versions`.
+    /// remembers the highest version, by which a starting node finds that its own file is outdated.
     pub(super) fn on_config_version(&mut self, from: Node, version: u64) {
         let highest = &mut self.state.process.highest_config_version;
         *highest = version.max(*highest);

@@ -173,8 +173,8 @@ impl Corosync<'_> {
         self.state.process.service_timers.remove(&number)
     }
 
-    /// Reports the expiry of a timer that `start_timer` has started, unless the timer has been
-    /// cancelled. A paused node reports the expiry when it is resumed.
+    /// Reports the expiry of a timer that `start_timer` has started for a service such as cfg,
+    /// unless the timer has been cancelled. A paused node reports the expiry when it is resumed.
     pub(crate) fn service_timer_expired(&mut self, number: u64) {
         if self.cancel_timer(number) {
             match &mut self.state.process.paused {

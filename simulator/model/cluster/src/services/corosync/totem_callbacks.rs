@@ -51,6 +51,7 @@ impl Corosync<'_> {
         self.sync_process(Phase::ServiceLists);
     }
 
+    /// Multicasts this node's state for `phase`, followed by its barrier.
     pub(crate) fn sync_process(&mut self, phase: Phase) {
         match phase {
             Phase::ServiceLists => {
@@ -89,6 +90,7 @@ impl Corosync<'_> {
         }
     }
 
+    /// Passes each delivered message, given with its sender, to the service that it is meant for.
     pub(crate) fn deliver<'m>(&mut self, messages: impl Iterator<Item = (Node, &'m TotemMessage)>) {
         let mut messages = messages.peekable();
         while let Some((from, message)) = messages.next() {
@@ -146,8 +148,8 @@ impl Corosync<'_> {
     }
 
     /// Reports a ring or a message to the `Checker` of virtual synchrony. The closure makes the
-    /// report, and gets this node's id. The first violation turns the checker off, because all
-    /// further violations would be its consequences.
+    /// report, and gets this node's id. The first violation is stored and turns the checker off,
+    /// because all further violations would be its consequences.
     fn check(&mut self, check: impl FnOnce(&mut Checker, u32) -> Result<(), synchrony::Error>) {
         let node = self.node.id().0;
         if let Some(Err(error)) = self.checker.as_mut().map(|checker| check(checker, node)) {

@@ -23,8 +23,9 @@ pub(super) struct Iterators {
 }
 
 impl Iterators {
-    /// Opens an iterator over a snapshot of `members`, and returns its handle. Returns `None` if
-    /// the connection has too many iterators.
+    /// Opens an iterator over a snapshot of `members`, and returns its handle. `kind` selects the
+    /// groups' names, the members of `group`, or all members. Returns `None` if the connection has
+    /// too many iterators.
     pub(super) fn open(&mut self, members: &[GroupMember], kind: u32, group: &[u8]) -> Option<u64> {
         if self.by_handle.len() >= ITERATORS_MAX {
             return None;

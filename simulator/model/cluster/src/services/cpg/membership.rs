@@ -63,6 +63,8 @@ impl CpgService {
     }
 
     /// Updates the members of all groups, once every node of a new ring has listed its processes.
+    /// Removes the processes that are gone, adds those of nodes that have joined, and notifies the
+    /// clients.
     pub(crate) fn sync_activated(&mut self, outbox: &mut CpgOutbox) {
         self.synced_members = self.members.clone();
         self.remove_lost_nodes(outbox);
@@ -101,8 +103,8 @@ impl CpgService {
         }
     }
 
-    /// Adds the processes that other nodes have `listed`, unless they are members already. As in
-    /// corosync, the list is read in reverse order.
+    /// Adds the processes that other nodes have `listed`, unless they are members already, and
+    /// notifies their groups. As in corosync, the list is read in reverse order.
     fn add_new_nodes(&mut self, listed: &[GroupMember], outbox: &mut CpgOutbox) {
         let mut changes = Changes::new();
         for process in listed.iter().rev() {
@@ -148,6 +150,7 @@ impl CpgService {
         known.map_or_else(|| group.into(), |known| GroupName::clone(&known.group))
     }
 
+    /// Sends a membership change of a group to the local clients in that group.
     fn notify_change(
         &mut self,
         group: &[u8],

@@ -66,7 +66,7 @@ pub(crate) struct CpgMessage {
 enum Content {
     Join,
     Leave {
-        /// One of the constants in [`reason`].
+        /// Why the process leaves, as one of the constants in [`reason`].
         reason: u32,
     },
     /// Lists the process as a member while a ring synchronizes. `ring` is that ring's sequence
@@ -85,6 +85,7 @@ enum Content {
 }
 
 impl CpgMessage {
+    /// Returns whether the message carries a program's data, and not a change of membership.
     pub(crate) fn is_data(&self) -> bool {
         matches!(self.content, Content::Data(_) | Content::Fragment { .. })
     }
@@ -115,7 +116,8 @@ pub(crate) struct CpgOutbox {
     /// The sending node's id and the message's serial number, if `events` deliver a program's
     /// multicast. With this pair, the log shows which multicast each delivery belongs to.
     pub(crate) delivers: Option<(u32, u64)>,
-    /// The groups that have grown beyond [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX) members.
+    /// The groups that have grown beyond [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX) members,
+    /// of which the run warns.
     pub(crate) oversized_groups: Vec<Vec<u8>>,
     /// The groups in which an ended process of this node will stay as a dead member, each with how
     /// long it stays. They are only logged.

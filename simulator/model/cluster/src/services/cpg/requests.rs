@@ -10,7 +10,7 @@ use super::service::{CpgClient, CpgService, JoinState};
 use super::{Content, CpgOutbox, PROCESSES_MAX, reason};
 
 /// `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`, by which a joining client asks to be told the current
-/// ring once.
+/// ring's id and nodes once.
 const DELIVER_INITIAL_TOTEM_CONF: u32 = 1;
 
 /// The answer of a node's cpg service to one request of a client.
@@ -65,6 +65,7 @@ impl CpgService {
                 let error = client.leave(group, pid, outbox);
                 CpgReply::status(reply_id::LEAVE, error)
             }
+            // A plain multicast is the only request without a reply message.
             Request::Mcast { data, .. } => CpgReply {
                 error: self.clients.get(&client)?.multicast(data, outbox),
                 message: None,
@@ -84,6 +85,7 @@ impl CpgService {
                 let reply = WordReply::new(reply_id::LOCAL_GET, CS_OK, self.id);
                 CpgReply::with(CS_OK, reply.as_bytes())
             }
+            // Opening an iterator fails only if the connection has too many.
             Request::IterInit { group, kind } => {
                 let iterators = &mut self.clients.get_mut(&client)?.iterators;
                 let handle = iterators.open(&self.processes, kind, group);
@@ -93,6 +95,8 @@ impl CpgService {
             }
             Request::IterNext { handle } => {
                 let next = self.clients.get_mut(&client)?.iterators.next(handle);
+                // `CS_ERR_NO_SECTIONS` marks the end of the iteration, and `CS_ERR_LIBRARY` an
+                // unknown handle.
                 let entry = match &next {
                     Ok(Some((group, node, pid))) => Ok((&group[..], *node, *pid)),
                     Ok(None) => Err(CS_ERR_NO_SECTIONS),

@@ -47,7 +47,8 @@ pub(super) struct CpgClient {
     pub(super) state: JoinState,
     pub(super) group: GroupName,
     pub(super) pid: u32,
-    /// Whether the client has joined with `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`.
+    /// Whether the client has joined with `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`, which asks for
+    /// an event with the current ring.
     pub(super) initial_ring_requested: bool,
     pub(super) initial_ring_sent: bool,
     /// Whether the client has called `cpg_finalize`, after which it receives no more events.
@@ -93,6 +94,7 @@ impl CpgClient {
 /// The cpg service of one node: its clients, and its copy of the members of all groups.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CpgService {
+    /// The id of this node.
     pub(super) id: u32,
     pub(super) clients: BTreeMap<ClientId, CpgClient>,
     /// The members of all groups on all nodes, in ascending order of node id and process id.
@@ -159,6 +161,7 @@ impl CpgService {
         self.lost = lost.filter(|node| !stayed.contains(node)).collect();
     }
 
+    /// Handles a cpg message that totem has delivered from the node `from`.
     pub(crate) fn deliver(&mut self, from: u32, message: &CpgMessage, outbox: &mut CpgOutbox) {
         let CpgMessage {
             group,
