@@ -11,12 +11,12 @@
 
 use crate::atomic::{AtomicU64, Ordering};
 
-/// The amount that a thread adds to the word to register as a waiter.
+/// The amount that a thread adds to the semaphore's word to register as a waiter.
 const WAITER: u64 = 1 << 32;
 const WAITERS: u64 = !ODD & !0 << 32;
-/// The bit that each [`post`] toggles. If a process is killed while it sends a request, the bit
-/// shows whether it had already incremented the semaphore. The peer reads only the semaphore's
-/// value.
+/// The word's highest bit, which each [`post`] toggles. If a process is killed while it sends a
+/// request, the bit shows whether it had already incremented the semaphore. The peer reads only the
+/// semaphore's value.
 const ODD: u64 = 1 << 63;
 
 /// The most attempts at one compare-and-swap of the semaphore. Without a limit, a peer could make
@@ -100,6 +100,7 @@ pub(crate) fn count(word: &AtomicU64) -> u32 {
     value(word.load(Ordering::Acquire))
 }
 
+/// Extracts the semaphore's value from a copy of its word.
 fn value(word: u64) -> u32 {
     word as u32
 }

@@ -15,6 +15,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::sync::atomic::{Ordering, fence};
 
+/// The error for an access to a part of a shared file that no longer exists.
 pub(crate) const TRUNCATED: Error = Error::Protocol("a shared file was cut short");
 
 /// A shared file of 32-bit control words, such as a ring's indexes and semaphore. The words are
@@ -79,6 +80,7 @@ impl Header {
         self.words.until_changed(offset, value)
     }
 
+    /// Wakes all threads that wait for the word at `offset`.
     pub(crate) fn wake_all(&self, offset: usize) {
         self.words.wake_all(offset);
     }

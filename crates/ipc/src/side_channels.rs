@@ -64,12 +64,13 @@ pub fn sleep(time: Duration) {
 pub struct CallbackSet(u32);
 
 impl CallbackSet {
-    /// The value of a client that does not report its callbacks. libqb sends this value too,
-    /// because it clears its request.
+    /// The value of a client that does not report which callbacks its program has set. libqb sends
+    /// this value too, because it clears its request.
     pub const UNKNOWN: Self = Self(0);
 
     /// A magic number in the upper three bytes, which marks the bits in the lowest byte as valid.
-    /// The value travels in the padding of the handshake, where another client may leave garbage.
+    /// That byte has a bit for each callback that is set. The value travels in the padding of the
+    /// handshake, where another client may leave garbage.
     const MARK: u32 = 0xca11_ba00;
 
     /// Creates the mask from one flag for each of a service's callbacks, which is true if the

@@ -164,6 +164,7 @@ fn check(what: &'static str, mut call: impl FnMut() -> libc::c_int) -> Result<()
     }
 }
 
+/// Sets an integer option at the socket level.
 pub(crate) fn set_option(fd: BorrowedFd<'_>, option: libc::c_int, value: i32) -> Result<(), Error> {
     // SAFETY: the value is an i32 and the length is that of an i32.
     check("setsockopt", || unsafe {
@@ -426,6 +427,7 @@ pub(crate) fn unlink_at(path: &Path, flags: libc::c_int) {
     });
 }
 
+/// Returns the metadata of the file at `path`, or `None` if `stat` fails.
 pub(crate) fn stat(path: &CStr) -> Option<libc::stat> {
     let mut status = MaybeUninit::<libc::stat>::uninit();
     // SAFETY: the path is a string; `status` is writable, and initialized if the call succeeds.

@@ -16,6 +16,10 @@ use std::time::Duration;
 
 /// Waits until a descriptor is readable or has hung up, and returns a flag for each descriptor. If
 /// no flag is set, the timeout expired or a signal arrived.
+///
+/// # Errors
+///
+/// [`Error::System`]: the system call failed.
 pub fn readable<const N: usize>(
     fds: [BorrowedFd<'_>; N],
     limit: Option<Duration>,

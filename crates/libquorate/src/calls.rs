@@ -34,12 +34,13 @@ fn apply(
     ask(function, cluster, || Request::from(&operation()))
 }
 
+/// Builds the operation that applies `action` to a node's simulated quorum device.
 fn qdevice_operation(node: u32, action: DeviceAction) -> Operation {
     let node = NodeId(node);
     Operation::Qdevice(Device { node, action })
 }
 
-/// Sends a request, and returns only whether it has succeeded.
+/// Sends a request to the cluster, and returns only whether it has succeeded.
 #[inline(always)]
 fn ask(function: &str, cluster: *mut quorate_t, request: impl Fn() -> Request) -> quorate_error_t {
     call_status(function, || {

@@ -13,6 +13,7 @@ use quorate_scenario::search_path::find_in_path;
 
 use crate::error::Error;
 
+/// The environment variable with which a user sets the path of the command `quorate`.
 const VARIABLE: &str = "QUORATE_COMMAND";
 
 /// Returns the path of the command `quorate`. Tries `QUORATE_COMMAND` first, then the usual places
@@ -50,7 +51,7 @@ fn own_file() -> Option<PathBuf> {
     std::fs::canonicalize(OsStr::from_bytes(name.to_bytes())).ok()
 }
 
-/// A `quorate serve --detach` that has not yet reported whether its cluster is ready.
+/// A `quorate serve --detach` process that has not yet reported whether its cluster is ready.
 pub(crate) struct StartingServer {
     /// The path of the command `quorate`, for error messages.
     program: PathBuf,
@@ -145,4 +146,5 @@ fn prepare_child() -> io::Result<()> {
     Ok(())
 }
 
+/// The flag that makes close_range(2) mark descriptors as close-on-exec, instead of closing them.
 const CLOSE_RANGE_CLOEXEC: libc::c_uint = 4;

@@ -12,10 +12,12 @@ use quorate_scenario::message::ErrorKind;
 use crate::types::quorate_error;
 use crate::waiting::Wait;
 
-/// The reason why the body of a C function has returned no result.
+/// The reason why the Rust body of a C function has returned no result: it has failed, or it must
+/// wait.
 #[derive(Debug)]
 pub(crate) enum Error {
-    /// The body has not failed, but must run again after this wait. See [`crate::resumable`].
+    /// The body has not failed, but needs something that has not arrived, such as the cluster's
+    /// reply. It must run again after this wait. See [`crate::resumable`].
     Pending(Wait),
     /// The function has failed. C receives `code`, and can get `text` from `quorate_error_text`.
     Failed { code: quorate_error, text: String },

@@ -14,6 +14,7 @@ use crate::types::{
 };
 use crate::{redirect, registry};
 
+/// Asks the cluster for its time and the state of all its nodes.
 fn cluster_status(cluster: *const quorate_t) -> Result<Status, Error> {
     // No event has a higher number, so the reply contains no events.
     let events_after = u64::MAX;
@@ -23,6 +24,7 @@ fn cluster_status(cluster: *const quorate_t) -> Result<Status, Error> {
     }
 }
 
+/// Asks the cluster for the state of one node. Fails if there is no such node.
 fn node_status(cluster: *const quorate_t, node: u32) -> Result<NodeStatus, Error> {
     let mut nodes = cluster_status(cluster)?.nodes.into_iter();
     let status = nodes.find(|status| status.id == node);
@@ -149,6 +151,7 @@ pub unsafe extern "C-unwind" fn quorate_get_time_us(
     })
 }
 
+/// Returns the directory with a node's sockets. Fails if there is no such node.
 fn run_dir_of(cluster: *const quorate_t, node: u32) -> Result<PathBuf, Error> {
     let found = registry::find(cluster)?.run_dir(node)?;
     found.ok_or_else(|| unknown_node(node))

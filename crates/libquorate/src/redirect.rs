@@ -82,6 +82,7 @@ unsafe fn set_variable(name: &CStr, value: &[u8]) -> io::Result<()> {
     }
 }
 
+/// Returns whether this process was started with the preload library in `LD_PRELOAD`.
 fn is_preloaded() -> bool {
     // Only the preload library defines this symbol.
     // SAFETY: the name is a C string, and the result is only compared with null.

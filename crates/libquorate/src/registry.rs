@@ -25,7 +25,7 @@ use crate::resumable::advance_or_suspend;
 use crate::types::quorate_t;
 use crate::waiting::Wait;
 
-/// The head of the list, which is the cluster that was started last.
+/// The head of the list of clusters, which is the cluster that was started last.
 static FIRST: AtomicPtr<ServedCluster> = AtomicPtr::new(ptr::null_mut());
 
 /// The registry's entry for a cluster that runs in a `quorate serve` process.
@@ -136,7 +136,8 @@ impl ServedCluster {
         })
     }
 
-    /// Makes [`find`] reject the cluster's pointer. Fails if another call has already done so.
+    /// Marks the cluster as stopped, so that [`find`] rejects its pointer. Fails if another call
+    /// has already done so.
     pub(crate) fn mark_stopped(&self) -> Result<(), Error> {
         if self.stopped.swap(true, Ordering::AcqRel) {
             return Err(Error::handle());

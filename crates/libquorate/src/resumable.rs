@@ -70,7 +70,7 @@ pub(crate) fn call_status(function: &str, body: impl Fn() -> Result<(), Error>) 
     }
 }
 
-/// The states of a thread's suspended bodies, such as their open connections.
+/// The saved states of a thread's suspended bodies, such as their open connections.
 #[derive(Default)]
 struct Suspended {
     /// The saved state of each waiting function, with the id of its [`Wait`]. There is more than
@@ -97,8 +97,9 @@ pub(crate) fn resume<T>(after: Option<Wait>, body: impl FnOnce() -> T) -> T {
 }
 
 /// Continues an operation that may have to wait, such as a request to the cluster. Calls `advance`
-/// once with the body's state, which is `initial` in the first run. If `advance` asks to wait,
-/// saves the state for the next run and returns [`Error::Pending`].
+/// once with the body's state, which is `initial` in the first run, and returns the result if the
+/// operation is done. If `advance` asks to wait, saves the state for the next run and returns
+/// [`Error::Pending`].
 pub(crate) fn advance_or_suspend<S: 'static, T>(
     initial: S,
     advance: impl FnOnce(&mut S) -> Result<Step<T, Wait>, Error>,

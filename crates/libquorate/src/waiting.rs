@@ -18,8 +18,9 @@ unsafe extern "C-unwind" {
 /// The arguments for one call of poll(2).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wait {
-    /// Identifies the state that the body has saved for this wait. It is 0 until
-    /// [`crate::resumable::advance_or_suspend`] has saved the state.
+    /// Identifies the state, such as an open connection, that a C function has saved for this wait.
+    /// The id is that state's address. It is 0 until [`crate::resumable::advance_or_suspend`] has
+    /// saved the state.
     pub(crate) id: usize,
     /// The descriptor to poll, or -1 to wait only for the timeout.
     fd: c_int,
@@ -40,6 +41,7 @@ impl Wait {
         }
     }
 
+    /// Describes a wait that lasts for `time`, and watches no descriptor.
     pub(crate) fn sleep(time: Duration) -> Self {
         Self {
             id: 0,

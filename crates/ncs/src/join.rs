@@ -25,10 +25,10 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// `CS_ERR_TRY_AGAIN`.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The flag for joining that makes corosync report the current ring at once, and each later ring
-/// too.
+/// The flag for joining a group that makes corosync report the current ring at once, and each later
+/// ring too.
 pub(crate) const ALL_RINGS: u32 = 1;
-/// The empty set of flags for joining, with which corosync reports only later rings.
+/// The empty set of flags for joining a group, with which corosync reports only later rings.
 pub(crate) const NEW_RINGS: u32 = 0;
 
 /// Opens a CPG connection, and joins the group `name`. Returns the connection and the process's
@@ -72,8 +72,8 @@ pub(crate) fn join(
 }
 
 /// Waits until the ring delivers messages, by joining and then leaving a group with a random name.
-/// A delivered join alone is no proof, because corosync's token can get here on its way to a node
-/// that has failed.
+/// Fails at `end`. A delivered join alone is no proof, because corosync's token can get here on its
+/// way to a node that has failed.
 fn await_working_ring(options: &Options, end: Option<Instant>) -> Result<(), Error> {
     let probe = connect_with_retry(options, Cpg::connect_probe)?;
     let random = u64::from_ne_bytes(process::random());
@@ -102,8 +102,9 @@ pub(crate) fn next_members(cpg: &Cpg, end: Option<Instant>) -> Result<Vec<Addres
     }
 }
 
-/// Opens a connection by calling `connect`. If other processes have filled corosync's listen
-/// backlog, tries again until the timeout of `options` or `RETRY_TIMEOUT` has passed.
+/// Opens a connection to a service of corosync by calling `connect`. If other processes have filled
+/// corosync's listen backlog, tries again until the timeout of `options` or `RETRY_TIMEOUT` has
+/// passed.
 pub(crate) fn connect_with_retry<S>(
     options: &Options,
     connect: fn(&Options) -> Result<S, Error>,

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use crate::types::{Key, MAX_LOCK_REQUESTS, Owner};
 use crate::wire::{Reader, Wire, WireError};
 
+/// A request in a key's queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct LockRequest {
     pub(crate) owner: Owner,
@@ -12,6 +13,7 @@ pub(crate) struct LockRequest {
     pub(crate) request: u64,
 }
 
+/// The result of a request for a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LockResult {
     Granted,

@@ -73,8 +73,8 @@ impl Server {
         self.pending.insert(id, pending);
     }
 
-    /// Closes a pending connection to make room for another. If its handshake has arrived
-    /// meanwhile, the handshake is answered instead.
+    /// Makes room for another pending connection: closes the oldest one of the process that has the
+    /// most. If its handshake has arrived meanwhile, the handshake is answered instead.
     fn evict_pending(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
@@ -89,7 +89,8 @@ impl Server {
     }
 
     /// Reads what has arrived of the handshake of the pending connection `id`. Once the handshake
-    /// is complete, admits the client and adds it to `events`, or refuses it.
+    /// is complete, admits the client and adds it to `events`, or refuses it, for example with an
+    /// errno from `authorize`.
     pub(super) fn read_handshake(
         &mut self,
         id: u64,

@@ -55,7 +55,8 @@ pub(super) struct Connection {
     events_held: bool,
 }
 
-/// An action on a connection that can wake the client, and that lockstep therefore defers.
+/// An action on a connection that can wake the client. In lockstep, it is deferred until
+/// `Server::release`.
 #[derive(Debug)]
 pub(super) enum Output {
     Reply(Vec<u8>),
@@ -72,7 +73,8 @@ pub(super) enum Output {
 pub(super) struct Batch {
     pub(super) requests: Vec<Vec<u8>>,
     pub(super) bytes: usize,
-    /// Whether the server has stopped at a limit, so that the ring may contain more requests.
+    /// Whether the server has stopped at its limit on the number or size of requests, so that the
+    /// ring may contain more requests.
     pub(super) more: bool,
 }
 
@@ -242,8 +244,8 @@ impl Connection {
         self.queued_bytes
     }
 
-    /// Returns the size of the queued messages and the number of unsent notification bytes.
-    /// Comparing two results shows whether [`Self::flush`] has sent anything.
+    /// Returns the size in bytes of the queued messages and the number of unsent notification
+    /// bytes. Comparing two results shows whether [`Self::flush`] has sent anything.
     pub(super) fn unsent(&self) -> (usize, usize) {
         (self.queued_bytes, self.unsent_notifications)
     }
@@ -360,13 +362,13 @@ impl Server {
         }
     }
 
-    /// With `hold`, holds a connection's replies. Without `hold`, sends those that were held. A
-    /// connection with a held reply can still count as [drained](Self::is_drained).
+    /// With `hold`, keeps a connection's replies queued. Without `hold`, sends those that were
+    /// held. A connection with a held reply can still count as [drained](Self::is_drained).
     pub fn hold_replies(&mut self, conn: ConnId, hold: bool) {
         self.output(conn, Output::HoldReplies(hold));
     }
 
-    /// With `hold`, holds a connection's events. Without `hold`, sends those that were held.
+    /// With `hold`, keeps a connection's events queued. Without `hold`, sends those that were held.
     pub fn hold_events(&mut self, conn: ConnId, hold: bool) {
         self.output(conn, Output::HoldEvents(hold));
     }

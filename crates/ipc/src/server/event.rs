@@ -1,4 +1,5 @@
-//! What [`Server::poll`](super::Server::poll) reports to the owner.
+//! What [`Server::poll`](super::Server::poll) reports to its caller: new connections, requests and
+//! disconnects.
 
 use crate::Credentials;
 use crate::endpoint::Service;
@@ -18,8 +19,10 @@ pub struct ConnId(pub(super) u64);
 pub struct ClientInfo {
     pub listener: ListenerId,
     pub service: Service,
+    /// The client's process and user.
     pub credentials: Credentials,
-    /// The message size that the client has requested, in bytes. The server may grant another size.
+    /// The maximum message size that the client has requested, in bytes. The server may grant
+    /// another size.
     pub requested_size: u32,
     /// The callbacks that the client's program has set, if its library has reported them.
     pub callbacks: CallbackSet,

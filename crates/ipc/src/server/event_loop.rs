@@ -110,9 +110,9 @@ impl Server {
         }
     }
 
-    /// Runs `act` on a connection, and disconnects the client if that fails. Then updates the total
-    /// size of the queued messages, and records whether the connection must be retried because its
-    /// ring or socket is full.
+    /// Runs `act`, such as sending a reply, on connection `id`, and disconnects the client if that
+    /// fails. Then updates the total size of the queued messages, and records whether the
+    /// connection must be retried because its ring or socket is full.
     pub(super) fn update_connection(
         &mut self,
         id: u64,
@@ -153,8 +153,8 @@ impl Server {
         self.limit_queued_bytes();
     }
 
-    /// Disconnects the blocked client with the most queued bytes, if all queues together exceed
-    /// `Limits::queued_bytes_in_all`.
+    /// If all queues together exceed `Limits::queued_bytes_in_all`, disconnects one client: the one
+    /// with the most queued bytes among those whose output waits for room.
     fn limit_queued_bytes(&mut self) {
         if self.queued <= self.limits.queued_bytes_in_all {
             return;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// The maximum number of pending connections. To admit another client, the server closes the
-    /// oldest pending connection of the process that has the most.
+    /// The maximum number of pending connections, whose handshake is not complete. To admit another
+    /// client, the server closes the oldest pending connection of the process that has the most.
     pub half_open: usize,
     /// How long a client may take to send its handshake before the server closes the socket.
     pub half_open_time: Duration,
@@ -18,7 +18,7 @@ pub struct Limits {
     /// events silently would be worse, and an unlimited queue exhausts memory.
     pub queued_bytes: usize,
     /// The maximum size in bytes of the queues of all connections together. Beyond this limit, the
-    /// blocked client with the longest queue is disconnected.
+    /// client with the longest queue among those whose output waits for room is disconnected.
     pub queued_bytes_in_all: usize,
     /// Returns the range of message sizes that the server grants for a service. A client's
     /// requested size is clamped to this range, whose lower end must fit the largest reply and
@@ -55,7 +55,8 @@ fn message_size(service: Service) -> RangeInclusive<u32> {
 }
 
 /// Returns an upper bound for the size in bytes of a service's requests. While this much of a ring
-/// is free, the server can put off publishing its read index, which saves system calls.
+/// is free, the server can put off returning the space of the requests that it has read, which
+/// saves system calls.
 pub(super) fn largest_request(service: Service) -> usize {
     match service {
         // 4,096 bytes of extra information.

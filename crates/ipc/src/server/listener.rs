@@ -176,8 +176,9 @@ impl Server {
         }
     }
 
-    /// Returns whether `id` is a paused listening socket, or a connection that was made through
-    /// one. An epoll result from before the pause may still contain the id.
+    /// Returns whether the server must ignore the socket `id`: a paused listening socket, or a
+    /// connection that was made through one. An epoll result from before the pause may still
+    /// contain the id.
     pub(super) fn is_paused(&self, id: u64) -> bool {
         let pending = || self.pending.get(id).map(|pending| pending.listener);
         let connection = || self.connections.get(&id).map(|conn| conn.listener);

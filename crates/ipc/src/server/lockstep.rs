@@ -46,7 +46,7 @@ pub(super) struct Lockstep {
     woken: Option<u32>,
 }
 
-/// A new client whose handshake has not been read yet.
+/// An accepted client whose handshake has not been read yet.
 #[derive(Debug)]
 struct AcceptedClient {
     pid: u32,
@@ -54,7 +54,7 @@ struct AcceptedClient {
     stream: UnixStream,
 }
 
-/// Describes an output that waits for [`Server::release`].
+/// Describes a reply, event or other output that waits for [`Server::release`].
 #[derive(Clone, Copy, Debug)]
 pub struct Held {
     pub conn: ConnId,
@@ -63,6 +63,7 @@ pub struct Held {
     pub kind: HeldKind,
 }
 
+/// What `Server::release` will do for a held output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum HeldKind {
     Reply,
@@ -194,7 +195,7 @@ impl Server {
 
     /// Records all new clients, requests and disconnects for the next `poll`: asks epoll and calls
     /// [`Self::collect_input`] until no client's socket is ready. Returns whether a descriptor that
-    /// the owner watches is readable.
+    /// was passed to `watch`, `watch_unreported` or `watch_side_channel` is readable.
     pub(super) fn collect_all_input(&mut self) -> Result<bool, Error> {
         loop {
             self.ready = self.poller.wait(Some(Duration::ZERO))?;
@@ -242,7 +243,8 @@ impl Server {
     }
 
     /// Implements `Server::poll` in lockstep. Returns the requests and disconnects that
-    /// `collect_input` has recorded, or wakes at most one client if there are none.
+    /// `collect_input` has recorded, or wakes at most one client if there are none. `authorize`
+    /// admits or refuses a new client.
     pub(super) fn poll_in_lockstep(
         &mut self,
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
@@ -311,8 +313,8 @@ impl Server {
         self.paused.contains(&listener) && self.listeners.contains_key(&listener)
     }
 
-    /// Sends what did not fit before to the first blocked client that has made room, and returns
-    /// its process id. Returns `None` if nothing could be sent.
+    /// Sends the messages or notification bytes that did not fit before to the first client that
+    /// has made room, and returns its process id. Returns `None` if nothing could be sent.
     pub(super) fn refill_ring(&mut self) -> Option<u32> {
         // Flush one connection after another, and stop at the first where something was sent.
         self.blocked.clone().into_iter().find_map(|id| {

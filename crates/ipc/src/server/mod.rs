@@ -92,7 +92,8 @@ const MAX_DISCONNECTS: usize = 8;
 /// The epoll token of the descriptors that were passed to [`Server::watch`]. The server's own
 /// sockets use their ids as tokens, which start at 1.
 const WATCHED: u64 = 0;
-/// The epoll token of the descriptors that were passed to [`Server::watch_unreported`].
+/// The epoll token of the descriptors that were passed to [`Server::watch_unreported`]. Such a
+/// descriptor ends a `wait`, but does not make it return true.
 const UNREPORTED: u64 = u64::MAX;
 /// The epoll token of the descriptor that was passed to [`Server::watch_side_channel`].
 const SIDE_CHANNEL: u64 = u64::MAX - 1;
@@ -114,12 +115,14 @@ pub struct Server {
     last_id: u64,
     listeners: BTreeMap<u64, Listener>,
     pending: PendingConnections,
-    /// The listening socket that accepted a client last. The next round-robin pass starts after it.
+    /// The id of the listening socket that accepted a client last. The next round-robin pass starts
+    /// after it.
     accept_cursor: u64,
     connections: BTreeMap<u64, Connection>,
     /// The connections whose ring may contain requests.
     readable: BTreeSet<u64>,
-    /// The connection whose requests were taken last. The next round-robin pass starts after it.
+    /// The id of the connection whose requests were taken last. The next round-robin pass starts
+    /// after it.
     request_cursor: u64,
     /// The connections that have a message waiting for room in a ring, or, in lockstep, a
     /// notification byte waiting for room in the socket.
@@ -139,7 +142,8 @@ pub struct Server {
     ended: Vec<ServerEvent>,
     /// Copies of the messages that were sent, or `None` until [`Server::record_sent`] is called.
     sent: Option<Vec<Sent>>,
-    /// This is `None` until [`Server::begin_lockstep`] is called.
+    /// The input and output that wait until the owner lets them through. This is `None` until
+    /// [`Server::begin_lockstep`] is called.
     lockstep: Option<Lockstep>,
     shortage: Option<Shortage>,
     runtime_dir: RuntimeDir,
@@ -408,6 +412,8 @@ impl Server {
             if self.is_paused(ready.token) {
                 continue;
             }
+            // The socket is a listening one, that of a client in its handshake, or that of an
+            // established connection.
             if self.listeners.contains_key(&ready.token) {
                 ready_listeners.insert(ready.token);
             } else if self.pending.get(ready.token).is_some() {
@@ -422,6 +428,7 @@ impl Server {
                 }
             }
         }
+        // Accept new clients, and take the requests from the rings of the readable connections.
         self.accept_clients(ready_listeners, &mut authorize, &mut events);
         self.poll_requests(&mut events);
         // Send what did not fit before, drop overdue handshakes, and report the disconnects last.

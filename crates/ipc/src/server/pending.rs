@@ -38,6 +38,7 @@ pub(super) struct PendingConnection {
     credentials: Option<Credentials>,
 }
 
+/// The content of a client's complete connection request, and the credentials that came with it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Handshake {
     pub(super) credentials: Credentials,
@@ -144,6 +145,7 @@ fn set_path(field: &mut [u8; PATH_LEN], path: &Path) -> Result<(), Error> {
 #[derive(Debug, Default)]
 pub(super) struct PendingConnections {
     pending: BTreeMap<u64, PendingConnection>,
+    /// The ids of each process's pending connections.
     by_process: BTreeMap<i32, BTreeSet<u64>>,
     /// The start time and id of each connection whose handshake can time out, oldest first. The
     /// connections of a paused listening socket are left out, because their timeouts do not run.
@@ -209,6 +211,7 @@ impl PendingConnections {
     pub(super) fn expire(&mut self, timeout: Duration, limit: usize) {
         for _ in 0..limit {
             match self.by_age.first().copied() {
+                // Dropping the connection closes its socket.
                 Some((since, id)) if since.elapsed() >= timeout => drop(self.remove(id)),
                 _ => break,
             }
@@ -223,7 +226,8 @@ impl PendingConnections {
     }
 
     /// Restarts the handshake timeouts of one listening socket's clients at `since`, or stops them
-    /// with `None`. Also calls `update` with each of these connections and its id.
+    /// with `None` when the socket is paused. Also calls `update` with each of these connections
+    /// and its id.
     pub(super) fn set_timers(
         &mut self,
         listener: u64,

@@ -37,13 +37,13 @@ pub(super) const SUFFIXES: [&str; 2] = ["-header", "-data"];
 /// The most requests that the server takes before it publishes its read index, which returns their
 /// space in the ring to the client. Publishing late saves system calls.
 const MAX_LAG: u32 = 16;
-/// How many bytes of a chunk the server reads before it knows the chunk's length. Most requests fit
-/// into that one read, and every ring is longer.
+/// How many bytes of a chunk (a message in a ring) the server reads before it knows the chunk's
+/// length. Most requests fit into that one read, and every ring is longer.
 const FIRST_READ: usize = 512;
 
 const MISCOUNTED: Error = Error::Protocol("the count of chunks in the ring is impossible");
 
-/// A ring's header file, with the indexes and the semaphore, and its data file.
+/// A ring's header file, with the indexes and the semaphore, and its data file, with the messages.
 #[derive(Debug)]
 struct RingFiles {
     header: Header,
@@ -121,7 +121,7 @@ pub(super) struct Consumer {
     /// The number of requests that were taken, but whose space `publish` has not yet returned to
     /// the client.
     lag_chunks: u32,
-    /// The size of these requests in words.
+    /// The size of these requests in 32-bit words.
     lag_words: usize,
     /// The size in bytes of the service's largest request.
     largest: usize,
@@ -216,7 +216,7 @@ pub(super) struct Producer {
     at: usize,
     /// The client's read index in words, as the server has last seen it.
     read: usize,
-    /// The index at which each unread chunk ends, oldest first.
+    /// The index in words at which each unread chunk ends, oldest first.
     ends: VecDeque<u32>,
 }
 
@@ -263,6 +263,7 @@ impl Producer {
         Ok(self.untaken()? == 0)
     }
 
+    /// Returns the number of messages in the ring that the client has not read.
     pub(super) fn untaken(&mut self) -> Result<usize, Error> {
         if !self.ends.is_empty() {
             self.update_read_index()?;
@@ -270,7 +271,8 @@ impl Producer {
         Ok(self.ends.len())
     }
 
-    /// Returns the number of free bytes by the last known read index. More may be free by now.
+    /// Returns the number of free bytes according to the client's last known read index. More may
+    /// be free by now.
     fn free(&self) -> usize {
         if self.ends.is_empty() {
             return self.files.data.words() * 4;

@@ -29,8 +29,8 @@ const PREFIX: &str = "quorate-";
 /// to `rmdir`.
 const STICKY_BIT: u32 = 0o1000;
 
-/// The name of the control socket. It identifies a server's directory from a release before 0.1.4,
-/// which lacks [`STICKY_BIT`].
+/// The name of the socket through which commands control a cluster. It identifies a server's
+/// directory from a release before 0.1.4, which lacks [`STICKY_BIT`].
 const CONTROL_SOCKET: &str = "control";
 
 /// The server's directory, with one subdirectory per connection. Dropping the value removes the
@@ -43,7 +43,7 @@ const CONTROL_SOCKET: &str = "control";
 #[derive(Debug)]
 pub(super) struct RuntimeDir {
     path: PathBuf,
-    /// Whether other users may traverse the directory.
+    /// Whether other users may traverse the directory, to reach the ring files of their clients.
     open: bool,
     /// The open directory, whose `flock` shows other servers that this server is alive.
     _lock: File,
@@ -163,6 +163,7 @@ struct ConnectionDir {
 }
 
 impl ConnectionDir {
+    /// Returns the paths of the six files: the header file and the data file of each ring.
     fn files(&self) -> impl Iterator<Item = PathBuf> {
         let bases = self.bases.iter();
         bases.flat_map(|base| SUFFIXES.map(|suffix| with_suffix(base, suffix)))
@@ -206,6 +207,7 @@ impl RingSet {
     }
 }
 
+/// Removes the directories that killed servers have left in `base`.
 pub fn remove_abandoned(base: &Path) {
     let Ok(entries) = fs::read_dir(base) else {
         return;
@@ -234,8 +236,8 @@ fn is_server_name(name: &str) -> bool {
 }
 
 /// Returns whether a directory was created by a server: it must have mode 0700 or 0711, and either
-/// the sticky bit or a control socket. The name does not suffice, because a user's directory can be
-/// called `quorate-20270103-1200` too.
+/// the sticky bit or a socket named `control`. The name does not suffice, because a user's
+/// directory can be called `quorate-20270103-1200` too.
 fn is_made_by_server(path: &Path) -> bool {
     // The mask keeps the permissions and the sticky bit. A missing directory gets mode 0.
     let mode = fs::symlink_metadata(path).map_or(0, |meta| meta.mode() & 0o1777);

@@ -9,9 +9,11 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::ptr;
 use std::time::Duration;
 
+/// An epoll instance, by which the server waits for all its sockets at once.
 #[derive(Debug)]
 pub(super) struct Poller(OwnedFd);
 
+/// The state of a descriptor, as epoll has reported it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Readiness {
     /// The number with which the descriptor was passed to [`Poller::add`].

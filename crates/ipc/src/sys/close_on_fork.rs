@@ -35,7 +35,8 @@ struct SocketTable {
     sockets: [AtomicU64; CAPACITY],
 }
 
-/// This process's table. It is NULL until a thread needs it, and this process never unmaps it.
+/// This process's table of sockets. It is NULL until a thread needs it, and this process never
+/// unmaps it.
 static TABLE: AtomicPtr<SocketTable> = AtomicPtr::new(ptr::null_mut());
 
 thread_local! {
@@ -98,7 +99,8 @@ pub(crate) fn enable_in_this_thread() -> Result<(), Error> {
     Ok(())
 }
 
-/// Returns the table, or `None` unless the calling thread has called `enable_in_this_thread`.
+/// Returns the table of sockets, or `None` unless the calling thread has called
+/// `enable_in_this_thread`.
 fn table_of_this_thread() -> Option<&'static SocketTable> {
     // Check `TABLE` first, so that only libncssdk reaches the thread-local, whose first use can
     // abort for lack of memory.
@@ -107,8 +109,8 @@ fn table_of_this_thread() -> Option<&'static SocketTable> {
     IS_ENABLED.get().then_some(table)
 }
 
-/// Creates a socket with `create`, and adds it to the table if this thread has called
-/// `enable_in_this_thread`.
+/// Creates a socket with `create`, and adds it to the table of sockets to close if this thread has
+/// called `enable_in_this_thread`.
 pub(super) fn socket(create: impl Fn() -> Result<OwnedFd, Error>) -> Result<OwnedFd, Error> {
     let Some(table) = table_of_this_thread() else {
         return create();

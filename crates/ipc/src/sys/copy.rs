@@ -14,8 +14,8 @@ use std::mem::MaybeUninit;
 /// `memcpy`.
 const BY_WORDS: bool = cfg!(any(loom, miri));
 
-/// Appends the first `len` bytes of the shared words `from` to `room`. Bytes that do not fit are
-/// left out.
+/// Appends the first `len` bytes of the shared words `from` to the receive buffer `room`. Bytes
+/// that do not fit are left out.
 #[inline(always)]
 pub(crate) fn load(from: &[AtomicU32], len: usize, room: &mut RecvBuf<'_>) {
     // SAFETY: only initialized bytes are written to `to`.
@@ -32,7 +32,8 @@ pub(crate) fn load(from: &[AtomicU32], len: usize, room: &mut RecvBuf<'_>) {
     unsafe { room.advance(len) };
 }
 
-/// Copies `bytes` into `to`, starting at the byte `offset`. Panics if they do not fit.
+/// Copies `bytes` into the shared words `to`, starting at the byte `offset`. Panics if they do not
+/// fit.
 #[inline(always)]
 pub(crate) fn store(to: &[AtomicU32], offset: usize, bytes: &[u8]) {
     let len = bytes.len();
@@ -54,7 +55,7 @@ pub(crate) fn store(to: &[AtomicU32], offset: usize, bytes: &[u8]) {
 
 type Memcpy = unsafe extern "C" fn(*mut c_void, *const c_void, usize) -> *mut c_void;
 
-/// Returns `memcpy` by a volatile read, which the compiler cannot see through.
+/// Returns the C library's `memcpy` by a volatile read, which the compiler cannot see through.
 #[inline(always)]
 fn opaque_memcpy() -> Memcpy {
     unsafe extern "C" {

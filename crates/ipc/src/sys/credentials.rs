@@ -12,6 +12,7 @@ use std::os::fd::{AsRawFd, BorrowedFd};
 pub struct Credentials {
     /// The process id, or 0 if the sender is not in the receiver's pid namespace or below it.
     pub pid: i32,
+    /// The real user id.
     pub uid: u32,
     /// The real group id. Supplementary groups are not transmitted.
     pub gid: u32,

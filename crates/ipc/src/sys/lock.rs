@@ -18,14 +18,14 @@ const LOCK_TIMEOUT_NS: libc::c_long = 100_000_000;
 
 /// A value and `len` bytes, protected by a lock, in memory that is shared with forked children.
 ///
-/// The lock is a robust mutex. Clones refer to the same memory. `Arc` is not used, because it
-/// aborts the program if its allocation fails.
+/// The lock is a robust mutex, because its holder may be killed. Clones refer to the same memory.
+/// `Arc` is not used, because it aborts the program if its allocation fails.
 #[derive(Debug)]
 pub(crate) struct ForkShared<T> {
     block: NonNull<Block<T>>,
     /// The length in bytes of the buffer that follows the `Block`.
     len: usize,
-    /// The number of other clones in this process. Points into a leaked box.
+    /// A reference count: the number of other clones in this process. Points into a leaked box.
     clones: NonNull<AtomicUsize>,
 }
 
@@ -51,6 +51,7 @@ pub(crate) struct Locked<'a, T> {
 }
 
 pub(crate) enum LockResult<'a, T> {
+    /// The caller holds the lock, and the previous holder has released it normally.
     Taken(Locked<'a, T>),
     /// The caller now holds the lock, but the previous holder never released it, and may have left
     /// the data half changed. That holder was killed, or a signal handler has left by `longjmp`.

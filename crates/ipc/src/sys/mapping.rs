@@ -59,6 +59,7 @@ impl Mapping {
         self.start.as_ptr().wrapping_add(offset)
     }
 
+    /// Returns the whole mapping as 32-bit words.
     #[inline(always)]
     pub(crate) fn words(&self) -> &[AtomicU32] {
         // SAFETY: the mapping is page-aligned, has `len` bytes, lives as long as `self`, and is

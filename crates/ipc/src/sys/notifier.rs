@@ -23,7 +23,8 @@ impl Notifier {
         Self(AtomicU32::new(0))
     }
 
-    /// Returns the number of calls of `notify`, which wraps around.
+    /// Returns the number of calls of `notify`, which wraps around. Pass it to `wait`, to wait for
+    /// the next call.
     pub fn count(&self) -> u32 {
         self.0.load(Ordering::Relaxed)
     }

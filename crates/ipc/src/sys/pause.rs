@@ -42,8 +42,11 @@ impl Ready {
     }
 }
 
+/// The `poll` events for a wait until a socket has data or its peer hangs up.
 pub(crate) const READ: i16 = libc::POLLIN | libc::POLLRDHUP;
+/// The `poll` events for a wait until a socket's peer hangs up.
 pub(crate) const END: i16 = libc::POLLRDHUP;
+/// The `poll` events for a wait until a socket is writable.
 pub(crate) const WRITE: i16 = libc::POLLOUT;
 
 /// The timeout of a [brief](Pause::is_brief) wait. It exceeds a kernel tick, because a shorter
@@ -168,9 +171,9 @@ impl EventWait {
         }
     }
 
-    /// Packs the two descriptors to poll into one nonzero number. A C library stores that number in
-    /// an atomic, so that a function such as `cpg_dispatch` can wait for events without a reference
-    /// to the connection.
+    /// Packs the two descriptors to poll, for events and for the daemon's exit, into one nonzero
+    /// number. A C library stores that number in an atomic, so that a function such as
+    /// `cpg_dispatch` can wait for events without a reference to the connection.
     pub fn to_bits(self) -> u64 {
         // Descriptors are never negative, so the inverted value is never 0.
         !((self.event as u64) << 32 | self.setup as u64)
@@ -207,7 +210,7 @@ pub(crate) fn sleep(time: Duration, hint: usize) {
     let end = now().saturating_add(time);
     let mut left = time;
     while !left.is_zero() {
-        // Round up, so that the last fraction is no busy loop.
+        // `poll` takes milliseconds. Round up, so that the last fraction is no busy loop.
         let ms = i32::try_from(left.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX);
         // SAFETY: the address of errno is valid in this thread.
         if poll_nothing(hint, ms) < 0 && unsafe { *libc::__errno_location() } != libc::EINTR {

@@ -33,7 +33,8 @@ impl<'a> RecvBuf<'a> {
         Self { truncates, ..self }
     }
 
-    /// Returns the length in bytes of the longest event that this buffer accepts.
+    /// Returns the length in bytes of the longest event that this buffer accepts: the remaining
+    /// capacity, or `usize::MAX` if longer events are cut off.
     #[inline(always)]
     pub(crate) fn longest(&self) -> usize {
         if self.truncates {

@@ -13,12 +13,12 @@ use std::sync::LazyLock;
 const ADD: u32 = 1 << 28;
 /// The code of the `FUTEX_WAKE_OP` operation that adds `1 << operand` to a word.
 const ADD_BIT: u32 = ADD | 8 << 28;
-/// The width of the operand in an encoded operation. The operand is also shifted left by this many
-/// bits.
+/// The width in bits of the operand (the number to add) in an encoded `FUTEX_WAKE_OP` operation.
+/// The operand is also shifted left by this many bits.
 const OPERAND_BITS: u32 = 12;
 
-/// Whether the kernel's `FUTEX_WAKE_OP` sign-extends the operand, so that it can add a negative
-/// number. gVisor does not, so there the missing upper bits are added one by one.
+/// Whether the kernel's `FUTEX_WAKE_OP` sign-extends the 12-bit operand, so that it can add a
+/// negative number. gVisor does not, so there the missing upper bits are added one by one.
 static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
     // Add -1 to 1. Without sign extension the operand is 4095, and the sum is 4096.
     let mut word = 1;

@@ -141,6 +141,7 @@ impl Thread {
         }
     }
 
+    /// Returns whether this is the calling thread.
     pub fn is_current(&self) -> bool {
         self.0 as usize == this_thread()
     }

@@ -76,6 +76,7 @@ impl DeliveryQueue {
         self.entries.iter()
     }
 
+    /// The deliveries from `position` on.
     pub(crate) fn since(&self, position: u64) -> impl Iterator<Item = &Delivery> {
         self.iter()
             .skip(position.saturating_sub(self.first) as usize)

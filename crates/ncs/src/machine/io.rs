@@ -10,7 +10,11 @@ use crate::v0_1_0::Votes;
 #[derive(Debug, Clone, Copy)]
 pub enum Input<'a> {
     /// CPG delivered a message of the group, possibly this process's own.
-    Deliver { from: Address, bytes: &'a [u8] },
+    Deliver {
+        /// The sender.
+        from: Address,
+        bytes: &'a [u8],
+    },
     /// CPG reported a change of the group.
     Configuration {
         /// The processes that are in the group now.
@@ -66,7 +70,10 @@ pub enum Input<'a> {
     /// The caller of a lock or unlock call no longer waits, so there will be no
     /// [`Effect::Completed`]. A lock that is granted nevertheless is released. An unlock request
     /// still takes effect.
-    Withdraw { request: u64 },
+    Withdraw {
+        /// The request's number.
+        request: u64,
+    },
     /// The [transfer's progress](super::Machine::transfer_progress) has not changed for a while:
     /// request the state from another member, because the member that was asked may be stopped.
     RetryTransfer,
@@ -77,6 +84,7 @@ pub enum Input<'a> {
 /// \[OURS\] The arguments of a lock or unlock call.
 #[derive(Debug, Clone, Copy)]
 pub struct Request<'a> {
+    /// The caller's handle.
     pub handle: u32,
     /// A number that is unique in this process.
     pub request: u64,
@@ -101,9 +109,13 @@ pub enum Effect {
         code: Code,
     },
     /// The group has received a lock request, which now waits for the holder to release the lock.
-    Queued { request: u64 },
+    Queued {
+        /// The request's number.
+        request: u64,
+    },
     /// The result of a lock or unlock call.
     Completed {
+        /// The request's number.
         request: u64,
         code: Code,
         /// With [`Code::TryLockHeld`], the bit of the node that holds the lock, else 0.

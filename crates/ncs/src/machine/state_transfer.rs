@@ -20,6 +20,7 @@ use crate::wire::{Fragment, JoinAnnounce, Message, StateRequest};
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Joining {
     serial: u32,
+    /// Whether to send a request for the state.
     pub(super) request_due: bool,
     attempt: u32,
     /// The attempt number of this process's last request that was delivered in this ring.
