@@ -44,8 +44,8 @@ const PLACES: usize = MEMBERS_MAX - 1;
 /// timeouts.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
-/// How long the members get to send the state, from the observer's first request to join their
-/// group.
+/// How long the members get to send the state with the lock table, from the observer's first
+/// request to join their group.
 const TIME_TO_ANSWER: Duration = Duration::from_secs(5);
 
 /// How long to wait for corosync to confirm a join. This takes long only if a node fails at just
@@ -62,7 +62,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 pub enum Observation {
     /// No process uses the SDK, so no lock is held.
     Empty,
-    /// The group has no room for the observer beside these processes.
+    /// The SDK's group has no room for the observer. The value lists the processes in it.
     Full(Vec<Address>),
     /// These processes are in the group, but none has sent the state in time.
     Silent(Vec<Address>),
@@ -81,8 +81,8 @@ pub struct Table {
     pub locks: BTreeMap<Vec<u8>, Vec<Address>>,
 }
 
-/// Fetches the lock table from a member. This process has left the group again when the function
-/// returns.
+/// Fetches the lock table from a member. This process joins the SDK's group for that, and has left
+/// it again when the function returns.
 ///
 /// # Errors
 ///
@@ -168,7 +168,7 @@ fn table(state: State) -> Table {
     }
 }
 
-/// One stay of the observer in the SDK's group.
+/// The progress of one stay of the observer in the SDK's group.
 struct Visit {
     own: Address,
     request: StateRequest,
@@ -204,7 +204,8 @@ impl Visit {
     }
 
     /// Asks one member after another for the state, and returns the first complete answer. Returns
-    /// `None` at `end`, or as soon as the observer is in the way.
+    /// `None` at `end`, or as soon as the observer is in the way: a new ring has formed, the group
+    /// is too full, or it has no member.
     fn run(mut self, cpg: &Cpg, end: Instant) -> Result<Option<State>, Error> {
         let mut buffer = CpgBuffer::new();
         while self.state.is_none() && !self.is_in_the_way() && Instant::now() < end {

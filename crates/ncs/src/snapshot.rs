@@ -11,8 +11,8 @@ structs! {
 }
 
 /// Serializes the state for the joining process `receiver`. Omits the trailing [`CompatState`]
-/// unless `receiver` is marked (see `v0_1_0.rs`), because an old library may reject the extra
-/// bytes.
+/// unless `receiver` is known to understand it (is *marked*, see `v0_1_0.rs`), because an old
+/// library may reject the extra bytes.
 pub(crate) fn encode(state: &State, receiver: Address) -> Vec<u8> {
     let mut out = Vec::new();
     (state.incarnation, state.branch).write(&mut out);
@@ -65,6 +65,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<State, WireError> {
     is_valid.then_some(state).ok_or(WireError::Invalid)
 }
 
+/// Splits a snapshot, which is the serialized state, into numbered fragments that each fit into one
+/// CPG message.
 pub(crate) fn fragments(bytes: &[u8]) -> impl Iterator<Item = Fragment> + '_ {
     let count = u32::try_from(bytes.len().div_ceil(MAX_FRAGMENT_LEN)).unwrap_or(u32::MAX);
     let chunks = (0..count).zip(bytes.chunks(MAX_FRAGMENT_LEN));

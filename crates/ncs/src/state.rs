@@ -118,6 +118,7 @@ impl State {
         self.members.contains(&process)
     }
 
+    /// Members and joining processes.
     pub(crate) fn processes(&self) -> impl Iterator<Item = Address> {
         self.members.iter().chain(self.joining.keys()).copied()
     }

@@ -1,6 +1,7 @@
 //! Result codes, nodes, processes, keys and views.
 
-/// The result code of a libncssdk function. The C ABI defines the numbers.
+/// The result code of a libncssdk function, such as `NCS_Lock`. \[DOC\] marks the codes that
+/// Novell's guide names, \[OURS\] those that Quorate has added. The C ABI defines the numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Code {
     /// \[DOC\] `NCS_SUCCESS`.
@@ -41,7 +42,8 @@ pub const MAX_KEY: usize = 32;
 /// with [`Code::NoResources`](crate::Code).
 pub const MAX_LOCK_REQUESTS: usize = 65_536;
 
-/// \[OURS\] Returns a node's bit in the SDK's node masks, or 0 if its id is not between 1 and 32.
+/// \[OURS\] Returns a node's bit in the SDK's node masks: `1 << (node - 1)`, or 0 if its id is not
+/// between 1 and 32.
 #[must_use]
 pub fn node_bit(node: u32) -> u32 {
     if (1..=MAX_NODES).contains(&node) {
@@ -59,6 +61,7 @@ pub(crate) fn nodes_of(mask: u32) -> impl Iterator<Item = u32> {
 /// \[OURS\] The identity of a process in a CPG group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Address {
+    /// corosync's node id.
     pub node: u32,
     /// The number that the process has given CPG in place of its process id: see
     /// [`process_number`](crate::process_number).
@@ -87,6 +90,7 @@ impl Reason {
     }
 }
 
+/// The error for a number that is none of the `CPG_REASON_` constants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{0} is not a reason of a CPG configuration change")]
 pub struct UnknownReason(pub u32);
@@ -135,17 +139,21 @@ impl std::fmt::Debug for Key {
     }
 }
 
-/// The owner of a lock or request.
+/// The owner of a lock or request: one handle of one process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Owner {
     pub(crate) process: Address,
     pub(crate) handle: u32,
 }
 
+/// An operation on a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LockCall {
+    /// Wait until the lock is free, and take it.
     Lock,
+    /// Take the lock if it is free.
     TryLock,
+    /// Release the lock.
     Unlock,
 }
 
@@ -158,7 +166,8 @@ pub struct View {
     pub members: u32,
     /// \[DOC\] The mask of the nodes that have failed since the last callback.
     pub failed: u32,
-    /// \[DOC\] A mask with only the bit of the master.
+    /// \[DOC\] A mask with only the bit of the master, the node that all members agree on as their
+    /// leader.
     pub master: u32,
 }
 

@@ -26,7 +26,8 @@ pub const fn process_number(pid: u32) -> u32 {
     PROCESS_NUMBERS.start + pid % (PROCESS_NUMBERS.end - PROCESS_NUMBERS.start)
 }
 
-/// \[OURS\] Reverses [`process_number`]. A number of version 0.1.0 is returned as it is.
+/// \[OURS\] Recovers the process id by reversing [`process_number`]. A number of version 0.1.0 is
+/// returned as it is.
 #[must_use]
 pub fn process_id(number: u32) -> u32 {
     if PROCESS_NUMBERS.contains(&number) {
@@ -40,8 +41,9 @@ pub(crate) fn runs_v0_1_0(process: Address) -> bool {
     !PROCESS_NUMBERS.contains(&process.pid)
 }
 
-/// The processes that have moved together until they merge with others in the ring `ring`. `head`
-/// is the lowest of them. Under the 0.1.0 rules, only one branch keeps its locks.
+/// One side of a healed partition: the processes that have moved together until they merge with
+/// others in the ring `ring`. `head` is the lowest of them. Under the 0.1.0 rules, only one branch
+/// keeps its locks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Branch {
     pub(crate) ring: u64,
@@ -86,8 +88,8 @@ impl Votes {
     }
 }
 
-/// The part of the shared state that only the 0.1.0 rules need. Unmarked processes are sent the
-/// state without this part.
+/// The part of the shared state that only the 0.1.0 rules need: the cluster's votes, and the
+/// unmarked processes. Those processes are sent the state without this part.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct CompatState {
     /// The members and joining processes that are not known to be marked.
@@ -132,8 +134,9 @@ impl CompatState {
     }
 
     /// Returns true if the cluster cannot have continued with quorum elsewhere between two rings
-    /// that this node has seen. The arguments are node masks: `before` is the first ring, `now` is
-    /// the second, and `stayed` has the nodes that went directly from one to the other.
+    /// that this node has seen. False means that it may have. The arguments are node masks:
+    /// `before` is the first ring, `now` is the second, and `stayed` has the nodes that went
+    /// directly from one to the other.
     pub(crate) fn is_continuous(&self, before: u32, stayed: u32, now: u32) -> bool {
         // If no node seems to have changed, corosync abandoned the skipped ring before reporting
         // which nodes had merged in that ring.

@@ -1,4 +1,5 @@
-//! The messages of corosync's cfg service, which `corosync-cfgtool` uses.
+//! The messages of corosync's cfg service, which `corosync-cfgtool` uses. The service reports the
+//! addresses and network links of nodes, shuts corosync down, and reloads its configuration.
 
 use crate::reply::{Decoder, Encoder};
 use crate::wire::{self, Fault, Field, Octet, Word, requests};
@@ -8,7 +9,7 @@ use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 // A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
 // };`. It defines a constant in `request_id`, the struct that a client sends, and a variant of
-// `Request`. See `wire.rs`.
+// `Request`. The layouts `Word` and `Octet` are padded to eight bytes. See `wire.rs`.
 requests! {
     /// A request to the cfg service, as a daemon decodes it.
     pub enum Request<'a> {
@@ -39,6 +40,7 @@ requests! {
         LOCAL_GET = 6: LocalGet[16];
         /// Makes corosync on all nodes read corosync.conf again.
         RELOAD_CONFIG = 7: ReloadConfig[16];
+        /// Makes corosync on the local node reopen its log files.
         REOPEN_LOG_FILES = 8: ReopenLogFiles[16];
         /// Asks whether a node is reachable, and for the state of each link to that node.
         NODE_STATUS_GET = 9: NodeStatusGet[32] {
@@ -51,6 +53,7 @@ requests! {
             /// Corosync ignores these `CS_TRACK_*` flags.
             flags: u8 as Octet,
         };
+        /// Ends the subscription to the events that announce a shutdown.
         TRACK_STOP = 11: TrackStop[16];
     }
 }
@@ -93,7 +96,8 @@ pub mod reply_id {
     pub const TRACK_START: i32 = 2;
     pub const TRACK_STOP: i32 = 3;
     pub const KILL_NODE: i32 = 8;
-    /// This reply may take seconds, because other clients vote first.
+    /// The id of the reply to [`super::TryShutdown`], which may take seconds, because other clients
+    /// vote first.
     pub const TRY_SHUTDOWN: i32 = 9;
     /// The id of a [`super::NodeAddrsReply`].
     pub const GET_NODE_ADDRS: i32 = 11;
@@ -128,10 +132,10 @@ pub struct RingStatusReply;
 impl RingStatusReply {
     const NAME_LEN: usize = 128;
     const STATUS_LEN: usize = 512;
-    /// The names follow the header and the number of links.
+    /// The byte offset of the array of names, which follows the header and the number of links.
     const NAMES_AT: usize = 32;
     const STATUSES_AT: usize = Self::NAMES_AT + INTERFACES_MAX * Self::NAME_LEN;
-    /// The reply always has this length, even if it reports an error.
+    /// The reply's length in bytes, whatever the number of links, and even if it reports an error.
     pub const LEN: usize = Self::STATUSES_AT + INTERFACES_MAX * Self::STATUS_LEN;
 
     /// Encodes a successful reply. Links after the first [`INTERFACES_MAX`] are left out; corosync
@@ -150,6 +154,7 @@ impl RingStatusReply {
         reply.pad_to(Self::LEN).finish()
     }
 
+    /// Encodes a reply that reports an error.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::RING_STATUS_GET, error);
         reply.pad_to(Self::LEN).finish()
@@ -202,6 +207,7 @@ impl NodeAddrsReply {
     }
 }
 
+/// The maximum number of network links between two nodes.
 pub const LINKS_MAX: usize = 8;
 
 /// The size of a field that holds an IP address as text, with its terminating NUL.
@@ -218,13 +224,15 @@ pub struct Link {
     /// 1 if the other node's address on this link is dynamic (may change), otherwise 0.
     pub dynamic: u8,
     pad: u8,
+    /// The link's maximum transmission unit, in bytes.
     pub mtu: u32,
     source: [u8; ADDRESS_LEN],
     destination: [u8; ADDRESS_LEN],
 }
 
 impl Link {
-    /// Describes a configured link. Each address is a text of at most 255 bytes.
+    /// Describes a configured link from the local `source` to the remote `destination`. Each
+    /// address is a text of at most 255 bytes.
     pub fn new(connected: bool, mtu: u32, source: &[u8], destination: &[u8]) -> Self {
         Self {
             enabled: 1,
@@ -300,6 +308,7 @@ impl NodeStatusReply {
         reply.bytes(status).finish()
     }
 
+    /// Encodes a reply that reports an error, and contains no status.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::NODE_STATUS_GET, error);
         reply.pad_to(32).finish()

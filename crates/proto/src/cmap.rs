@@ -1,4 +1,7 @@
 //! The messages of corosync's cmap service, the configuration map.
+//!
+//! The map holds typed values under keys such as `totem.token`. A *tracker* is a subscription to
+//! the changes of one key, or of all keys with a prefix.
 
 use crate::reply::{Decoder, Encoder};
 use crate::wire::{self, Data64, Fault, Field, Octet, SignedWord, Word, requests};
@@ -22,7 +25,7 @@ pub mod value_type {
     pub const BINARY: u8 = 12;
 }
 
-/// The flags of a tracker, as `CMAP_TRACK_*` in C.
+/// The flags that select which changes a tracker reports, as `CMAP_TRACK_*` in C.
 pub mod track {
     pub const DELETE: u32 = 1;
     pub const MODIFY: u32 = 2;
@@ -53,7 +56,8 @@ pub const EVENT_MAX: usize = 336 + 2 * STORED_MAX;
 
 // A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
 // };`. It defines a constant in `request_id`, the struct that a client sends, and a variant of
-// `Request`. `Data64` is the length of data that follows the struct. See `wire.rs`.
+// `Request`. The layouts `Word` and `Octet` are padded to eight bytes, and `Data64` is the length
+// of data that follows the struct. See `wire.rs`.
 requests! {
     /// A request to the cmap service, as a daemon decodes it. Decoding does not check that key
     /// names and value types are valid: the daemon's map does that.
@@ -72,10 +76,13 @@ requests! {
             /// reply contains only the value's length and type.
             room: u64 as Capacity,
         };
-        /// Adds `step` to the integer value of a key.
+        /// Adds `step`, which may be negative, to the integer value of a key.
         ADJUST_INT = 3: AdjustInt[288] { name: &'a [u8] as KeyName, step: i32 as SignedWord };
+        /// Starts an iteration over the keys that begin with `prefix`.
         ITER_INIT = 4: IterInit[280] { prefix: &'a [u8] as OptionalKeyName };
+        /// Asks for the next key of the iteration with this handle.
         ITER_NEXT = 5: IterNext[24] { handle: u64 as u64 };
+        /// Ends the iteration with this handle.
         ITER_FINALIZE = 6: IterFinalize[24] { handle: u64 as u64 };
         TRACK_ADD = 7: TrackAdd[296] {
             /// The key or prefix to track. An empty prefix matches all keys.
@@ -104,7 +111,7 @@ impl Set {
         wire::with_data(Self::new(name, value, value_type), value)
     }
 
-    /// The length without the value.
+    /// The request's length in bytes without the value.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
     /// The length of the longest [`Set`] request that corosync accepts, in bytes.
@@ -221,6 +228,8 @@ pub mod reply_id {
     pub const SET_CURRENT_MAP: i32 = 10;
 }
 
+/// The reply to [`Get`]. In the encoded reply, the value is padded to the buffer size that the
+/// request has stated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GetReply<'a> {
     /// One of the numbers in [`value_type`].
@@ -248,6 +257,7 @@ impl<'a> GetReply<'a> {
             .finish()
     }
 
+    /// Encodes a reply that reports an error, and contains no value.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::GET, error);
         reply.pad_to(Self::FIXED_LEN).finish()
@@ -273,18 +283,23 @@ pub struct NextReply {
     pub header: ResponseHeader,
     pub name: KeyName,
     pub value_len: u64,
+    /// One of the numbers in [`value_type`].
     pub value_type: Octet,
 }
 
 /// The description of a key, from which [`NextReply::new`] builds a reply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Entry<'a> {
+    /// The key's name, without a terminating NUL.
     pub name: &'a [u8],
     pub value_len: u64,
+    /// One of the numbers in [`value_type`].
     pub value_type: u8,
 }
 
 impl NextReply {
+    /// Builds the reply that describes an iteration's next key, or that reports an error such as
+    /// the end of the iteration.
     pub fn new(entry: Result<Entry<'_>, CsError>) -> Self {
         let error = entry.err().unwrap_or(CsError::CS_OK);
         let entry = entry.unwrap_or_default();
@@ -306,6 +321,7 @@ const CHANGE: i32 = 9;
 /// does not exist after it, that value has type 0 and no bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Value<'a> {
+    /// One of the numbers in [`value_type`], or 0 if there is no value.
     pub value_type: u8,
     /// The value as corosync stores it. A string includes its terminating NUL.
     pub bytes: &'a [u8],

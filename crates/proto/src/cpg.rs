@@ -1,7 +1,7 @@
-//! The messages of corosync's cpg service.
+//! The messages of corosync's cpg service, which provides closed process groups.
 //!
-//! A message that is too long for one request travels in *fragments*, which the receivers
-//! reassemble.
+//! All members of a group receive its messages and its changes in the same order. A message that is
+//! too long for one request travels in *fragments*, which the receivers reassemble.
 
 pub use crate::votequorum::RingId;
 
@@ -26,13 +26,15 @@ pub mod iter_kind {
     pub const NAMES: u32 = 1;
     /// Lists the members of the group that the request names.
     pub const ONE_GROUP: u32 = 2;
+    /// Lists the members of all groups.
     pub const ALL: u32 = 3;
 }
 
 // A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
 // };`. It defines a constant in `request_id`, the struct that a client sends, and a variant of
-// `Request`. `Data` is the length of data that follows the struct. The two lines after the table
-// name the ids whose fields are not decoded, and the request that gets no reply. See `wire.rs`.
+// `Request`. The layout `Word` is padded to eight bytes, and `Data` is the length of data that
+// follows the struct. The two lines after the table name the ids whose fields are not decoded, and
+// the request that gets no reply. See `wire.rs`.
 requests! {
     /// A request to the cpg service, as a daemon decodes it. A field `pid` is the process id that
     /// the client states for itself.
@@ -53,8 +55,11 @@ requests! {
             guarantee: u32 as Guarantee,
             data: &'a [u8] as Data,
         };
+        /// Asks for the present members of a group.
         MEMBERSHIP = 3: Membership[152] { group: &'a [u8] as GroupName };
+        /// Asks for the id of the local node.
         LOCAL_GET = 4: LocalGet[16];
+        /// Starts an iteration over the names of groups, or over their members.
         ITER_INIT = 5: IterInit[160] {
             /// The group whose members are listed. It is empty unless `kind` is
             /// [`iter_kind::ONE_GROUP`].
@@ -85,7 +90,7 @@ requests! {
 }
 
 impl Mcast {
-    /// The length without the payload.
+    /// The request's length in bytes without the payload.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
     /// Encodes the part of the request that precedes a payload of `len` bytes, for a caller that
@@ -106,17 +111,19 @@ impl Mcast {
 }
 
 impl PartialMcast {
-    /// The length without the fragment's data.
+    /// The request's length in bytes without the fragment's data.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
     /// Turns a buffer that contains a fragment into a request, by filling in its first
     /// [`Self::FIXED_LEN`] bytes. The rest of `request` must be the fragment's data. `total` is the
-    /// length of the whole message.
+    /// length of the whole message, and `kind` is one of the values in `fragment_kind`.
     pub fn complete(request: &mut [u8], guarantee: u32, total: u32, kind: u32) {
         let fixed = Self::new(guarantee, total, &request[Self::FIXED_LEN..], kind);
         wire::write_fixed(request, 0, fixed);
     }
 
+    /// Encodes the complete request that sends `data` as one fragment of a message of `total`
+    /// bytes.
     pub fn message(guarantee: u32, total: u32, kind: u32, data: &[u8]) -> Vec<u8> {
         wire::with_data(Self::new(guarantee, total, data, kind), data)
     }
@@ -257,6 +264,8 @@ pub mod reply_id {
     pub const ITER_FINALIZE: i32 = 11;
     /// The id of the reply to [`super::Finalize`], after which the client disconnects.
     pub const FINALIZE: i32 = 12;
+    /// The id of the reply to the obsolete zero-copy requests, a header with
+    /// `CS_ERR_NOT_SUPPORTED`.
     pub const ZERO_COPY: i32 = 14;
     pub const PARTIAL_MCAST: i32 = 18;
 }
@@ -267,6 +276,7 @@ pub mod reply_id {
 pub struct MembershipReply;
 
 impl MembershipReply {
+    /// The length of the reply in bytes, whatever the number of members.
     pub const LEN: usize = 32 + NODES_MAX * size_of::<Address>();
 
     /// Encodes a successful reply. Members after the first 384 are left out.

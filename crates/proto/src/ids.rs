@@ -1,4 +1,7 @@
 //! The ids of nodes and rings, and the state of a node.
+//!
+//! A *ring* is a set of nodes that corosync's membership protocol, totem, has joined together. Each
+//! membership change forms a new ring.
 
 use std::cmp::Ordering;
 use std::fmt;

@@ -1,9 +1,10 @@
 //! The reports by which libncssdk tells a simulated cluster about a program's calls and callbacks.
 //!
-//! The SDK's locks and epochs exist only inside the library, so a simulated daemon cannot see them
-//! in the library's requests. On a simulated node the library therefore writes one line for each
-//! [`Report`] into a FIFO of the cluster. Unlike a connection, the FIFO also works while the node's
-//! corosync is down. On a real corosync the library reports nothing.
+//! libncssdk implements Novell's Cluster Services SDK. The SDK's locks and epochs exist only inside
+//! the library, so a simulated daemon cannot see them in the library's requests. On a simulated
+//! node the library therefore writes one line for each [`Report`] into a FIFO of the cluster.
+//! Unlike a connection, the FIFO also works while the node's corosync is down. On a real corosync
+//! the library reports nothing.
 //!
 //! A line has the node, the process, the thread and the kind of report, followed by the details.
 //! The fields are separated by tabs:
@@ -31,7 +32,7 @@ pub const FIFO: &str = "ncssdk-reports";
 /// program's threads.
 pub const THREAD_PREFIX: &str = "ncs-";
 
-/// The functions that a scenario can make fail, or react to with `on_call`.
+/// The libncssdk functions that a scenario can make fail, or react to with `on_call`.
 pub const FUNCTIONS: [&str; 9] = [
     "NCS_Register",
     "NCS_Deregister",
@@ -71,19 +72,21 @@ pub struct Report {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReportKind {
     Call {
+        /// The function's name in C, such as `NCS_Lock`.
         function: String,
         /// The lock's key, escaped to printable ASCII. It is empty if the call concerns no lock.
         key: String,
     },
     /// The thread returns from a call. The string is the name of the result, such as `NCS_SUCCESS`.
     Return(String),
-    /// The thread runs an epoch callback. The numbers are the callback's arguments `GroupEpoch`,
-    /// `Members`, `FailedMask` and `MasterMask`.
+    /// The thread runs the program's callback for a new epoch. The numbers are the callback's
+    /// arguments `GroupEpoch`, `Members`, `FailedMask` and `MasterMask`.
     Epoch([u32; 4]),
     /// One of libncssdk's own threads has begun work: it runs a callback, must repeat a request, or
     /// waits for the claims of other sides. The work counts as unfinished until the thread reports
     /// `Idle`, even while the thread sleeps.
     Busy,
+    /// A thread of the library has finished the work that it reported with [`Self::Busy`].
     Idle,
 }
 
@@ -94,6 +97,7 @@ impl Report {
     pub fn parse(line: &str) -> Option<Self> {
         let fields = Vec::from_iter(line.split('\t'));
         let number = |index: usize| fields.get(index)?.parse().ok();
+        // The node, the process and the thread come first. The fourth field names the kind.
         let kind = match *fields.get(3..)? {
             ["call", function, key] => ReportKind::Call {
                 function: function.to_owned(),

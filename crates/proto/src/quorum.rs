@@ -1,4 +1,5 @@
-//! The messages of corosync's quorum service.
+//! The messages of corosync's quorum service, which tells a client whether its partition is quorate
+//! and which nodes are members.
 //!
 //! A client chooses a *model*, which is a version of the callback interface. With model 0 it gets
 //! one kind of event for all changes. With model 1 it gets separate events for quorum and for
@@ -13,13 +14,16 @@ use crate::wire::{Word, requests};
 
 // A row reads `CONSTANT = id: Struct[size in bytes] { field: Rust type as layout
 // };`. It defines a constant in `request_id`, the struct that a client sends, and a variant of
-// `Request`. See `wire.rs`.
+// `Request`. The layout `Word` is 32 bits padded to eight bytes. See `wire.rs`.
 requests! {
     /// A request to the quorum service, as a daemon decodes it.
     pub enum Request {
+        /// Asks whether the local node's partition is quorate.
         GET_QUORATE = 0: GetQuorate[16];
+        /// Subscribes to the events about quorum and membership.
         TRACK_START = 1: TrackStart[24] {
-            /// A combination of the `CS_TRACK_*` flags.
+            /// A combination of the `CS_TRACK_*` flags, which select the current state, later
+            /// changes, or both.
             flags: u32 as Word,
         };
         TRACK_STOP = 2: TrackStop[16];
@@ -45,8 +49,8 @@ pub mod reply_id {
     /// `QUORUM_SET` (1) if a quorum provider is configured, or `QUORUM_FREE` (0) if the cluster is
     /// always quorate.
     pub const GET_TYPE: i32 = 4;
-    /// The id of the [`WordReply`](crate::WordReply) to [`super::ModelGetType`], with the same
-    /// values.
+    /// The id of the [`WordReply`](crate::WordReply) to [`super::ModelGetType`]. Its value is 1 if
+    /// a quorum provider is configured, and otherwise 0.
     pub const MODEL_GET_TYPE: i32 = 5;
 }
 
@@ -56,6 +60,7 @@ mod event_id {
     pub(super) const NODE_LIST: i32 = 7;
 }
 
+/// An event of the quorum service. Which variants a client receives depends on its model.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Event<'a> {
     /// Tells a client of model 0 that quorum or the membership has changed.

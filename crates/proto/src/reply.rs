@@ -44,7 +44,7 @@ impl HandleReply {
     }
 }
 
-/// The id of the bare header with which corosync can reject any request.
+/// The `header.id` of the bare header with which corosync can reject any request.
 const STATUS: i32 = 0;
 
 /// The reason why a message from the daemon yields no result.
@@ -59,11 +59,12 @@ pub enum ReplyError {
     Malformed(&'static str),
 }
 
+/// The error for a reply or event that ends before all its fields have been read.
 pub(crate) const MALFORMED: ReplyError =
     ReplyError::Malformed("a message is shorter than its fields");
 
 /// Checks that a received reply of `len` bytes reports success, has the expected `id`, and has at
-/// least `size` bytes.
+/// least `size` bytes. The error code is checked first, because a rejection may be a bare header.
 pub fn check(header: &ResponseHeader, len: usize, id: i32, size: usize) -> Result<(), ReplyError> {
     if len < size_of::<ResponseHeader>() {
         return Err(ReplyError::Malformed("a reply is shorter than its header"));
@@ -89,6 +90,7 @@ pub fn check(header: &ResponseHeader, len: usize, id: i32, size: usize) -> Resul
 pub(crate) struct Encoder(Vec<u8>);
 
 impl Encoder {
+    /// Begins an event with this id. Its header reports `CS_OK`.
     pub(crate) fn event(id: i32) -> Self {
         Self::reply(id, CsError::CS_OK)
     }

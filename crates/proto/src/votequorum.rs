@@ -1,7 +1,8 @@
-//! The messages of corosync's votequorum service.
+//! The messages of corosync's votequorum service, which counts the votes of nodes to decide quorum.
 //!
-//! Since libvotequorum 8.1.0, a quorum device can publish *extra information*, which is opaque
-//! bytes that the clients on all nodes can read.
+//! A client can read and change votes, subscribe to events, and act as the node's quorum device, as
+//! corosync-qdevice does. Since libvotequorum 8.1.0, a device can publish *extra information*,
+//! which is opaque bytes that the clients on all nodes can read.
 
 mod info_flags;
 
@@ -35,7 +36,8 @@ requests! {
     /// A request to the votequorum service, as a daemon decodes it. A field `name` is the quorum
     /// device's name, which has at most 254 bytes.
     pub enum Request<'a> {
-        /// Asks for a node's votes and the state of quorum. Node id 0 means the local node.
+        /// Asks for a node's votes and the state of quorum, as in `struct votequorum_info`. Node id
+        /// 0 means the local node.
         GET_INFO = 0: GetInfo[24] { nodeid: u32 as Word };
         /// Changes the cluster's expected votes, from which the votes required for quorum are
         /// calculated.
@@ -45,7 +47,8 @@ requests! {
         TRACK_START = 3: TrackStart[32] {
             /// A number of the client's choice, which the daemon repeats in every event.
             context: u64 as u64,
-            /// A combination of the `CS_TRACK_*` flags.
+            /// A combination of the `CS_TRACK_*` flags, which select the current state, later
+            /// changes, or both.
             flags: u32 as Word,
         };
         TRACK_STOP = 4: TrackStop[16];
@@ -76,9 +79,10 @@ requests! {
         };
         /// Publishes the extra information of the local quorum device.
         SET_EXTRA_INFO = 10: SetExtraInfo[24] {
-            /// At most [`EXTRA_INFO_MAX`] bytes.
+            /// The bytes to publish, at most [`EXTRA_INFO_MAX`] of them.
             info: &'a [u8] as ExtraInfoField,
         };
+        /// Asks for the extra information that a node's quorum device has published.
         GET_EXTRA_INFO = 11: GetExtraInfo[24] { nodeid: u32 as Word };
     }
 }
@@ -165,6 +169,7 @@ impl From<RingId> for crate::RingId {
     }
 }
 
+/// The layout of a [`RingId`] in a message, where the node id is padded to eight bytes.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
 pub(crate) struct WireRingId {
@@ -249,6 +254,7 @@ const _: () = assert!(size_of::<InfoReply>() == 320);
 #[repr(C)]
 pub struct ExtraInfoReply {
     pub header: ResponseHeader,
+    /// The number of bytes of extra information at the start of `data`.
     pub len: u32,
     /// The extra information in the first `len` bytes. The daemon sends four unused bytes after it.
     pub data: [u8; EXTRA_INFO_MAX + 4],
@@ -266,6 +272,7 @@ impl ExtraInfoReply {
             .finish()
     }
 
+    /// Encodes a reply that reports an error, and contains no information.
     pub fn refusal(error: CsError) -> Vec<u8> {
         let reply = Encoder::reply(reply_id::GET_EXTRA_INFO, error);
         reply.pad_to(Self::EMPTY_LEN).finish()
@@ -312,10 +319,8 @@ pub enum Event<'a> {
         /// All nodes that votequorum knows, dead nodes included.
         nodes: &'a mut [Node],
     },
-    ExpectedVotes {
-        context: u64,
-        expected_votes: u32,
-    },
+    /// The cluster's expected votes have changed.
+    ExpectedVotes { context: u64, expected_votes: u32 },
     /// The members have formed a new ring.
     NodeList {
         context: u64,
@@ -333,6 +338,8 @@ pub enum Event<'a> {
 
 impl<'a> Event<'a> {
     pub fn encode(&self) -> Vec<u8> {
+        // The fields follow the order of corosync's C struct. Only `Quorum` has a field before
+        // `context`.
         match self {
             Self::Quorum {
                 context,

@@ -109,9 +109,11 @@ macro_rules! slots {
 }
 
 slots! {
-    /// A 32-bit integer in its slot.
+    /// A 32-bit integer in its eight-byte slot.
     Word(u32, 4);
+    /// A signed 32-bit integer in its slot.
     SignedWord(i32, 4);
+    /// A byte in its slot.
     Octet(u8, 7);
 }
 
@@ -177,12 +179,13 @@ pub enum Fault {
 #[error("{fault}")]
 pub struct BadRequest {
     pub fault: Fault,
-    /// True if the request is of a kind that never gets a reply, such as cpg's multicast.
+    /// True if the request is of a kind that never gets a reply, such as cpg's multicast. The
+    /// daemon must then not send an error reply either.
     pub(crate) silent: bool,
 }
 
 impl BadRequest {
-    /// Returns the bare header that answers the malformed request.
+    /// Returns the reply to the malformed request: a header with id 0 and an error code.
     ///
     /// Returns `None` for a request that never gets a reply. The client would mistake a reply for
     /// the answer to its next request.
@@ -195,8 +198,8 @@ impl BadRequest {
     }
 }
 
-/// Encodes a bare header. With id 0 and an error code other than `CS_OK`, it is a valid reply to
-/// every request.
+/// Encodes a reply that consists only of a header. With id 0 and an error code other than `CS_OK`,
+/// it is a valid reply to every request.
 pub fn status(id: i32, error: CsError) -> [u8; 24] {
     zerocopy::transmute!(ResponseHeader::new(id, 24, error as i32))
 }
@@ -264,6 +267,11 @@ macro_rules! requests {
         }
 
         impl $(<$lt>)? Request $(<$lt>)? {
+            /// Decodes the bytes that a daemon has received from a client.
+            ///
+            /// # Errors
+            ///
+            /// Fails if the request's id is unknown, or its length or a field is invalid.
             pub fn decode(bytes: &$($lt)? [u8]) -> Result<Self, $crate::BadRequest> {
                 Self::parse(bytes).map_err(|fault| $crate::BadRequest {
                     fault,
@@ -306,6 +314,7 @@ pub(crate) fn request_id(bytes: &[u8]) -> Result<i32, Fault> {
     Ok(header.id)
 }
 
+/// Checks that a request is exactly as long as its `fixed` part plus its `tail`.
 pub(crate) fn check_length(bytes: &[u8], fixed: u64, tail: u64) -> Result<(), Fault> {
     if fixed.checked_add(tail) != Some(bytes.len() as u64) {
         return Err(Fault::Length {

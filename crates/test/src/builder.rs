@@ -26,10 +26,11 @@ use crate::timeline::Timeline;
 #[must_use]
 pub struct Builder {
     source: Source,
-    /// `None` keeps the scenario's own seed.
+    /// The seed that the test has set, or `None` to keep the scenario's own.
     seed: Option<u64>,
 }
 
+/// Where the nodes and settings of a cluster come from.
 #[derive(Clone, Debug)]
 enum Source {
     Nodes(u32),

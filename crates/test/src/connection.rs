@@ -39,6 +39,7 @@ impl Connection {
         })
     }
 
+    /// Sends a request to the cluster, and blocks until the reply arrives.
     pub(crate) fn ask(&self, request: &Request) -> Result<Reply> {
         Ok(lock(&self.client).ask(request)?)
     }

@@ -281,8 +281,9 @@ impl Cluster {
         self.apply(Operation::Qdevice(Device { node, action }))
     }
 
-    /// Sends an operation to the cluster, and waits until the cluster has run it. Operations with a
-    /// file, such as a reload, need another request that carries the file's content.
+    /// Sends an operation, such as killing a node, to the cluster, and waits until the cluster has
+    /// run it. Operations with a file, such as a reload, need another request that carries the
+    /// file's content.
     fn apply(&self, operation: Operation) -> Result {
         self.connection.ask(&(&operation).into()).map(drop)
     }
@@ -292,7 +293,7 @@ fn ids(nodes: &[u32]) -> Vec<NodeId> {
     nodes.iter().copied().map(NodeId).collect()
 }
 
-/// Returns the file's path as text, and its content.
+/// Reads a corosync.conf, and returns its path as text and its content.
 fn read(file: &Path) -> Result<(String, Vec<u8>)> {
     let name = file.to_string_lossy().into_owned();
     match quorate_conf::input::bytes(file) {

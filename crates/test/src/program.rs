@@ -10,7 +10,8 @@ use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 use crate::connection::{Connection, lock};
 use crate::error::Result;
 
-/// How much virtual time [`Program::wait`] asks the cluster to advance at once.
+/// How much virtual time [`Program::wait`] asks the cluster to advance at once. It repeats the
+/// request until the program exits.
 const TIME_PER_REQUEST: Duration = Duration::from_secs(10);
 
 /// A program that runs on a simulated node, like a [`Child`]. Virtual time passes while you wait

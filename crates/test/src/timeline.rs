@@ -9,8 +9,9 @@ use quorate_timeline::terminal::{Style, draw};
 
 use crate::connection::lock;
 
-/// Collects the events of a test's cluster until the test ends. The cluster's thread adds the
-/// events, and the test's thread draws them. If they exceed a size limit, only an error is kept.
+/// Collects the events of a test's cluster to print them as a chart when the test ends. The
+/// cluster's thread adds the events, and the test's thread draws them. If they exceed a size limit,
+/// only an error is kept.
 #[derive(Clone, Debug)]
 pub(crate) struct Timeline(Arc<Mutex<Result<Builder, quorate_timeline::TooLarge>>>);
 

@@ -21,7 +21,8 @@ use crate::state::State;
 use crate::types::{Address, View, node_bit};
 use crate::wire::{Message, Verdict};
 
-/// This member's part in the exchange of claims and verdicts in the current ring.
+/// This member's part in the exchange of claims and verdicts that selects the side that continues
+/// in the current ring.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Arbitration {
     stage: Stage,
@@ -42,6 +43,7 @@ enum Stage {
     Closed,
 }
 
+/// A member's next action in an arbitration.
 enum Action {
     SendClaim(Claim),
     Continue(Verdict),

@@ -18,6 +18,7 @@ pub(crate) enum Announcement {
     Member { epoch: u32, head: Address },
 }
 
+/// The outcome once every process has announced itself.
 #[derive(Debug)]
 pub(crate) enum Outcome {
     /// There is no member: the processes bootstrap a new group.
@@ -167,6 +168,7 @@ mod tests {
         view_change
     }
 
+    /// A joining process of node `node` announces itself.
     fn join(view_change: &mut ViewChange, node: u32, ring: u64, instance: u64) -> Option<Outcome> {
         let addresses = vec![(9, [10, 0, 0, instance as u8].into())];
         let announcement = JoinAnnounce {

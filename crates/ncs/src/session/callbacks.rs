@@ -1,10 +1,12 @@
 //! Selects the next epoch callback, and the thread that runs it.
 //!
-//! A callback is *due* from when it is queued until a thread takes it.
+//! An *epoch callback* is a call of the function that the program has passed to `NCS_Register`,
+//! which has returned a *handle* for it. A callback is *due* from when it is queued until a thread
+//! takes it.
 //!
-//! By default the callback thread runs the callbacks. A program can *dispatch* them instead: it
-//! polls a descriptor, and calls `ncs_dispatch` in a thread of its own. Either way, one handle's
-//! callbacks are taken in the order in which they were queued.
+//! By default the library's *callback thread* runs the callbacks, one at a time. A program can
+//! *dispatch* them instead: it polls a descriptor, and calls `ncs_dispatch` in a thread of its own.
+//! Either way, one handle's callbacks are taken in the order in which they were queued.
 //!
 //! This module only hands callbacks out. Its caller runs them without the library's mutex, so that
 //! a callback may call the library.
@@ -161,8 +163,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// Holds back the `result` of a call while the callback thread runs a callback of `handle`. A
-    /// call from within that callback gets `result` at once, because it would wait for itself.
+    /// Holds back the `result` of a call, such as `NCS_Deregister`, by returning a `Wait` while the
+    /// callback thread runs a callback of `handle`. A call from within that callback gets `result`
+    /// at once, because it would wait for itself.
     pub(super) fn after_callback<T>(
         &'static self,
         core: &Core<C>,

@@ -1,12 +1,14 @@
-//! The calls that a program makes with a handle: locking, unlocking, queries and deregistration.
+//! The calls that a program makes with a handle from `NCS_Register`: locking, unlocking, queries
+//! and deregistration.
 //!
 //! A lock call multicasts a *request* to the group. corosync delivers requests to all processes in
 //! one order, so each process's machine decides alike who holds a lock. A request for a held lock
 //! is *queued* behind the holder.
 //!
-//! A thread may abandon its call, for example because it is cancelled. The call must then be
-//! *withdrawn*, or the handle would get a lock that the program does not know of and never
-//! releases.
+//! No call blocks in here: each step returns the result, or a `Wait` that the caller performs
+//! before the next step. A thread may *abandon* its call in that wait, for example because it is
+//! cancelled. The call must then be *withdrawn*, or the handle would get a lock that the program
+//! does not know of and never releases.
 
 use super::core::{Call, CallingThread, Core};
 use super::threads::{self, WAIT_FOR_THREADS};
@@ -25,6 +27,7 @@ const TIME_TO_ANSWER: Duration = Duration::from_millis(100);
 /// [`Sdk::deregister`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deregistration {
+    /// The deregistration has not begun, so the handle is still registered.
     New,
     /// The handle has been removed, but one of its callbacks may still be running.
     AwaitsCallback,
@@ -135,8 +138,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         Ok(node_bit(self.lock_core().registered(handle)?.node))
     }
 
-    /// Implements `NCS_Query_Epoch`. The program's callback may not have been told of this view
-    /// yet.
+    /// Implements `NCS_Query_Epoch`: returns the present view. The program's callback may not have
+    /// been told of this view yet.
     ///
     /// # Errors
     ///
@@ -154,8 +157,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         core.membership_of(handle)?.machine.view(handle)
     }
 
-    /// Runs one step of a lock or unlock call. Pass `None` as `request` in the first step, and keep
-    /// the updated value for the later steps. `limit` is the timeout of `ncs_timed_lock`.
+    /// Runs one step of a lock or unlock call on the lock named `key`. Pass `None` as `request` in
+    /// the first step, and keep the updated value for the later steps. `limit` is the timeout of
+    /// `ncs_timed_lock`.
     ///
     /// # Errors
     ///
@@ -187,6 +191,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         result
     }
 
+    /// Sends the request if `request` is `None`, and then returns its result or a `Wait`. Withdraws
+    /// the request when its deadline has passed.
     fn call_step(
         &'static self,
         core: &mut Core<C>,
@@ -223,7 +229,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Records a new call, multicasts its request, and returns the request's number.
+    /// Records a new call on the lock `name`, multicasts its request, and returns the request's
+    /// number.
     fn start(
         &self,
         core: &mut Core<C>,

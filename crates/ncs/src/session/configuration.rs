@@ -1,8 +1,8 @@
 //! Reads the nodes and votes of corosync.conf from cmap.
 //!
 //! The node list has every configured node, whether it is up or not. Its addresses decide which
-//! node is elected master. Its votes serve to recognize a majority under the rules of version 0.1.0
-//! of this library.
+//! node is elected master: the highest IP address wins. Its votes serve to recognize a majority
+//! under the rules of version 0.1.0 of this library.
 
 use std::net::IpAddr;
 
@@ -18,7 +18,7 @@ pub(super) struct ConfiguredNode {
     pub(super) votes: u32,
 }
 
-/// Returns `None` if the key is missing or has another type than `u32`.
+/// Returns the value of a cmap key, or `None` if the key is missing or has another type than `u32`.
 pub(super) fn get_u32(cmap: &Cmap, key: &str) -> Result<Option<u32>, Error> {
     Ok(match cmap.get(key)? {
         Some(Value::U32(number)) => Some(number),
@@ -42,6 +42,8 @@ pub(super) fn expected_votes(cmap: &Cmap, nodes: &[ConfiguredNode]) -> Result<u3
     Ok(sum.max(get_u32(cmap, "quorum.expected_votes")?.unwrap_or(0)))
 }
 
+/// Reads the node list from the keys `nodelist.node.N.*`. An entry without a `nodeid` is left out,
+/// and one without `quorum_votes` has one vote.
 pub(super) fn configured_nodes(cmap: &Cmap) -> Result<Vec<ConfiguredNode>, Error> {
     let mut nodes = Vec::new();
     for key in cmap.keys("nodelist.node.")? {

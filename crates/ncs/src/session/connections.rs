@@ -6,6 +6,8 @@
 //! * quorum says whether a ring is quorate;
 //! * votequorum has the nodes' votes, and announces nodes that shut down cleanly;
 //! * cmap has the configuration and statistics.
+//!
+//! The reader receives their events, and passes them to the machine as inputs.
 
 use super::after;
 use super::configuration::{configured_nodes, expected_votes};
@@ -41,7 +43,8 @@ pub(super) struct Connections {
     pub(super) limit: Option<Duration>,
 }
 
-/// What this process has read from corosync while connecting. This is the machine's first input.
+/// What this process has read from corosync while connecting, such as the nodes and their votes.
+/// This is the machine's first input.
 pub(super) struct Start {
     pub(super) config: Config,
     /// The sequence number of the ring in which this process has connected. That ring was quorate.
@@ -52,13 +55,15 @@ pub(super) struct Start {
 }
 
 impl Connections {
-    /// Connects to corosync's services, and joins the group. Fails with the error for
-    /// `NCS_Register`, such as `NotMember` if this node has no quorum.
+    /// Connects to corosync's services, and joins the group. Returns the connections and the
+    /// cluster's initial state. Fails with the error for `NCS_Register`, such as `NotMember` if
+    /// this node has no quorum.
     pub(super) fn join(options: &Options) -> Result<(Self, Start), Code> {
         let refused = |error: Error| refusal(&error);
         // A forked child must not keep the connections open, or corosync would not notice this
         // process's death, and its locks would stay held.
         process::keep_connections_from_children().map_err(|error| refusal(&error.into()))?;
+        // Subscribe to quorum changes, and refuse to join unless the first report says "quorate".
         let quorum = connect_with_retry(options, Quorum::connect).map_err(refused)?;
         quorum.track(TrackFlags::CHANGES).map_err(refused)?;
         let (ring, quorate, nodes) = current_quorum(&quorum, options.timeout).map_err(refused)?;
@@ -112,7 +117,7 @@ impl Connections {
     }
 
     /// Blocks until corosync has sent an event, another thread has signalled `wakeup`, or `limit`
-    /// has passed. `None` means no limit.
+    /// has passed. `None` means no limit. Resets `wakeup`.
     pub(super) fn wait(&self, limit: Option<Duration>) -> Result<(), Error> {
         // Each connection has one descriptor for events, and one for the daemon's exit.
         let ([a, b], [c, d], [e, f]) = (
@@ -179,6 +184,8 @@ pub(super) fn quorum_input(event: QuorumEvent<'_>) -> Input<'_> {
     }
 }
 
+/// Returns the nodes that, according to an event of votequorum, have announced their clean
+/// shutdown.
 pub(super) fn leaving_nodes(event: Event<'_>) -> Vec<u32> {
     let Event::Quorum { nodes, .. } = event else {
         return Vec::new();

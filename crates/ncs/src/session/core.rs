@@ -1,7 +1,8 @@
 //! The state that all threads share, under one mutex.
 //!
-//! A *call* is a lock or unlock operation in progress. Its thread collects the result by removing
-//! the call from this state.
+//! A *handle* is the number that `NCS_Register` gives the program. It stands for one callback
+//! function, and owns the locks that are taken with it. A *call* is a lock or unlock operation in
+//! progress. Its thread *collects* the result by removing the call from this state.
 //!
 //! A handle belongs to one membership for good. When that ends, the handle's lock calls fail with
 //! `NCS_NOT_MEMBER`, even if the process joins again for a newer handle: its locks are gone, and
@@ -19,6 +20,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+/// The mutable state of libncssdk in this process. `C` is a pointer to a program's callback.
 pub(super) struct Core<C> {
     /// `None` while the process is outside the group.
     pub(super) membership: Option<Membership>,
@@ -35,19 +37,20 @@ pub(super) struct Core<C> {
     /// While the callback thread runs a callback: the thread's `pthread_t`, and the callback's
     /// handle.
     pub(super) running: Option<(usize, u32)>,
-    /// The `dispatch` of handles that are registered from now on.
+    /// Which thread is to run the callbacks of handles that are registered from now on.
     pub(super) default_dispatch: Dispatch,
     /// The eventfd that is readable while a callback waits for `ncs_dispatch`. `None` until the
     /// program asks for it.
     pub(super) ready_fd: Option<Arc<Wakeup>>,
     /// Whether `ready_fd` is now readable.
     is_ready: bool,
-    /// The options for the next membership. `NCS_Register` leaves them here if the reader already
-    /// runs, but has no membership that the new registration can share.
+    /// The address and timeout for the next membership. `NCS_Register` leaves them here if the
+    /// reader already runs, but has no membership that the new registration can share.
     pub(super) next_options: Option<Options>,
     pub(super) reporter: Reporter,
 }
 
+/// The connections and the machine of one stay in the group.
 pub(super) struct Membership {
     /// A serial number, which reveals the handles of earlier memberships.
     pub(super) id: u64,
@@ -96,7 +99,8 @@ pub(super) enum Registration {
     Registered,
 }
 
-/// A thread of the program that waits in `NCS_Register` or in a lock call.
+/// A thread of the program that waits in `NCS_Register` or in a lock call, and that may never
+/// collect the result, for example after a `longjmp`.
 pub(super) struct CallingThread {
     /// The thread's `pthread_t`.
     pub(super) thread: usize,
@@ -124,7 +128,7 @@ pub(super) struct Call {
     /// node that holds the lock.
     pub(super) result: Option<(Code, u32)>,
     /// Whether the group has queued the request behind the lock's holder. Until then, the call
-    /// waits for corosync to deliver the request.
+    /// waits for corosync to deliver the request. From then on, it waits for the holder.
     pub(super) is_queued: bool,
     /// For `ncs_timed_lock`, when the call began and how long it may wait for the lock.
     pub(super) limit: Option<(Instant, Duration)>,
@@ -194,6 +198,8 @@ impl<C> Core<C> {
             .ok_or(Code::NotMember)
     }
 
+    /// Frees the memory that the empty maps and the callback queue still keep, once no registration
+    /// and no call is left.
     pub(super) fn free_empty_collections(&mut self) {
         if self.handles.is_empty() && self.calls.is_empty() {
             self.handles = BTreeMap::new();
@@ -223,7 +229,7 @@ impl<C> Core<C> {
 
 impl<C> Handle<C> {
     /// Returns whether the kind of thread that `dispatch` names may now run this handle's
-    /// callbacks.
+    /// callbacks. Always false until `NCS_Register` has given the handle to the program.
     pub(super) fn may_run(&self, dispatch: Dispatch) -> bool {
         self.registration == Registration::Registered && self.dispatch == dispatch
     }

@@ -1,8 +1,8 @@
 //! Passes inputs to the machine and applies its effects.
 //!
-//! An *input* is an event of corosync or a call of the program. The machine does no I/O, and
-//! answers with *effects*: orders to multicast a message, queue a callback, complete a waiting
-//! call, or end the membership.
+//! An *input* is an event of corosync or a call of the program. The machine of the lock protocol
+//! does no I/O, and answers with *effects*: orders to multicast a message, queue a callback,
+//! complete a waiting call, or end the membership.
 //!
 //! Both the program's threads and the reader feed the machine. They hold the library's mutex
 //! meanwhile, so nothing here may block or run the program's code. Messages therefore go through a
@@ -13,8 +13,8 @@ use super::core::{Core, DueCallback, Membership, Registration};
 use crate::{Code, Effect, Input, View};
 use quorate_client::{Error, IpcError};
 
-/// The view that tells the program that its node has left the cluster, if the membership ends
-/// before the machine has said so, for example after a panic.
+/// A view without members, which tells the program that its node has left the cluster, if the
+/// membership ends before the machine has said so, for example after a panic.
 const NOT_MEMBER_VIEW: View = View {
     epoch: 0,
     members: 0,
@@ -74,8 +74,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// Carries out one effect, and wakes the threads that wait for it. A result for a handle or
-    /// call that no longer exists is dropped.
+    /// Carries out one effect, such as queueing a callback or completing a lock call, and wakes the
+    /// threads that wait for it. A result for a handle or call that no longer exists is dropped.
     fn apply_effect(&self, core: &mut Core<C>, effect: Effect) {
         let Some(membership) = &mut core.membership else {
             return;

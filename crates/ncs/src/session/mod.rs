@@ -1,10 +1,13 @@
-//! Connects a program's calls and a corosync daemon to a [`Machine`](crate::Machine).
+//! Connects a program's calls and a corosync daemon to a [`Machine`](crate::Machine), the state
+//! machine of the lock protocol.
 //!
 //! # Terms
 //!
+//! * The *SDK* is Novell's cluster API, which offers cluster-wide locks and membership callbacks.
 //! * A *handle* stands for one registration by `NCS_Register`, and owns the locks taken with it.
 //! * An *epoch callback* is a call of the function that the program has passed to `NCS_Register`.
-//!   It reports a *view*: the cluster's nodes, the master and the epoch.
+//!   It reports a *view*: the cluster's nodes, the master and the *epoch*, which counts changes of
+//!   the nodes.
 //! * The *group* is the CPG group of all processes that use the SDK.
 //! * A *membership* is one stay of this process in the group, with its own connections and machine.
 //!
@@ -60,19 +63,21 @@ use self::core::Core;
 use quorate_client::wait::Notifier;
 use std::time::{Duration, Instant};
 
-/// The process-wide state behind the C functions of libncssdk. `C` is a pointer to a program's
-/// callback function.
+/// The process-wide state behind the C functions of libncssdk: the program's registrations, its
+/// pending lock calls, and the connections to corosync. `C` is a pointer to a program's callback
+/// function.
 pub struct Sdk<C: 'static> {
     core: Mutex<Core<C>>,
     /// Threads wait here for a registration's result, for a callback to be queued or to return, and
     /// for the library's threads to exit.
     changed: Notifier,
-    /// Lock and unlock calls wait here for their results. The calls are spread by their request
-    /// numbers, so that a result wakes few other callers.
+    /// Lock and unlock calls wait here for their results. A call uses the entry at its request
+    /// number modulo 64, so that a result wakes few other callers.
     completions: [Notifier; 64],
 }
 
-/// A prepared wait on a futex, which the caller performs between two steps.
+/// A prepared wait on a futex, which the caller performs between two steps, without holding a
+/// mutex.
 #[derive(Clone, Copy, Debug)]
 pub struct Wait {
     notifier: &'static Notifier,
@@ -105,6 +110,8 @@ impl<C> Sdk<C> {
         self.core.lock()
     }
 
+    /// Returns the futex on which the call with the number `request` waits. Several calls may share
+    /// a futex.
     fn completions(&self, request: u64) -> &Notifier {
         &self.completions[request as usize % self.completions.len()]
     }

@@ -1,10 +1,12 @@
 //! The thread that reads from the connections to corosync.
 //!
 //! The [`Machine`] has no I/O and no clock. This thread passes it corosync's events, sends what it
-//! has queued, and tells it when one of its waits has lasted too long.
+//! has queued, and tells it when one of its waits has lasted too long. The thread runs while the
+//! process has a handle.
 //!
-//! In a new ring, the machine may wait to hear from its *peers*, the processes of the other sides.
-//! It may also ask for a survey of the ring's votes and join counts (see `survey.rs`).
+//! In a new ring, the machine may wait to hear from its *peers*, the processes of the other sides
+//! of a partition. It may also ask for a survey of the ring's votes and join counts (see
+//! `survey.rs`).
 
 use super::Sdk;
 use super::connections::{Connections, Start, leaving_nodes, quorum_input};
@@ -24,8 +26,9 @@ use std::time::{Duration, Instant};
 /// The time without progress after which the state is requested from another member.
 const RETRY_TRANSFER_AFTER: Duration = Duration::from_secs(1);
 
-/// A side without a majority waits this long for the claims of its peers. A process that SIGSTOP
-/// has frozen sends no claim, and a side that needs the claim for its proof then leaves.
+/// A side without a majority waits this long for the *claims* of its peers, which say whether they
+/// had quorum meanwhile. A process that SIGSTOP has frozen sends no claim, and a side that needs
+/// the claim for its proof then leaves.
 const WAIT_FOR_PEERS: Duration = Duration::from_secs(1);
 
 /// Interval for repeating messages and surveys that corosync has refused for the moment.
@@ -117,7 +120,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         result.map_err(|_| Code::Failure)
     }
 
-    /// Creates the machine, and passes it the waiting registrations. Returns the membership's `id`.
+    /// Creates the machine, tells it what was learned while joining, and passes it the waiting
+    /// registrations. Returns the membership's `id`.
     fn begin_membership(&self, connections: &Arc<Connections>, start: Start) -> u64 {
         let mut core = self.lock_core();
         let id = core.new_membership();
@@ -227,6 +231,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
         }
     }
 
+    /// Asks corosync about a new ring, and passes the answers to the machine.
     fn take_survey(&mut self, ring: u64) -> Result<(), Error> {
         let cmap = &self.connections.cmap;
         let survey = survey(ring, cmap, &self.connections.votes)?;

@@ -1,12 +1,14 @@
-//! Implements `NCS_Register`.
+//! Implements `NCS_Register`, by which a program gets a *handle* for its lock calls, and has a
+//! callback called whenever nodes join or leave.
 //!
 //! A registration needs a membership. The first registration starts the reader, which connects to
 //! corosync and joins the group. Later registrations share that membership.
 //!
-//! A registration goes from `Requested` to `Accepted` or `Refused` when the result is known. Only
-//! the registering thread makes it `Registered`, after it has stored the handle for the program. So
-//! no callback reports a handle that the program does not know, and a registration whose thread
-//! never returns can be recognized and removed.
+//! The call runs in steps, between which its thread waits without the library's mutex. A
+//! registration goes from `Requested` to `Accepted` or `Refused` when the result is known. Only the
+//! registering thread makes it `Registered`, after it has stored the handle for the program. So no
+//! callback reports a handle that the program does not know, and a registration whose thread never
+//! returns can be recognized and removed.
 
 use super::core::{CallingThread, Core, Handle, Registration};
 use super::reporter::Reporter;
@@ -19,7 +21,7 @@ use quorate_client::{Options, OptionsError};
 const STACK_SIZE: usize = 2 << 20;
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// Runs one step of `NCS_Register`.
+    /// Runs one step of `NCS_Register`. Returns a `Wait` while the result is outstanding.
     ///
     /// Pass `None` as `handle` in the first step, and keep the updated value for the later steps.
     /// `publish` gives the handle to the program, before the handle's first callback.
@@ -53,6 +55,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         result
     }
 
+    /// Creates the registration if `handle` is `None`, and then returns its result or a `Wait`. A
+    /// registration that fails is removed.
     fn registration_step(
         &'static self,
         core: &mut Core<C>,
@@ -69,6 +73,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         // thread, or by the reader.
         let registered = core.handles.get_mut(&handle).ok_or(Code::Failure)?;
         match registered.registration {
+            // The group has not yet admitted this process. Wait, or give up at the deadline.
             Registration::Requested => {
                 match wait_until(&self.changed, registered.caller.deadline) {
                     Some(wait) => Ok(Step::Wait(wait)),
@@ -178,7 +183,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Deletes each unfinished registration that its thread has abandoned, according to `has_left`.
+    /// Deletes each unfinished registration that its thread has abandoned according to `has_left`,
+    /// for example by cancellation or `longjmp`.
     pub(super) fn remove_if(&self, core: &mut Core<C>, has_left: impl Fn(&CallingThread) -> bool) {
         let left = core.handles.iter().filter(|(_, handle)| {
             handle.registration != Registration::Registered && has_left(&handle.caller)

@@ -1,10 +1,10 @@
 //! Tells a simulated cluster about the program's calls and callbacks, and asks it for faults. On a
 //! real corosync, nothing here has an effect.
 //!
-//! A *report* is a line about a call or callback, written to a FIFO beside the simulated node's run
-//! directory. A *fault* is an error that the scenario wants a function to return; the library asks
-//! for it on a socket in the run directory that has the function's name.
-//! [`quorate_proto::ncs_report`] explains why reports are needed, and has the formats.
+//! The simulator cannot see locks and callbacks in the requests to corosync. A *report* is a line
+//! about a call or callback, written to a FIFO beside the simulated node's run directory. A *fault*
+//! is an error that the scenario wants a function to return; the library asks for it on a socket in
+//! the run directory that has the function's name. [`quorate_proto::ncs_report`] has the formats.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
@@ -25,6 +25,8 @@ pub(super) struct Reporter(Option<PathBuf>);
 impl Reporter {
     pub(super) const SILENT: Self = Self(None);
 
+    /// Returns the channel to the node at `endpoint`. It does nothing unless that node is
+    /// simulated.
     pub(super) fn to(endpoint: &Endpoint) -> Self {
         match endpoint {
             Endpoint::RunDir(run_dir) => Self(Some(run_dir.clone())),
@@ -50,8 +52,9 @@ impl Reporter {
         self.apply_fault(function)
     }
 
-    /// Asks the simulator whether this call must fail. Blocks until the answer arrives, so that the
-    /// scenario can also act at this moment, for example kill a node.
+    /// Asks the simulator whether this call must fail, and returns the error if so. Blocks until
+    /// the answer arrives, so that the scenario can also act at this moment, for example kill a
+    /// node.
     pub(super) fn apply_fault(&self, function: &str) -> Result<(), Code> {
         let Some(run_dir) = &self.0 else {
             return Ok(());
@@ -111,8 +114,8 @@ fn write(run_dir: &Path, kind: ReportKind) -> Option<()> {
 }
 
 /// Asks the simulator for a fault. Returns the name of the error to inject, or an empty string if
-/// the call may proceed. Fails if the function has no socket, which means that the scenario does
-/// not intercept it.
+/// the call may proceed. Fails if the function has no socket in `run_dir`, which means that the
+/// scenario does not intercept it.
 fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
     let path = run_dir.join(function);
     // Usually there is no socket, so fail before trying two ways to connect.

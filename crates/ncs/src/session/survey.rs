@@ -1,5 +1,5 @@
-//! Asks corosync for the facts from which this process decides whether it may continue in a new
-//! ring.
+//! Asks corosync for the facts from which this process decides whether it may keep its locks in a
+//! new ring.
 //!
 //! In each quorate ring, the machine needs a *survey*: the nodes' votes and *join counts*. A join
 //! count says how often a node has joined the local node's ring. It also counts rings that broke
@@ -24,10 +24,11 @@ const MEMBER_KEYS: [&str; 2] = ["runtime.members.", "runtime.totem.pg.mrp.srp.me
 pub(super) const LOCAL_NODE: u32 = 0;
 
 /// Asks corosync for each node's votes and join count, and whether half of the votes are enough for
-/// quorum.
+/// quorum. The machine needs these to tell whether other nodes may have had quorum without this
+/// one.
 ///
-/// `ring` only labels the result. corosync answers with its latest values, so the caller must check
-/// that no newer ring has formed meanwhile.
+/// `ring`, the present ring's sequence number, only labels the result. corosync answers with its
+/// latest values, so the caller must check that no newer ring has formed meanwhile.
 pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<Survey, Error> {
     // Give up early if corosync is busy: while the reader waits for a reply, it can process neither
     // a verdict nor a loss of quorum.
@@ -79,8 +80,8 @@ fn join_counts(cmap: &Cmap) -> Result<JoinCounts, Error> {
     Ok(joins)
 }
 
-/// Extracts N from the key `{prefix}N.join_count`. Returns `None` for other keys, and for ids that
-/// the SDK's node masks cannot hold.
+/// Extracts the node id N from the key `{prefix}N.join_count`. Returns `None` for other keys, and
+/// for ids outside 1 to 32, which the SDK's node masks cannot hold.
 fn counted_node(key: &str, prefix: &str) -> Option<u32> {
     let id = key.strip_prefix(prefix)?.strip_suffix(".join_count")?;
     id.parse().ok().filter(|node| node_bit(*node) != 0)

@@ -1,9 +1,11 @@
-//! Joins or detaches the reader and the callback thread when they exit.
+//! Joins or detaches the library's two threads when they exit: the reader, and the *callback
+//! thread*, which runs the program's callbacks.
 //!
-//! Both threads end when the last handle is gone. The call that has removed the handle joins them,
-//! so that a program which exits next is clean under a leak checker. For this, an exiting thread
-//! *retires*: it puts itself on a list of threads to join. A thread for which no call waits
-//! detaches itself, because ThreadSanitizer reports threads that nobody has joined.
+//! Both threads end when the last handle (a registration by `NCS_Register`) is gone. The call that
+//! has removed the handle joins them, so that a program which exits next is clean under a leak
+//! checker. For this, an exiting thread *retires*: it puts itself on a list of threads to join. A
+//! thread for which no call waits detaches itself, because ThreadSanitizer reports threads that
+//! nobody has joined.
 
 use std::time::Duration;
 
@@ -45,14 +47,14 @@ impl Threads {
 
 impl<C> Core<C> {
     /// Returns whether a thread of the library, other than the calling thread, is about to exit
-    /// because no handle is left.
+    /// because no handle is left. `NCS_Deregister` waits for such a thread.
     pub(super) fn has_ending_thread(&self) -> bool {
         let mut running = self.threads.reader.iter().chain(&self.threads.callbacks);
         self.handles.is_empty() && running.any(|thread| !thread.is_current())
     }
 
     /// Keeps an exiting thread for `pthread_join` if an `NCS_Deregister` or a failed `NCS_Register`
-    /// is still in progress.
+    /// is still in progress. Otherwise detaches it.
     pub(super) fn retire(&mut self, thread: Option<Thread>) {
         let has_refusal = self
             .handles

@@ -6,12 +6,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use super::WireError;
 use crate::types::{Address, Key, Owner};
 
+/// A type that can be encoded in, and decoded from, the format of the group's messages and state.
 pub(crate) trait Wire: Sized {
     fn write(&self, out: &mut Vec<u8>);
     fn read(from: &mut Reader<'_>) -> Result<Self, WireError>;
 }
 
-/// Holds the bytes that have not been decoded yet.
+/// A cursor over received bytes, which holds the part that has not been decoded yet.
 pub(crate) struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -19,6 +20,7 @@ impl<'a> Reader<'a> {
         Self(bytes)
     }
 
+    /// Decodes the next value.
     pub(crate) fn get<T: Wire>(&mut self) -> Result<T, WireError> {
         T::read(self)
     }
@@ -109,6 +111,7 @@ impl Wire for bool {
     }
 }
 
+/// An option is encoded as a `bool`, followed by the value if there is one.
 impl<T: Wire> Wire for Option<T> {
     fn write(&self, out: &mut Vec<u8>) {
         self.is_some().write(out);
@@ -192,6 +195,7 @@ impl Wire for Key {
     }
 }
 
+/// An address is encoded as the byte 4 or 6, followed by the octets.
 impl Wire for IpAddr {
     fn write(&self, out: &mut Vec<u8>) {
         match self {

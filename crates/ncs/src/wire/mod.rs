@@ -29,8 +29,8 @@ use crate::v0_1_0::Votes;
 const MAGIC: u32 = u32::from_le_bytes(*b"NCSQ");
 const VERSION: u16 = 1;
 
-/// The maximum number of bytes of a snapshot in one message. It is far below CPG's limit of 1 MiB,
-/// so that other messages are sent in between.
+/// The maximum number of bytes of a *snapshot* (the serialized state for a joining process) in one
+/// message. It is far below CPG's limit of 1 MiB, so that other messages are sent in between.
 pub(crate) const MAX_FRAGMENT_LEN: usize = 64 * 1024;
 
 /// The maximum number of fragments of a snapshot. Even a full lock table needs fewer.
@@ -62,13 +62,15 @@ pub(crate) enum Message {
     /// A process says that its node has quorum, but that it is no member. If all processes say so,
     /// they bootstrap a new group.
     JoinAnnounce(JoinAnnounce),
-    /// A member reports its epoch and the head of its branch, when branches merge in the ring
-    /// `ring`. Only the 0.1.0 rules use this message.
+    /// A member reports its epoch and the head (the lowest process) of its branch, when the
+    /// branches of a partition merge in the ring `ring`. The branch with the highest epoch keeps
+    /// its locks. Only the 0.1.0 rules use this message.
     MemberState {
         ring: u64,
         epoch: u32,
         head: Address,
     },
+    /// A joining process asks for a copy of the state, which includes the lock table.
     StateRequest(StateRequest),
     /// One fragment of the state for the joining process `target`, as of the delivery of its
     /// `StateRequest` with the number `serial`.
@@ -79,21 +81,18 @@ pub(crate) enum Message {
         fragment: Fragment,
     },
     /// A joining process has caught up with the state. From the delivery of this message on, it is
-    /// a member.
+    /// a member and may take locks.
     Ready {
         instance: u64,
         incarnation: Incarnation,
     },
-    /// Shares a node's IP address, so that all members elect the same master.
-    NodeAddress {
-        node: u32,
-        ip: IpAddr,
-    },
+    /// Shares a node's IP address, so that all members elect the same master, the node with the
+    /// highest address.
+    NodeAddress { node: u32, ip: IpAddr },
     /// Says that a node has announced its clean shutdown, so that no process reports it as failed
     /// when it is gone.
-    Leaving {
-        node: u32,
-    },
+    Leaving { node: u32 },
+    /// Asks to take, try or release the lock named `key` for one of the sender's handles.
     Lock {
         op: LockCall,
         handle: u32,
@@ -101,21 +100,16 @@ pub(crate) enum Message {
         key: Key,
     },
     /// Releases all locks of the sender's `handle`, and cancels all its waiting requests.
-    Release {
-        handle: u32,
-    },
+    Release { handle: u32 },
     /// Cancels an earlier request of the sender. If the lock has been granted meanwhile, it is
     /// released.
-    Withdraw {
-        handle: u32,
-        request: u64,
-        key: Key,
-    },
+    Withdraw { handle: u32, request: u64, key: Key },
     /// Shares the configured votes, for the 0.1.0 rules. The message also shows that its sender is
     /// marked.
     Votes(Votes),
-    /// A member that cannot show that its side is a majority tells the other sides how it has come
-    /// into the ring.
+    /// A member that cannot show that its *side* (the nodes that have stayed together with its own)
+    /// is a majority tells the other sides how it has come into the ring. The sides compare these
+    /// claims to decide which keeps its locks.
     Claim(Claim),
     /// A member has proved that its side may continue. The processes of all other sides leave. The
     /// first such message in a ring counts.

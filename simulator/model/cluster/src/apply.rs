@@ -7,7 +7,8 @@ use quorate_scenario::{DaemonState, Operation, ProgramAction, Situation};
 use crate::cluster::{Cluster, OperationError};
 
 impl Cluster {
-    /// Returns a snapshot from which a caller can tell which operations are possible now.
+    /// Returns a snapshot from which a caller can tell which operations are possible now: the
+    /// states of the nodes, the configuration, and the faults.
     #[must_use]
     pub fn situation(&self) -> Situation {
         // A node that is stopping is about to be down, so no operation may rely on it.
@@ -75,6 +76,7 @@ impl Cluster {
                 }
             }
             Operation::SetKey(key) => {
+                // The scenario has the value as text, which is converted to the key's cmap type.
                 let (node, key, value) = key
                     .typed()
                     .map_err(|error| OperationError::Invalid(error.to_string()))?;
@@ -121,6 +123,7 @@ impl Cluster {
     }
 }
 
+/// Returns the error for an operation whose corosync.conf has not been loaded from `file`.
 fn unread(file: &str) -> OperationError {
     OperationError::Invalid(format!("{file} has not been read"))
 }

@@ -44,8 +44,9 @@ use crate::services::{ConfigFile, Corosync, Exit, Services};
 use clients::Pending;
 use invariants::Invariants;
 
-/// A simulated corosync cluster in virtual time. The caller applies operations such as `kill` or
-/// `partition`, and then advances time. See the [crate's documentation](crate) for an example.
+/// A simulated corosync cluster in virtual time: its network, its rings, and votequorum, cpg and
+/// the quorum device on each node. The caller applies operations such as `kill` or `partition`, and
+/// then advances time. See the [crate's documentation](crate) for an example.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     seed: u64,
@@ -92,7 +93,7 @@ impl Cluster {
     }
 
     /// Turns random timing of message delivery and failure detection (*ring races*) on or off. A
-    /// scenario turns it on with a seeded schedule.
+    /// scenario turns it on with `schedule = "seeded"`.
     ///
     /// If it is on, the seed decides what corosync leaves to chance when a ring breaks: which of
     /// the separated nodes receive the last messages, when they notice the break, and whether
@@ -234,6 +235,7 @@ impl Cluster {
         self.network.forget_history();
     }
 
+    /// Returns the virtual time of the next scheduled event, or `None` if no event is scheduled.
     #[must_use]
     pub fn next_event_at(&self) -> Option<Duration> {
         self.events.next_at()
@@ -312,14 +314,15 @@ impl Cluster {
         while !self.is_quiescent() && self.run_event() {}
     }
 
-    /// Returns whether nothing changes without a further operation or request.
+    /// Returns whether nothing changes without a further operation or request: the cluster is
+    /// [quiescent](Self::is_quiescent), and no `last_man_standing_window` is running.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.is_quiescent() && !self.services.awaits_last_man_standing()
     }
 
-    /// Like `is_idle`, except that a running `last_man_standing_window` may still lower the
-    /// expected votes.
+    /// Returns whether the cluster is idle, except that a running `last_man_standing_window` may
+    /// still lower the expected votes.
     ///
     /// All rings have then formed and synchronized, all messages are delivered, and no node is
     /// stopping. No timeout of a disconnected quorum device or of a shutdown request is running,
@@ -428,9 +431,9 @@ impl Cluster {
         self.with_delivery(|delivery, cx| delivery.install(&new, recorded, cx));
     }
 
-    /// Forms the recorded ring whose [`Event::Recorded`] is due. Members that are down or paused
-    /// are left out. The ring is postponed while a member's present ring has a stopping node, or
-    /// has yet to complete a synchronization that the real ring completed.
+    /// Forms the recorded ring whose [`Event::Recorded`] with this `number` is due. Members that
+    /// are down or paused are left out. The ring is postponed while a member's present ring has a
+    /// stopping node, or has yet to complete a synchronization that the real ring completed.
     fn form_recorded(&mut self, number: u64) {
         let (network, membership) = (&self.network, &self.membership);
         let reachable = |id| {
@@ -501,9 +504,9 @@ impl Cluster {
         self.update_rings();
     }
 
-    /// Recomputes the network's groups, and schedules the moments at which knet will mark links
-    /// down or up. Returns whether any running node now belongs to another group. In that case it
-    /// also cancels the rings that were going to form.
+    /// Recomputes the groups of nodes that reach each other, and schedules the moments at which
+    /// knet will mark links down or up. Returns whether any running node now belongs to another
+    /// group. In that case it also cancels the rings that were going to form.
     fn regroup(&mut self) -> bool {
         let now = self.events.now();
         let has_changed = self.network.regroup(now, |node| self.services.config(node));
