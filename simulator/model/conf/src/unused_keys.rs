@@ -45,8 +45,8 @@ fn unused(setting: &Setting, mut advice: Advice, is_serious: bool) -> UnusedKey 
     UnusedKey { advice, is_serious }
 }
 
-/// Reports the line whose value corosync ignores. `affects_cluster` says whether the key affects
-/// quorum or timing.
+/// Reports a key that is set twice, at the line whose value corosync ignores. The report is serious
+/// if the values differ and the key affects quorum or timing (`affects_cluster`).
 fn repeated(first: &Setting, second: &Setting, affects_cluster: bool) -> UnusedKey {
     // In the sections inside logging, the first value counts. Elsewhere the last value does.
     // The prefix matches both `logger_subsys` and `logging_daemon`.
@@ -101,7 +101,7 @@ fn ignored(setting: &Setting, parsed: &Parsed) -> Option<UnusedKey> {
 }
 
 /// Reports a key that corosync 3.1.7 does not read. The advice says that the key belongs to another
-/// version of corosync, or suggests a similar name from `known`.
+/// version of corosync, or suggests a similar name from `known`, the list of valid keys.
 fn unknown(setting: &Setting, known: &[String]) -> UnusedKey {
     let path = &setting.path[..];
     let note = |reason, change: &str| unused(setting, Advice::new(path, reason, change), false);
@@ -149,6 +149,7 @@ fn unknown(setting: &Setting, known: &[String]) -> UnusedKey {
     unused(setting, advice, is_serious)
 }
 
+/// Returns a key's name without its sections: `token` for `totem.token`.
 fn name_of(path: &str) -> &str {
     path.rsplit('.').next().unwrap_or(path)
 }

@@ -150,7 +150,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Applies the options that a reload cannot change.
+    /// Applies the options that a reload cannot change: `wait_for_all`, `last_man_standing`,
+    /// `auto_tie_breaker`, `allow_downscale` and `expected_votes_tracking`.
     fn apply_startup_options(&mut self, config: &QuorumConfig, restored_barrier: u32) {
         self.wait_for_all.on = config.wait_for_all.unwrap_or(false);
         self.wait_for_all.follows_two_node = config.wait_for_all.is_none();

@@ -55,7 +55,8 @@ impl Engine {
     }
 
     /// Records `barrier` as the highest expected votes seen, and asks the caller to save it for the
-    /// node's next start. With `Compat::lost_tracking`, it logs that saving has failed instead.
+    /// node's next start. With `Compat::lost_tracking`, which imitates a bug of corosync, it logs
+    /// that saving has failed instead.
     pub(crate) fn set_tracking_barrier(&mut self, barrier: u32) {
         self.downscale.tracking_barrier = barrier;
         self.set_key("ev_tracking_barrier", KeyValue::U32(barrier));

@@ -68,7 +68,8 @@ pub enum Timer {
     Qdevice,
 }
 
-/// The value of a cmap key below `runtime.votequorum`, with the type that corosync gives the key.
+/// The value of a cmap key below `runtime.votequorum`, with the type `ICMAP_VALUETYPE_UINT8` or
+/// `ICMAP_VALUETYPE_UINT32` that corosync gives the key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum KeyValue {
     U8(u8),
@@ -112,7 +113,8 @@ pub enum Notification {
     /// Reports the local node's expected votes, after an administrator has set them or the members'
     /// votes have exceeded them.
     ExpectedVotes { expected_votes: u32 },
-    /// Reports a node's new extra info (since votequorum 8.1).
+    /// Reports a node's extra info, the opaque data that its quorum device has attached (since
+    /// votequorum 8.1).
     ExtraInfo {
         node: NodeId,
         /// The data is empty if the extra info was removed.

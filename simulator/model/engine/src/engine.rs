@@ -85,6 +85,7 @@ impl Engine {
         compat: Compat,
         restored_barrier: u32,
     ) -> Result<(Engine, Vec<Effect>), StartError> {
+        // Begin inquorate, with all options off and only the local node known.
         let mut engine = Engine {
             compat,
             config: QuorumConfig::default(),
@@ -114,6 +115,7 @@ impl Engine {
             engine.apply_config(&config, ConfigSource::Startup { restored_barrier })
         };
         if let Err(error) = applied {
+            // A failed start keeps only its log lines, and discards all other effects.
             let lines = engine
                 .effects
                 .into_iter()

@@ -8,15 +8,17 @@ use crate::message::Message;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Input {
-    /// A new ring has formed. This input may interrupt the previous synchronization.
+    /// A new ring has formed, and its members begin to synchronize. This input may interrupt the
+    /// previous synchronization.
     SyncInit {
         ring: RingId,
         /// The members of the new ring in ascending order, including the local node.
         members: Vec<NodeId>,
     },
-    /// Makes the node multicast its votes to the new ring. The engine returns
-    /// [`SyncDone`](crate::Effect::SyncDone), or [`SyncWait`](crate::Effect::SyncWait) if it must
-    /// wait for its quorum device. After `SyncWait`, repeat this input when the engine returns
+    /// Makes the node multicast its votes to the new ring, which is the second phase of a
+    /// synchronization. The engine returns [`SyncDone`](crate::Effect::SyncDone), or
+    /// [`SyncWait`](crate::Effect::SyncWait) if it must wait for its quorum device. After
+    /// `SyncWait`, repeat this input when the engine returns
     /// [`SyncReleased`](crate::Effect::SyncReleased).
     SyncProcess,
     /// The last phase of a synchronization, in which the node decides whether it is quorate. Pass
@@ -98,6 +100,7 @@ pub enum Request {
         old: Vec<u8>,
         new: Vec<u8>,
     },
+    /// Reports that the quorum device is alive, and whether it votes (`votequorum_qdevice_poll`).
     QdevicePoll {
         name: Vec<u8>,
         cast_vote: bool,

@@ -29,8 +29,8 @@ impl Engine {
     /// Starts or restarts the timer of `last_man_standing_window` for a new ring of `members`
     /// nodes. The lost nodes must already be marked as dead.
     ///
-    /// The timer starts if nodes have left and the rest still reach quorum. It also starts if the
-    /// tie breaker may keep the ring quorate.
+    /// The timer starts if nodes were lost (`nodes_left`) and the rest still reach quorum. It also
+    /// starts if the tie breaker may keep the ring quorate.
     pub(crate) fn start_last_man_standing_window(&mut self, members: usize, nodes_left: bool) {
         if !self.last_man_standing.on {
             return;

@@ -1,4 +1,5 @@
-//! The rules of votequorum, as a pure state machine.
+//! The rules of votequorum, by which corosync decides whether a partition has enough votes, as a
+//! pure state machine.
 //!
 //! Internal to Quorate: any release may change its interface.
 //!

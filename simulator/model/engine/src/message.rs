@@ -33,7 +33,8 @@ pub enum Message {
         old: Vec<u8>,
         new: Vec<u8>,
     },
-    /// Announces a node's extra info (since votequorum 8.1).
+    /// Announces a node's extra info, the opaque data that its quorum device has attached (since
+    /// votequorum 8.1).
     ExtraInfo {
         node: NodeId,
         /// The data, of at most [`EXTRA_INFO_MAX`](crate::EXTRA_INFO_MAX) bytes. It is empty if the

@@ -124,6 +124,7 @@ impl Engine {
             NodeState::Member
         };
         let received = (flags, votes, state, recorded_expected);
+        // Store the announcement in the sender's record, and note whether it differs.
         let changed = self.nodes.update_or_insert(id, |node| {
             let before = (node.flags, node.votes, node.state, node.expected_votes);
             (node.flags, node.votes, node.state, node.expected_votes) = received;
@@ -212,6 +213,7 @@ impl Engine {
             );
             return;
         };
+        // The registration succeeds unless another node's message has set a different name first.
         if self.qdevice.name.is_empty() {
             self.qdevice.name = name.to_vec();
         }

@@ -36,6 +36,7 @@ impl Node {
         self.state == NodeState::Member
     }
 
+    /// Returns `extra_info`, or nothing unless the node has the flag `QDEVICE_EXTRA_INFO`.
     #[must_use]
     pub fn stored_extra_info(&self) -> &[u8] {
         if self.flags.contains(NodeFlags::QDEVICE_EXTRA_INFO) {
@@ -68,7 +69,7 @@ impl NodeFlags {
     /// The node's quorum device has turned on `master_wins`, with which the device's vote alone
     /// makes a partition quorate.
     pub const QDEVICE_MASTER_WINS: NodeFlags = NodeFlags(128);
-    /// The node has extra info (since votequorum 8.1).
+    /// The node's quorum device has attached extra info to the node (since votequorum 8.1).
     pub const QDEVICE_EXTRA_INFO: NodeFlags = NodeFlags(256);
 
     #[must_use]

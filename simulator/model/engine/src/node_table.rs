@@ -182,7 +182,7 @@ impl NodeTable {
     }
 
     /// Applies `change` to the record at `index`, and keeps the totals and `member_range` up to
-    /// date. Returns `None` if the node has no record yet.
+    /// date. Returns the result of `change`, or `None` if the node has no record yet.
     fn update_at<T>(&mut self, index: usize, change: impl FnOnce(&mut Node) -> T) -> Option<T> {
         let node = self.records[index].as_mut()?;
         let before = Contribution::of(node);

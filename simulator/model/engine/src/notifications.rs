@@ -1,4 +1,5 @@
-//! Manages the trackers, and builds their notifications.
+//! Manages the trackers, which are the clients that have called `votequorum_trackstart`, and builds
+//! their notifications.
 
 use crate::effect::{Effect, NodeEntry, Notification};
 use crate::engine::Engine;
@@ -7,7 +8,7 @@ use crate::input::track;
 use crate::node::{Node, NodeFlags};
 use quorate_proto::CsError;
 
-/// A client that has subscribed to changes with `votequorum_trackstart`.
+/// A client that has subscribed to changes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Tracker {
     client: ClientId,
@@ -71,6 +72,8 @@ impl Engine {
         self.notify_trackers(&Notification::ExpectedVotes { expected_votes });
     }
 
+    /// Sends one client the ring's members, the quorum state, and the extra info of each node that
+    /// has any.
     fn notify_current_state(&mut self, client: ClientId, context: u64) {
         let mut batch = vec![self.node_list_notification(), self.quorum_notification()];
         if !self.compat.no_extra_info {

@@ -26,7 +26,7 @@ pub(crate) struct Qdevice {
     /// The name under which a quorum device first registered on any node. It is empty if this node
     /// knows of no device.
     pub(crate) name: Vec<u8>,
-    /// The milliseconds after the last poll at which the vote is withdrawn
+    /// The milliseconds after the last `votequorum_qdevice_poll` at which the vote is withdrawn
     /// (`quorum.device.timeout`).
     pub(crate) timeout: u32,
     /// The milliseconds for which a membership change waits for a poll
@@ -164,9 +164,9 @@ impl Engine {
         Ok(())
     }
 
-    /// Records that the quorum device is alive and whether it votes, and restarts its timeout. A
-    /// synchronization that waits for this poll then continues. Fails if `ring`, for which the
-    /// device has decided, is not the current ring.
+    /// Implements `votequorum_qdevice_poll`: records that the quorum device is alive and whether it
+    /// votes, and restarts its timeout. A synchronization that waits for this poll then continues.
+    /// Fails if `ring`, for which the device has decided, is not the current ring.
     pub(crate) fn qdevice_poll(
         &mut self,
         name: &[u8],
@@ -174,6 +174,7 @@ impl Engine {
         ring: RingId,
     ) -> Result<(), CsError> {
         self.check_enabled()?;
+        // A decision about another ring says nothing about the current membership.
         if self.is_qdevice_registered() && ring != self.membership.ring {
             return Err(CsError::CS_ERR_MESSAGE_ERROR);
         }

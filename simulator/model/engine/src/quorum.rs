@@ -32,6 +32,7 @@ impl Compat {
         self.votes_from(u64::from(a) + u64::from(b))
     }
 
+    /// Narrows a sum of votes to 32 bits, by saturating or by wrapping.
     fn votes_from(self, sum: u64) -> u32 {
         if self.wrapping_votes {
             sum as u32
@@ -81,6 +82,7 @@ impl VoteCount {
         }
     }
 
+    /// Adds the quorum device's votes, and the device as one more voter, if `counted` is set.
     fn with_qdevice_if(self, counted: bool, nodes: &NodeTable, compat: Compat) -> Self {
         if !counted {
             return self;

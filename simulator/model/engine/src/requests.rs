@@ -19,6 +19,8 @@ impl Engine {
     /// defer its reply.
     pub(crate) fn request(&mut self, client: ClientId, request: Request) {
         let status_of = |result: Result<(), CsError>| result.err().unwrap_or(CsError::CS_OK);
+        // Most requests are answered with only a status, at the end. The two that return data reply
+        // at once.
         let status = match request {
             Request::GetInfo { node } => {
                 let info = self.node_info(node).ok_or(CsError::CS_ERR_NOT_EXIST);
@@ -139,8 +141,9 @@ impl Engine {
         })
     }
 
-    /// Returns the bits `VOTEQUORUM_INFO_*`. `node` has the flags of the node that the client has
-    /// asked about.
+    /// Returns the `flags` of a `votequorum_getinfo` reply. The bits for options and quorum
+    /// describe the local node. The bits for the quorum device come from `node`, the flags of the
+    /// node that the client has asked about.
     fn info_flags(&self, node: NodeFlags) -> u32 {
         let extra_info = NodeFlags::QDEVICE_EXTRA_INFO;
         let bits = [

@@ -29,10 +29,11 @@ pub(crate) struct Membership {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct SyncState {
     pub(crate) in_progress: bool,
-    /// Whether this node has already multicast its state to the new ring. It keeps a repeated
-    /// `Input::SyncProcess` from multicasting the state again.
+    /// Whether this node has already multicast its votes and flags to the new ring. It keeps a
+    /// repeated `Input::SyncProcess` from multicasting them again.
     announced: bool,
-    /// Whether the synchronization is held up until the quorum device polls for the new ring.
+    /// Whether the synchronization is held up until the quorum device calls
+    /// `votequorum_qdevice_poll` for the new ring.
     pub(crate) awaits_qdevice: bool,
 }
 
@@ -103,6 +104,8 @@ impl Engine {
         self.effects.push(result);
     }
 
+    /// Multicasts this node's votes and flags, and its quorum device's votes, name and extra info.
+    /// Then sends the new list of members to the trackers.
     fn announce_local_state(&mut self) {
         self.multicast_local_info();
         let flags = self.nodes.local.flags;

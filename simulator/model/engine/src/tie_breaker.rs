@@ -22,7 +22,9 @@ use crate::sync::Membership;
 pub(crate) enum TieBreaker {
     #[default]
     Off,
+    /// The lowest member of the last partition that had a majority decides.
     Lowest,
+    /// The highest member of that partition decides.
     Highest,
     /// The preferred nodes, the most preferred first; see [`list_decides`].
     List(Vec<NodeId>),

@@ -18,6 +18,7 @@ pub(crate) struct WaitForAll {
     /// Whether `wait_for_all` takes its value from `two_node`, also after a reload. That is so if
     /// corosync.conf has no key `wait_for_all`.
     pub(crate) follows_two_node: bool,
+    /// Whether the node is waiting for absent nodes.
     pub(crate) waiting: bool,
 }
 
@@ -28,7 +29,8 @@ impl WaitForAll {
 }
 
 impl Engine {
-    /// Begins or ends the wait, and publishes that in the node's flags and in cmap.
+    /// Begins or ends the wait, and publishes that in the node's flag `WFA_STATUS` and the cmap key
+    /// `runtime.votequorum.wait_for_all_status`.
     pub(crate) fn set_wait_for_all_status(&mut self, waiting: bool) {
         self.wait_for_all.waiting = waiting;
         self.assign_local_flags(NodeFlags::WFA_STATUS, waiting);

@@ -30,8 +30,8 @@ pub struct Check {
     pub occasion: Option<String>,
     /// The exit status and the output, if the check has run a shell command.
     pub command: Option<CommandResult>,
-    /// The kind of failure, by which the failures of different runs are compared. `None` stands for
-    /// the general kind [`Failure::Check`].
+    /// The kind of failure, such as a timeout or a crashed program, by which the failures of
+    /// different runs are compared. `None` stands for the general kind [`Failure::Check`].
     pub cause: Option<Failure>,
     /// Whether this check examines how a program has exited, or reports a signal that has ended the
     /// run. If such a check fails, `quorate` passes that exit status on as its own. All other
@@ -82,7 +82,8 @@ impl Check {
     }
 
     /// Creates a skipped check that warns of a limit of the simulation: a program has done
-    /// something that cannot be modelled, such as reading packet counters.
+    /// something that cannot be modelled, such as reading packet counters. `occasion` says where or
+    /// when it first did so.
     #[must_use]
     pub fn limit(
         name: impl Into<String>,
@@ -101,8 +102,8 @@ impl Check {
         format!("not examined: {self}")
     }
 
-    /// Returns why this check has failed, in the form by which runs are compared, or `None` if it
-    /// has not failed.
+    /// Returns why this check has failed, without details such as the time, or `None` if it has not
+    /// failed.
     #[must_use]
     pub fn as_failure(&self) -> Option<Failure> {
         let difference = self.failure.clone()?;
@@ -114,6 +115,8 @@ impl Check {
         )
     }
 
+    /// Returns the check's name, preceded by `FILE:LINE: ` if the check comes from a scenario's
+    /// line.
     #[must_use]
     pub fn title(&self) -> String {
         match &self.place {

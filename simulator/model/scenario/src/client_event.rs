@@ -13,8 +13,8 @@ use quorate_ipc::Service;
 use crate::api::{Argument, SERVICES, api};
 use crate::log::Epoch;
 
-/// The value of a scenario's key `service` that selects libncssdk, which scenarios treat as one of
-/// corosync's services.
+/// The value of a scenario's key `service` that selects libncssdk (Novell's Cluster Services SDK),
+/// which scenarios treat as one of corosync's services.
 pub const NCSSDK: &str = "ncssdk";
 
 /// The name of a callback, such as `confchg`, and the names of its arguments.
@@ -91,14 +91,14 @@ pub(crate) fn sources() -> impl Iterator<Item = (&'static str, &'static [Signatu
     services.into_iter().chain([(NCSSDK, [EPOCH].as_slice())])
 }
 
-/// Lists the events that a service can send, or with `None` those of all services.
+/// Lists the events that a service such as `cpg` can send, or with `None` those of all services.
 fn events(service: Option<&str>) -> impl Iterator<Item = &'static Signature> {
     let chosen = sources().filter(move |(name, _)| service.is_none_or(|service| service == *name));
     chosen.flat_map(|(_, events)| events)
 }
 
-/// Returns the argument names of `event`, or `None` if there is no such event. Without a `service`,
-/// the result covers every service that has an event of this name.
+/// Returns the argument names of `event`, such as `confchg`, or `None` if there is no such event.
+/// Without a `service`, the result covers every service that has an event of this name.
 pub(crate) fn arguments_of(service: Option<&str>, event: &str) -> Option<Vec<&'static str>> {
     let matching = events(service).filter(|(name, _)| *name == event);
     let arguments = Vec::from_iter(matching.flat_map(|(_, arguments)| *arguments).copied());

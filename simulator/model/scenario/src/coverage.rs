@@ -39,12 +39,14 @@ pub struct Coverage {
     /// How often programs were sent each kind of event, such as `cpg deliver`. All events of a
     /// service that a program uses are listed, even with a count of 0.
     pub events: Counts,
-    /// The files in which a power cut has discarded unsynced writes, with names like `node1/log`.
+    /// The files in which a power cut has discarded unsynced writes, each named by its node and its
+    /// path, like `node1/log`.
     pub losses: BTreeSet<String>,
 }
 
 impl Coverage {
-    /// Adds another run's counts. `losses` stays unchanged.
+    /// Adds another run's counts. `losses`, the set of files that have lost writes, stays
+    /// unchanged.
     pub fn merge(&mut self, other: Self) {
         self.operations.merge(other.operations);
         self.triggers.merge(other.triggers);

@@ -52,7 +52,8 @@ impl Losses {
         }
     }
 
-    /// Checks that each path begins with the directory of one of `nodes`, as `node1/log` does.
+    /// Checks that each path in `lose_writes` begins with the directory of one of `nodes`, as
+    /// `node1/log` does.
     pub(crate) fn validate(&self, nodes: &[NodeId]) -> Result<(), FileOnNoNode> {
         let Self::Only(files) = self else {
             return Ok(());
@@ -140,6 +141,7 @@ pub struct ClockStep {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(try_from = "crate::toml_values::Word", into = "String")]
 pub struct Offset {
+    /// The duration in microseconds, which is negative for a jump backwards.
     pub micros: i64,
 }
 

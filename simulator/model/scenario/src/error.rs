@@ -80,6 +80,8 @@ pub enum ScenarioErrorKind {
     Other(String),
     #[error("expected a number from 1 to 2000, or a list of unique node ids above 0")]
     Nodes,
+    /// A word in the list `compat`, which selects the behaviours of corosync to simulate, is
+    /// unknown.
     #[error(
         "unknown behaviour; expected uint8-quorum, lost-tracking, wrapping-votes, no-extra-info, \
          dead-members or corosync-3.1"
@@ -89,7 +91,7 @@ pub enum ScenarioErrorKind {
     /// `KEY: `.
     #[error("{0}")]
     Key(String),
-    /// A step has more than one of the keys that say when it runs.
+    /// A step has more than one of `at`, `after`, `pace`, `on_call` and `on_event`.
     #[error("only one of at, after, pace, on_call and on_event is permitted")]
     When,
     #[error("expected a time such as \"500ms\", \"1.5s\" or \"2m\"")]
@@ -117,6 +119,7 @@ pub enum ScenarioErrorKind {
         "node {0} is up at this point; if a program fences it, add a step `power_off = {0}` before this one"
     )]
     HasPower(NodeId),
+    /// A key that only permits `true`, such as `heal`, is `false`.
     #[error("expected true; remove the key otherwise")]
     OnlyTrue,
     /// A table in `expect` has no key to check, or its list `received` or `callbacks` is empty.

@@ -15,7 +15,7 @@ pub struct Expectation {
     pub quorate: Option<bool>,
     /// The total votes of the members, as `corosync-quorumtool` shows them.
     pub votes: Option<u32>,
-    /// votequorum's expected votes.
+    /// The `expected_votes` that each checked node must report.
     pub expected: Option<u32>,
     /// The number of votes that each checked node requires to be quorate.
     pub quorum: Option<u32>,

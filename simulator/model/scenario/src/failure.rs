@@ -46,7 +46,7 @@ pub enum ProgramEnd {
 }
 
 /// A mistake that a program makes as a client of corosync. The string in a variant is the name of
-/// the service concerned.
+/// the service concerned, such as `cpg`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Misuse {
     NeverConnected,
@@ -55,8 +55,8 @@ pub enum Misuse {
     /// The program has connected again, but has not asked for the service's events again.
     NotResubscribed(String),
     IgnoresEvents(String),
-    /// The program has stopped reading its events: unread events are waiting on every service that
-    /// has sent the program any.
+    /// The program has stopped reading its events with calls such as `cpg_dispatch`: unread events
+    /// are waiting on every service that has sent the program any.
     StoppedReading,
 }
 
@@ -93,7 +93,8 @@ impl Misuse {
         }
     }
 
-    /// Returns the name of the check that this mistake fails.
+    /// Returns the name of the check that this mistake fails, which says what a correct program
+    /// does.
     #[must_use]
     pub fn rule(&self) -> &'static str {
         match self {

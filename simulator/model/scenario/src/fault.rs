@@ -14,7 +14,7 @@ use quorate_proto::{CsError, ncs_report};
 use crate::api::{MCAST, SERVICES, api};
 
 /// A C function that a scenario can name in a fault or in `on_call`: a function of corosync's
-/// libraries that contacts the daemon, or a function of libncssdk.
+/// libraries that contacts the daemon, or a function of Novell's SDK (libncssdk).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Function {
     /// The service that the function talks to, or `None` for a function of libncssdk.
@@ -51,6 +51,7 @@ impl Function {
             .chain(Self::of_sdk())
     }
 
+    /// Returns the functions of libncssdk that a scenario can name, such as `NCS_Register`.
     pub fn of_sdk() -> impl Iterator<Item = Self> {
         ncs_report::FUNCTIONS.into_iter().map(|name| Function {
             service: None,
@@ -65,7 +66,7 @@ impl Function {
     }
 
     /// Returns whether a fault may make this function return `error`, which is the name of an error
-    /// of libncssdk, such as `NCS_TIMED_OUT`.
+    /// of libncssdk, such as `NCS_TIMED_OUT`. The result is false for all of corosync's functions.
     pub(crate) fn can_return(self, error: &str) -> bool {
         match error {
             "NCS_TRYLOCK_HELD" => self.name == "NCS_TryLock",
@@ -132,9 +133,9 @@ impl Function {
         }
     }
 
-    /// Returns whether the function asks for corosync's state: it gets a value, begins an
-    /// iteration, or is a `trackstart`. A program may call such a function in a busy loop, so the
-    /// simulator limits the rate of these calls.
+    /// Returns whether the function asks for corosync's state: it gets a value as
+    /// `votequorum_getinfo` does, begins an iteration, or is a `trackstart`. A program may call
+    /// such a function in a busy loop, so the simulator limits the rate of these calls.
     #[must_use]
     pub fn is_query(self) -> bool {
         ["_get", "_iter_init", "_iteration_initialize", "_trackstart"]
@@ -148,6 +149,7 @@ impl Function {
     }
 }
 
+/// Returns the corosync service with this name, such as `cpg`.
 #[must_use]
 pub fn service_named(name: &str) -> Option<Service> {
     SERVICES.into_iter().find(|service| service.name() == name)

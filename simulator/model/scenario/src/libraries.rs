@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::ScenarioErrorKind;
 
-/// The value of `--libraries` or of the key `libraries`.
+/// The choice of client libraries for programs, as made by `--libraries` or the key `libraries`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Libraries {
     /// A program loads the client libraries that the dynamic linker finds for it anyway, such as
@@ -109,7 +109,7 @@ impl CorosyncLibraryUsers {
     }
 
     /// Turns recording on, by creating the file in the directory `cluster` if the file is missing.
-    /// The result ignores the names that the file already has.
+    /// The returned record ignores the names that the file already has.
     ///
     /// # Errors
     ///

@@ -17,6 +17,7 @@ pub struct Cut {
     pub from: Vec<NodeId>,
     #[serde(with = "nodes")]
     pub to: Vec<NodeId>,
+    /// Whether the packets from `to` to `from` are dropped too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub both_ways: bool,
 }

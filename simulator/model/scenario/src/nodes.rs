@@ -39,7 +39,7 @@ pub trait Nodes {
     fn votequorum(&self, node: NodeId) -> Option<NodeStatus>;
     /// Returns a counter that changes whenever any node enters a new ring.
     fn rings(&self) -> u64;
-    /// Returns the partitions of the network.
+    /// Returns the partitions of the network, each as the list of nodes that can reach each other.
     fn groups(&self) -> Vec<Vec<NodeId>>;
     /// Returns whether a simulated network fault, such as a partition, separates two nodes. Such a
     /// fault blocks only corosync's traffic, so the caller warns if programs on these nodes still
@@ -59,8 +59,8 @@ pub trait Nodes {
     fn overlaps(&self) -> Vec<String> {
         Vec::new()
     }
-    /// Returns the time and a description of each violation of extended virtual synchrony. Only the
-    /// simulation can detect these.
+    /// Returns the time and a description of each violation of extended virtual synchrony,
+    /// corosync's guarantee about the delivery of messages. Only the simulation can detect these.
     fn synchrony_errors(&self) -> Vec<(Duration, String)> {
         Vec::new()
     }
@@ -142,6 +142,7 @@ impl Operation {
 pub struct SimulatedOnly {
     /// Where the key is: `FILE:LINE` for a key of a step, and otherwise only the scenario's file.
     pub place: String,
+    /// The key's name, such as `on_call`.
     pub key: String,
 }
 

@@ -8,6 +8,7 @@ use crate::error_messages::Problem;
 use crate::keys::Keys;
 use crate::machine::{Machine, strerror};
 
+/// The file from which corosync reads the secret key if the configuration names no other file.
 pub(crate) const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
 const MIN_KEY_BYTES: u64 = 128;
 
@@ -21,6 +22,7 @@ fn is_enabled(keys: &Keys, option: &str) -> bool {
     keys.text(option).map_or(default, |value| value != "none")
 }
 
+/// Returns whether corosync needs a secret key, because it encrypts or authenticates messages.
 pub(crate) fn needs_key(keys: &Keys) -> bool {
     is_enabled(keys, CIPHER) || is_enabled(keys, HASH)
 }

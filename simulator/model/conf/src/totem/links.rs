@@ -276,7 +276,8 @@ impl Totem {
         Ok(())
     }
 
-    /// Resolves one `ringN_addr` of the node at `position`, and adds the node to link N.
+    /// Resolves one `ringN_addr` of the node at `position` in the node list, and adds the node to
+    /// link N.
     fn read_member(
         &mut self,
         keys: &mut Keys,

@@ -4,8 +4,8 @@ use quorate_proto::cpg::{Address, Event, request_id as id};
 
 use super::table::{Api, Argument, EventParts};
 
-/// The function that multicasts a message to a group. Faults treat it specially, because it is the
-/// only function whose request corosync does not reply to.
+/// The name of the function that multicasts a message to a group. Faults treat it specially,
+/// because it is the only function whose request corosync does not reply to.
 pub(crate) const MCAST: &str = "cpg_mcast_joined";
 
 pub(super) const API: Api = Api {

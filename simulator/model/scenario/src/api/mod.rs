@@ -24,6 +24,7 @@ pub const SERVICES: [Service; 5] = [
     Service::Cpg,
 ];
 
+/// Returns the table of a service's functions and callbacks.
 pub(crate) const fn api(service: Service) -> &'static Api {
     match service {
         Service::VoteQuorum => &votequorum::API,

@@ -28,7 +28,8 @@ pub(crate) struct Api {
 /// The name of a callback, and the values of its arguments in the order of [`Api::events`].
 pub(crate) type EventParts = (&'static str, Vec<Argument>);
 
-/// The value of a callback's argument, as a program receives it or as a scenario expects it.
+/// The value of a callback's argument, such as `quorate` or `members`, as a program receives it or
+/// as a scenario expects it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Argument {
     Flag(bool),
@@ -82,6 +83,7 @@ fn sorted(ids: &[u32]) -> Vec<u32> {
     ids
 }
 
+/// Decodes bytes as UTF-8, without a final NUL. Invalid sequences become U+FFFD.
 fn text(bytes: &[u8]) -> String {
     let bytes = bytes.strip_suffix(&[0]).unwrap_or(bytes);
     String::from_utf8_lossy(bytes).into_owned()

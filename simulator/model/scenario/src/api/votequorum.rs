@@ -31,7 +31,7 @@ pub(super) const API: Api = Api {
 };
 
 fn decode_event(bytes: &[u8]) -> Option<EventParts> {
-    /// `VOTEQUORUM_NODESTATE_MEMBER`.
+    /// The state of a node that is in the membership: `VOTEQUORUM_NODESTATE_MEMBER`.
     const MEMBER: u32 = 1;
     /// The node id under which votequorum lists the quorum device.
     const QDEVICE: u32 = 0;

@@ -49,8 +49,8 @@ impl Comparison<'_> {
             .unwrap_or_else(|| self.cause_in_subscription(expected))
     }
 
-    /// Returns the services that programs have used on the nodes that should have received
-    /// `expected`.
+    /// Returns the services, such as `cpg`, that programs have used on the nodes that should have
+    /// received `expected`, each with its state of use.
     fn used_services(&self, expected: &ExpectedEvent) -> Vec<(Usage, &'static str)> {
         let here = self.trace.services.iter().filter(|((node, _), _)| {
             expected
@@ -61,7 +61,8 @@ impl Comparison<'_> {
             .collect()
     }
 
-    /// Returns a message if no program has ever connected to corosync on the nodes concerned.
+    /// Returns a message like "no program connected to node 2" if no program has ever connected to
+    /// corosync on the nodes concerned.
     pub(super) fn missing_program(&self, expected: &ExpectedEvent) -> Option<String> {
         if !self.used_services(expected).is_empty() {
             return None;
@@ -73,7 +74,8 @@ impl Comparison<'_> {
         })
     }
 
-    /// Explains why corosync has sent no event of the expected kind.
+    /// Explains why corosync has sent no event of the expected kind: for example, no program has
+    /// connected to the service, or subscribed to its events.
     fn cause_in_subscription(&self, expected: &ExpectedEvent) -> String {
         let senders = sources().filter(|(service, events)| {
             expected.service.is_none_or(|own| own == *service)
@@ -147,6 +149,7 @@ fn function_prefix(service: &str) -> &str {
     }
 }
 
+/// Returns the name of the C function with which a program subscribes to a service's events.
 fn subscribing_call(service: &str) -> String {
     match service {
         "cmap" => "cmap_track_add".to_owned(),

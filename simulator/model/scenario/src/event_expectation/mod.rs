@@ -32,7 +32,8 @@ use crate::client_event::{ClientTrace, Delivered, Handling};
 
 const MAX_LISTED: usize = 20;
 
-/// The key under which a scenario lists expected events, which decides how the list is checked.
+/// The key under which a scenario lists expected events: `received`, `received_exactly` or
+/// `callbacks`. It decides how the list is checked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum EventKey {
     Received,
@@ -181,7 +182,8 @@ impl<'a> Comparison<'a> {
     }
 
     /// Returns the start of the message about the expected event with the index `missing`, such as
-    /// `[quorum quorate true] was not received after [quorum quorate false]`.
+    /// `[quorum quorate true] was not received after [quorum quorate false]`. `verb` is a phrase
+    /// like "was not received".
     fn describe(&self, missing: usize, verb: &str) -> String {
         let expected = &self.expectation.events;
         match expected[..missing].last() {
@@ -190,7 +192,8 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Returns the failure of `received` or `received_exactly`, or `None` if the key holds.
+    /// Returns a message about the first mismatch with `received` or `received_exactly`, or `None`
+    /// if the key holds.
     fn difference(&self) -> Option<String> {
         let is_read = |event: &Delivered| event.read_in.is_some();
         let is_exact = self.expectation.key == EventKey::ReceivedExactly;
@@ -227,7 +230,8 @@ impl<'a> Comparison<'a> {
             && matches!(event.handling, Handling::Callback | Handling::Unknown)
     }
 
-    /// Returns the failure of `callbacks`, or `None` if the key holds.
+    /// Returns `None` if `callbacks` holds. Otherwise returns a message about the first missing
+    /// callback and its likely cause, or that the program's library does not let the run tell.
     fn missing_callback(&self) -> Option<String> {
         // The `?` returns `None`, which means success, if no expected callback is missing.
         self.first_missing(|event| self.has_run_callback(event))?;
@@ -242,8 +246,8 @@ impl<'a> Comparison<'a> {
         ))
     }
 
-    /// Warns if `received` or `received_exactly` proves less than the user may think, because an
-    /// event is old or has run no callback.
+    /// Returns a skipped check as a warning if `received` or `received_exactly` proves less than
+    /// the user may think, because an event is old or has run no callback.
     fn weak_match_warning(&self, at: Duration) -> Option<Check> {
         let counts = |event: &Delivered| self.may_have_run_callback(event);
         let expected = match self.expectation.key {
@@ -277,12 +281,14 @@ impl<'a> Comparison<'a> {
     }
 }
 
+/// Formats node ids like `1, 2, 3`.
 pub(crate) fn comma_separated(nodes: &[NodeId]) -> String {
     let nodes: Vec<_> = nodes.iter().map(ToString::to_string).collect();
     nodes.join(", ")
 }
 
-/// Lists the last `MAX_LISTED` events for a failure message.
+/// Lists the last `MAX_LISTED` events for a failure message, and marks those that no program has
+/// read.
 struct EventListing<'a>(&'a [&'a Delivered]);
 
 impl fmt::Display for EventListing<'_> {

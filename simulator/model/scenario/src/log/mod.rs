@@ -73,6 +73,7 @@ pub enum LogEvent {
     Stopped,
     /// The node's corosync was paused (SIGSTOP).
     Paused,
+    /// The node's corosync was resumed (SIGCONT).
     Resumed,
     PoweredOff,
     PoweredOn,
@@ -104,6 +105,7 @@ pub enum LogEvent {
     },
     Output {
         program: String,
+        /// The line, without the newline.
         text: String,
     },
     Partitioned {
@@ -122,7 +124,8 @@ pub enum LogEvent {
         ring: String,
         members: Vec<u32>,
     },
-    /// The node cannot finish synchronizing until its quorum device has polled.
+    /// The node cannot finish synchronizing until its quorum device has called
+    /// `votequorum_qdevice_poll`.
     #[serde(alias = "waits_for_device")]
     SyncWaitsForQdevice,
     /// The node has gained or lost quorum, or has finished synchronizing with a new ring.
@@ -155,6 +158,7 @@ pub enum LogEvent {
     /// A program's call has returned an error, as when an attempt to connect is refused. This is
     /// logged only for calls that have no `Request` or `Reply` record.
     CallRefused {
+        /// The function's name, such as `cpg_initialize`.
         function: String,
         /// The error's name, such as `CS_ERR_TRY_AGAIN`.
         error: String,
@@ -163,6 +167,7 @@ pub enum LogEvent {
     #[serde(alias = "notified")]
     Notification {
         client: u64,
+        /// A short description of the event, such as a change of quorum.
         notification: String,
     },
     /// The node's corosync has accepted a program's cpg message, or a fragment of one.
@@ -193,7 +198,8 @@ pub enum LogEvent {
         /// The library that the client has used, if that is known.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         library: Option<Vendor>,
-        /// Whether libncssdk has opened the connection internally, and not the program itself.
+        /// Whether libncssdk (Novell's Cluster Services SDK) has opened the connection internally,
+        /// and not the program itself.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         ncssdk: bool,
     },
@@ -272,12 +278,13 @@ pub enum LogEvent {
         /// The cmap keys `totem.*`, `quorum.*` and `nodelist.*`, with their values as text.
         keys: BTreeMap<String, String>,
     },
-    /// The recorder has received an event from a service other than votequorum.
+    /// The recorder has received an event from a service other than votequorum, such as `quorum`.
     #[serde(alias = "told")]
     ServiceEvent {
         service: String,
         notification: String,
     },
+    /// A snapshot of what the node's votequorum reports about the cluster.
     View(View),
 }
 

@@ -1,4 +1,4 @@
-//! Defines how the event log describes the calls and the callback of libncssdk.
+//! Defines how the event log describes the calls and the callback of Novell's SDK (libncssdk).
 
 use std::fmt;
 
@@ -8,6 +8,7 @@ use super::Spaced;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NcsCall {
+    /// The name of the called function, such as `NCS_Lock`.
     pub function: String,
     /// The key of the lock that the call concerns, with escapes for bytes that are not printable
     /// ASCII. It is empty if the call concerns no lock.
@@ -25,9 +26,9 @@ pub struct Epoch {
     /// The nodes in the cluster (`Members`). The list is empty if the program's node has left the
     /// cluster.
     pub members: Vec<u32>,
-    /// `FailedMask`: the nodes that have failed since the previous epoch.
+    /// The nodes that have failed since the previous epoch (`FailedMask`).
     pub failed: Vec<u32>,
-    /// The node in `MasterMask`, or 0 if there is no master.
+    /// The cluster's master node (`MasterMask`), or 0 if there is no master.
     pub master: u32,
 }
 

@@ -74,8 +74,8 @@ pub fn read_log(file: &str, text: &str) -> Result<Vec<LogLine>, LogError> {
     LogReader::new(file, text.as_bytes()).collect()
 }
 
-/// An iterator over the records of a log. It holds only the current line in memory, and skips empty
-/// lines.
+/// An iterator over the records of an event log, which has one [`Record::to_json`] in each line. It
+/// holds only the current line in memory, and skips empty lines.
 ///
 /// The iterator ends with an error if the log has no records, or if a line is invalid, too long,
 /// earlier than the previous line or of an unsupported format version. A log that a crash has cut

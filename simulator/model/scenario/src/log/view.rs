@@ -23,10 +23,12 @@ pub struct View {
     pub votes: u32,
     /// The number of votes that the node expects the whole cluster to have.
     pub expected: u32,
+    /// The highest expected votes of any member.
     pub highest_expected: u32,
     /// The number of votes that a partition requires to be quorate.
     pub quorum: u32,
-    /// The bits of `votequorum_info.flags` that are in [`OWN_FLAGS`].
+    /// The bits of `votequorum_info.flags` that describe the node itself, and not its quorum
+    /// device; see [`OWN_FLAGS`].
     pub flags: u32,
     /// All nodes that votequorum knows, in ascending order of ids.
     pub nodes: Vec<NodeView>,
