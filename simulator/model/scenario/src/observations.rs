@@ -29,8 +29,9 @@ pub struct Observations {
     pub waits: Vec<Duration>,
     /// The virtual time of each step that has run.
     pub step_times: Vec<Duration>,
-    /// The points at which a later run could add a failure. Only the first few after each change
-    /// are recorded, and none once the run has begun to repair the cluster or to end its programs.
+    /// The points at which a later run could add a failure, such as a killed node. Only the first
+    /// few after each change are recorded, and none once the run has begun to repair the cluster or
+    /// to end its programs.
     pub points: Vec<Point>,
     pub behaviours: Vec<Behaviour>,
 }
@@ -71,5 +72,6 @@ pub struct Point {
 pub enum PointKind {
     /// A call of the function with this name.
     Call(String),
+    /// An event on a node, such as a new ring.
     Event(ClusterEvent),
 }

@@ -25,6 +25,7 @@ impl Scenario {
             // A search may add these two keys if they are absent, but not if they are `false`.
             !["stalls", "slow_children"].contains(&key) && key.chars().all(is_key_letter)
         };
+        // Remove each key in turn, and put it back if the scenario is then different or invalid.
         for (at, line) in text.split_inclusive('\n').enumerate() {
             let key = line.split_once(" = ").map(|(key, _)| key);
             if key.is_some_and(is_removable) {

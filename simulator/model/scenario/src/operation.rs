@@ -26,8 +26,8 @@ use crate::program::{Signalling, Target};
 use crate::quorum_device::{Device, Heuristics};
 use crate::toml_values::{self, Literal, groups, node, nodes, only_true, optional_node};
 
-/// What a step does to the cluster or its programs. `Display` writes the operation as in a
-/// scenario, like `kill = 3`.
+/// What a step does to the cluster or its programs, such as killing a node or splitting the
+/// network. `Display` writes the operation as in a scenario, like `kill = 3`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
@@ -70,6 +70,7 @@ pub enum Operation {
     /// Starts `corosync-qnetd`, the server of the quorum devices, again.
     #[serde(with = "only_true")]
     QnetdUp,
+    /// Makes the health checks (heuristics) of a node's quorum device pass or fail.
     Heuristics(Heuristics),
     /// Replaces corosync.conf on one node, without a reload.
     OwnConfig(OwnConfig),
@@ -81,6 +82,7 @@ pub enum Operation {
     /// node's next ring gets a higher id.
     #[serde(alias = "ring_number")]
     RingSeq(RingSeq),
+    /// Sends a signal such as SIGKILL to one or all of a node's programs.
     Signal(Signalling),
     /// Starts one or all of a node's programs again after they have ended.
     StartProgram(Target),
@@ -95,7 +97,7 @@ pub enum Operation {
     DiskError(DiskError),
     /// Makes a node's date jump forwards or backwards.
     ClockStep(ClockStep),
-    /// Switches on the `[[fault]]` tables with this name.
+    /// Switches on the `[[fault]]` tables with this name, which inject errors or delays.
     FaultOn(String),
     FaultOff(String),
 }
@@ -120,6 +122,7 @@ impl Operation {
         const ANY: &[DaemonState] = DaemonState::ALL;
         const RUNNING: &[DaemonState] = &[Up, Leaving, Paused];
         const ANSWERING: &[DaemonState] = &[Up, Leaving];
+        // Each case gives the nodes, the states that they must be in, and their new state if any.
         let (nodes, from, to): (_, &[_], _) = match self {
             Self::Up(nodes) | Self::PowerOn(nodes) => (nodes.clone(), &[Down], Some(Up)),
             Self::Kill(nodes) => (nodes.clone(), RUNNING, Some(Down)),
@@ -180,8 +183,9 @@ impl Operation {
         }
     }
 
-    /// Returns whether the operation needs the programs to run in virtual time. Programs that run
-    /// in real time would not notice these faults of disks and dates.
+    /// Returns whether the operation needs the programs to run in virtual time, as `lose_writes`,
+    /// `disk_error` and `clock_step` do. Programs that run in real time would not notice these
+    /// faults of disks and dates.
     #[must_use]
     pub fn requires_virtual_time(&self) -> bool {
         matches!(
@@ -213,6 +217,7 @@ impl fmt::Display for Operation {
     }
 }
 
+/// The argument of `set_votes`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -240,6 +245,7 @@ impl Votes {
     }
 }
 
+/// The argument of `set_expected`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -252,6 +258,7 @@ pub struct ExpectedVotes {
     pub votes: u32,
 }
 
+/// The argument of `ring_seq`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table like { node = 1, seq = 96 }")]
 pub struct RingSeq {
@@ -263,6 +270,7 @@ pub struct RingSeq {
     pub seq: u64,
 }
 
+/// The argument of `flow_control`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,
@@ -292,6 +300,7 @@ pub struct OwnConfig {
     pub loaded: Option<Box<ClusterConfig>>,
 }
 
+/// The argument of `reload`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Reload {

@@ -31,17 +31,19 @@ pub struct Program {
     /// How long the program may take to end after the SIGTERM at the end of the run, before it gets
     /// SIGKILL. `None` selects the default.
     pub stop_timeout: Option<Duration>,
-    /// The directories and accounts that the program needs of its own. If this is set, the
-    /// program's nodes are private.
+    /// The directories, such as `/run`, and the accounts that the program's nodes need in place of
+    /// the machine's. If this is set, these nodes are private.
     pub private: Option<Private>,
     /// Whether the program is only a helper of the test, such as a load generator. A search sends
     /// no signals to a helper, and its use of corosync is not checked.
     pub is_client: bool,
-    /// Whether a program on the command line of `quorate` overrides `words`.
+    /// Whether a program on the command line of `quorate` overrides `words` (the key
+    /// `replaceable`).
     pub is_replaceable: bool,
 }
 
-/// The table `[main]`, which gives the main program if the command line names none.
+/// The table `[main]`, which gives the main program if the command line names none, and the node on
+/// which it runs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Main {
     /// The executable and its arguments.
@@ -64,8 +66,8 @@ pub struct Private {
 }
 
 impl Private {
-    /// Merges the requests of all `programs` that run on `node`. Returns `None` if the node is not
-    /// private.
+    /// Merges the private directories and accounts of all `programs` that run on `node`. Returns
+    /// `None` if the node is not private.
     #[must_use]
     pub fn of_node(programs: &[Program], node: NodeId) -> Option<Self> {
         let here = programs
@@ -104,8 +106,8 @@ impl Program {
 /// its command exits with 0.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Properties {
-    /// The commands that must hold every time. They run after each step, and at random times in
-    /// between.
+    /// The commands of the key `invariant`, which must hold every time. They run after each step,
+    /// and at random times in between.
     pub invariants: Vec<Property>,
     /// The commands that check that the programs still work while parts of the cluster are down.
     /// After the last step, they are retried on the quorate nodes until they hold. Partitions and
@@ -136,7 +138,8 @@ impl Properties {
         self.invariants.is_empty() && !self.follow_repairs()
     }
 
-    /// Returns whether there are properties that the run tries after its repairs.
+    /// Returns whether there are properties that the run tries after its repairs (`progress` and
+    /// `eventually`).
     #[must_use]
     pub fn follow_repairs(&self) -> bool {
         !(self.progress.is_empty() && self.eventually.is_empty())
@@ -238,6 +241,7 @@ impl Target {
     }
 }
 
+/// The argument of the operation `signal`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,

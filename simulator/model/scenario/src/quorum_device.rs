@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::ScenarioErrorKind;
 use crate::toml_values::node;
 
+/// The argument of `qdevice`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(try_from = "DeviceTable", into = "DeviceTable")]
 pub struct Device {
@@ -106,6 +107,8 @@ impl From<Device> for DeviceTable {
     }
 }
 
+/// The argument of `heuristics`, which sets the result of the health checks (heuristics) that a
+/// node's quorum device runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(
     deny_unknown_fields,

@@ -15,10 +15,12 @@ use quorate_engine::NodeId;
 
 use crate::{DaemonState, Device, DeviceAction, DiskError, Errno, Link, Operation};
 
-/// The faults that steps have caused and not yet undone.
+/// The faults that steps have caused and not yet undone, such as partitions, failing disks and
+/// frozen quorum devices.
 #[derive(Clone, Debug, Default)]
 pub struct OutstandingFaults {
-    /// The names of the `[[fault]]` tables that steps have switched on, the oldest first.
+    /// The names of the `[[fault]]` tables that steps have switched on with `fault_on` and not yet
+    /// off, the oldest first.
     pub faults: Vec<String>,
     /// The nodes that have had a `disk_error`. Its duration is not tracked, so the disk may still
     /// fail.

@@ -171,8 +171,9 @@ impl Allowed {
             .collect()
     }
 
-    /// Returns what a served cluster allows if the user has given no scenario file. A program's
-    /// misuse of corosync is left out, so that the user sees the warnings about it.
+    /// Returns what a served cluster allows if the user has given no scenario file: only the brief
+    /// split brain that a quorum device causes. A program's misuse of corosync is left out, so that
+    /// the user sees the warnings about it.
     #[must_use]
     pub fn served_without_scenario() -> Vec<Self> {
         vec![Self::DeviceOverlap]
@@ -215,7 +216,7 @@ pub struct Step {
     /// The line of the scenario at which the step begins.
     pub line: usize,
     pub when: When,
-    /// What the step does, or `None` if the step only checks or waits.
+    /// What the step does, such as `kill = 3`, or `None` if the step only checks or waits.
     pub operation: Option<Operation>,
     /// The states that nodes are expected to be in after the operation.
     pub expect: Vec<Expectation>,
@@ -240,6 +241,7 @@ pub enum When {
     /// The step runs when a program calls a function, before corosync handles the call.
     #[serde(rename = "on_call")]
     Call(Trigger),
+    /// The step runs when an event such as a delivery or a new ring happens on a node.
     #[serde(rename = "on_event")]
     Event(EventTrigger),
 }

@@ -11,6 +11,7 @@ use crate::error::ScenarioErrorKind;
 use crate::toml_values::Word;
 
 /// Parses a duration such as `1.5s`, `1m30s` or `2min`, and rounds it down to a microsecond.
+/// Returns `None` if the text is invalid.
 #[must_use]
 pub fn parse(text: &str) -> Option<Duration> {
     // The unit "M" is refused, because humantime reads "5M" as five months and people mean minutes.

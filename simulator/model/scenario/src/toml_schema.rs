@@ -119,6 +119,7 @@ pub(super) struct RawCluster {
     /// exist.
     #[serde(default)]
     pub(super) other_machine: bool,
+    /// Whether corosync starts on all nodes as soon as the cluster is created. The default is true.
     pub(super) start: Option<bool>,
 }
 
@@ -184,6 +185,7 @@ pub(super) struct RawStep {
     pub(super) expect: Option<Spanned<RawExpectations>>,
     pub(super) connected: Option<Spanned<Value>>,
     pub(super) check: Option<Spanned<String>>,
+    /// The node on which the command of `check` runs.
     pub(super) node: Option<Spanned<Id>>,
     pub(super) within: Option<Spanned<Word>>,
     /// The step's operations, such as `kill = 3`, of which a valid step has at most one. The
@@ -254,7 +256,8 @@ const TOP_LEVEL_KEYS: [&str; 16] = [
     "date",
 ];
 
-/// Returns the byte range and the name of a top-level key that stands below a table header.
+/// Returns the byte range and the name of a top-level key, such as `invariant`, that stands below a
+/// table header.
 pub(super) fn misplaced_key(text: &str) -> Option<(Range<usize>, &'static str)> {
     fn find_in(value: &DeValue<'_>) -> Option<(Range<usize>, &'static str)> {
         match value {

@@ -101,6 +101,7 @@ macro_rules! serde_module {
     };
 }
 
+// The arguments are `module: type, reader, error variant, writer`. A node is written as its id.
 serde_module!(node: NodeId, read_id, Id, |node| node.0.into());
 // A field that uses this module must be skipped if it is `None`, or it is written as the id 0.
 serde_module!(optional_node: Option<NodeId>, |value| read_id(value).map(Some), Id, |node| {
@@ -162,6 +163,7 @@ fn read_value<'de, D: Deserializer<'de>, T>(
     read(&value).ok_or_else(|| D::Error::custom(error))
 }
 
+/// Reads a TOML integer, or returns `None` if the value is no integer or does not fit a `u32`.
 pub(super) fn number(value: &Value) -> Option<u32> {
     u32::try_from(value.as_integer()?).ok()
 }
@@ -176,6 +178,7 @@ fn read_id_list(value: &Value) -> Option<Vec<NodeId>> {
 
 pub(crate) const QNETD: &str = "qnetd";
 
+/// Reads the groups of a partition, such as `[[1, "qnetd"], [2, 3]]`.
 fn read_groups(value: &Value) -> Option<Vec<Vec<NodeId>>> {
     value.as_array()?.iter().map(read_group).collect()
 }

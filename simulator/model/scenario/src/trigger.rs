@@ -56,7 +56,8 @@ pub enum Since {
     Join,
 }
 
-/// The value of `on_event`, which makes a step wait until something happens on a node.
+/// The value of `on_event`, which makes a step wait until something happens on a node, such as a
+/// new ring or a delivery.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct EventTrigger {
     pub event: ClusterEvent,
@@ -109,12 +110,13 @@ impl fmt::Display for ClusterEvent {
     }
 }
 
-/// Serializes an optional duration. `None` would be written as zero, so the field needs
-/// `skip_serializing_if`.
+/// Serializes an optional duration as text, such as "500ms". `None` would be written as zero, so
+/// the field needs `skip_serializing_if`.
 fn some_time<S: Serializer>(wait: &Option<Duration>, to: S) -> Result<S::Ok, S::Error> {
     time::serialize(&wait.unwrap_or_default(), to)
 }
 
+/// Returns whether `nth` has its default value, so that serde omits the key.
 fn is_first(nth: &u64) -> bool {
     *nth == 1
 }

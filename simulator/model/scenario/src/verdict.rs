@@ -73,7 +73,8 @@ pub struct Verdict {
     /// Whether the run has tested the programs at all: a step or a fault has reached a running
     /// program, or the command of a check or property has run. If not, a pass proves nothing.
     pub has_tested_programs: bool,
-    /// The counts of the operations, calls, errors and events that the programs have experienced.
+    /// The counts of what the programs have experienced: operations such as `kill`, calls, errors
+    /// such as `CS_ERR_TRY_AGAIN`, and events.
     pub coverage: Coverage,
     pub observations: Observations,
 }
@@ -95,7 +96,7 @@ pub struct FailedProgram {
     pub backtrace: String,
 }
 
-/// The outcome of a run with regard to `--timeout`.
+/// The outcome of a run with regard to its real-time limit `--timeout`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum Timeliness {
     #[default]

@@ -84,7 +84,7 @@ pub struct Client {
     received: Vec<u8>,
     /// Whether the reply to the last request has arrived.
     is_answered: bool,
-    /// The summary from the reply to [`Request::Stop`].
+    /// The cluster's failures and warnings, from the reply to [`Request::Stop`].
     summary: Summary,
     /// The connection on which the status was requested at the last timeout of [`Request::Stop`].
     probe: Option<Box<Client>>,
@@ -282,7 +282,8 @@ impl Client {
     }
 
     /// Continues a [`Request::Stop`] as [`Self::advance_stop`] does, and in the end returns the
-    /// summary. This method is internal to Quorate, because `Summary` is not stable.
+    /// cluster's failures and warnings. This method is internal to Quorate, because `Summary` is
+    /// not stable.
     #[doc(hidden)]
     pub fn advance_judged_stop(&mut self) -> Result<Option<Summary>, ClientError> {
         Ok(self.advance_stop()?.map(|()| self.summary.clone()))

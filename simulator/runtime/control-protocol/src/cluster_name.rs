@@ -29,7 +29,8 @@ pub const SOCKET: &str = "control";
 /// name.
 pub(crate) const PREFIX: &str = "quorate-";
 
-/// The character between the name and the process id. A cluster's name cannot contain it.
+/// The character between the name and the process id in a directory name such as
+/// `quorate-served-1000-demo,4711`. A cluster's name cannot contain it.
 const SEPARATOR: char = ',';
 
 /// The name by which clients find a running cluster. It is unique among the clusters of one user.

@@ -1,7 +1,8 @@
 //! The protocol by which tests and `quorate ctl` control a simulated cluster, with its client and
 //! its server.
 //!
-//! Clients find the control socket of a served cluster by the cluster's name.
+//! A served cluster runs under a name, in `quorate serve` or in a thread of a test. Clients find
+//! its control socket by that name.
 //!
 //! Internal to Quorate, except what `quorate-control` exports: any release may change the rest.
 //!

@@ -42,7 +42,8 @@ pub(crate) enum Version {
     Current,
 }
 
-/// A message that contains a status, extended by the keys of version 0 for old clients.
+/// A message that contains a status, extended by the keys of version 0, `quiet` and `connected`,
+/// for old clients.
 #[derive(Serialize)]
 struct WithOldKeys<'a, T> {
     #[serde(flatten)]
@@ -79,6 +80,8 @@ fn rename_key(object: &mut Object, from: &str, to: &str) {
     }
 }
 
+/// Returns the part of an error message that names the protocol versions of the client and the
+/// server.
 fn mismatch(client: u64, server: u64) -> String {
     format!("the client has version {client} of the control protocol, the server version {server}")
 }
@@ -104,6 +107,7 @@ pub(crate) fn request_line(request: &Request, version: Version) -> io::Result<Ve
     Ok(json_line(&object))
 }
 
+/// Encodes the request `judge`, with a [`Note`] that the test has not seen these programs end.
 pub(crate) fn judge_line(unseen: &[u32]) -> Vec<u8> {
     let note = |id| json!({ "process": id, "is_unseen": true });
     json_line(&json!({ "request": "judge", "programs": Vec::from_iter(unseen.iter().map(note)) }))
@@ -157,7 +161,8 @@ pub(crate) fn parse_summary(line: &[u8]) -> Summary {
 pub enum Message {
     Request(Request),
     /// Asks for the programs' crashes and sanitizer reports that the server has not reported yet,
-    /// without stopping the cluster.
+    /// without stopping the cluster. Each `Note` adds what only the test knows about a child
+    /// process, such as its exit status.
     Judge(Vec<Note>),
 }
 

@@ -36,7 +36,7 @@ impl Summary {
 }
 
 /// The facts about a test's child process that the server cannot observe itself. A test sends them
-/// with `judge`, so that the server can decide whether the process has failed.
+/// with the request `judge`, so that the server can decide whether the process has failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Note {

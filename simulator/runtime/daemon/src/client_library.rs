@@ -17,8 +17,8 @@ const MAX_CACHED: usize = 1000;
 pub struct ClientLibraries {
     /// The cluster's list of the programs that have used corosync's original libraries.
     originals: CorosyncLibraryUsers,
-    /// A cache of each library file's vendor, by path. `None` means that the vendor could not be
-    /// determined.
+    /// A cache of each library file's vendor (Quorate or corosync), by path. `None` means that the
+    /// vendor could not be determined.
     by_file: BTreeMap<String, Option<Vendor>>,
     /// The vendor of each client that the last poll of the sockets has accepted, by process id and
     /// service. An entry is kept from the handshake until the connection is logged.

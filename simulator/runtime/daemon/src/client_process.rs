@@ -152,8 +152,8 @@ impl ClientProcesses {
 }
 
 impl Connection {
-    /// Returns the name of the service, or of libncssdk if that library has opened the connection
-    /// for itself.
+    /// Returns the name of the service, such as cpg, or of libncssdk if that library has opened the
+    /// connection for itself.
     fn api_name(&self) -> &'static str {
         if self.is_internal {
             NCSSDK

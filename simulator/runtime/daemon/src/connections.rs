@@ -16,9 +16,10 @@ pub(crate) fn is_opened_by_ncssdk(client: &ClientInfo) -> bool {
     [MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE].contains(&client.requested_size)
 }
 
-/// On a connection with `is_probe`, returns a copy of a cpg join or leave request with the group
-/// renamed to `quorate.probe.N`, where N is the connection's number. The random name that libncssdk
-/// gives the group would make the log of each run different. Returns `None` for any other request.
+/// On a connection with which libncssdk tests the ring (`is_probe`), returns a copy of a cpg join
+/// or leave request with the group renamed to `quorate.probe.N`, where N is the connection's
+/// number. The random name that libncssdk gives the group would make the log of each run different.
+/// Returns `None` for any other request.
 pub(crate) fn with_repeatable_probe_name(connection: &Connection, bytes: &[u8]) -> Option<Vec<u8>> {
     if !connection.is_probe {
         return None;

@@ -16,7 +16,8 @@ use quorate_scenario::{Behaviour, Counts, Coverage};
 use crate::coverage_feedback::Behaviours;
 use crate::{Connection, SimDaemons};
 
-/// The library and the event name under which libncssdk's membership callbacks are counted.
+/// The library and the event name under which libncssdk's membership callbacks (epochs) are
+/// counted.
 const EPOCH: (&str, &str) = (NCSSDK, "epoch");
 /// The library and the event name under which evictions are counted. An eviction is a membership
 /// callback with no members, which tells a program that it is out of the cluster.
@@ -35,7 +36,8 @@ pub(crate) struct CallCounts {
     /// The number of events that programs were sent, by the names of the service and the callback.
     events: BTreeMap<(&'static str, &'static str), u64>,
     errors: Counts,
-    /// The behaviours that the programs have shown, or `None` unless a search has asked for them.
+    /// The hashes of the short sequences of calls, errors and events that programs have gone
+    /// through, or `None` unless a search has asked for them.
     behaviours: Option<Behaviours>,
     /// Tells from a process id whether the process belongs to a check or property.
     /// [`SimDaemons::ignore_checks`] sets it.

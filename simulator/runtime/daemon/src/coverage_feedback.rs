@@ -53,7 +53,7 @@ impl Behaviours {
     }
 
     /// Adds an event that a node has sent to a program, without the details that differ between
-    /// runs. An event that lists nodes counts as a change.
+    /// runs, such as a message's content. An event that lists nodes counts as a change.
     pub(crate) fn add_event(&mut self, node: NodeId, event: &ClientEvent) {
         // The shape says whether a message is the node's own, its group and rough size, the flags,
         // and for a list of nodes its length and whether this node is the lowest.

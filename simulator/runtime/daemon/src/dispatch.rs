@@ -138,7 +138,7 @@ impl SimDaemons {
     }
 
     /// Opens the sockets of a node whose corosync has started, and decides whether the start is
-    /// slow.
+    /// slow, so that the node refuses its first connection.
     fn start_node(&mut self, node: NodeId) -> Result<(), DaemonError> {
         let dir = self.run_dir(node);
         let config = self.cluster.running_config(node);

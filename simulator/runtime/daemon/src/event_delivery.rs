@@ -146,8 +146,8 @@ impl Deliveries {
         });
     }
 
-    /// Records that libncssdk has begun to run a program's callback for an epoch. The library
-    /// reports that itself, because epochs are not events of a daemon.
+    /// Records that libncssdk has begun to run a program's callback for an epoch (a new membership)
+    /// in `step`. The library reports that itself, because epochs are not events of a daemon.
     pub(crate) fn called_back(&mut self, node: NodeId, event: ClientEvent, step: usize) {
         self.trace.events.push(Delivered {
             node,
@@ -176,6 +176,7 @@ impl Receiver {
     }
 }
 
+/// Returns the `CS_TRACK_*` flags if the request is a `trackstart` of votequorum or quorum.
 fn track_flags(service: Service, request: &[u8]) -> Option<u32> {
     match service {
         Service::VoteQuorum => match votequorum::Request::decode(request) {

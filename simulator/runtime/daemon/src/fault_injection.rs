@@ -6,6 +6,10 @@
 //! The queue of delayed requests also serves `retries` and `query_rate_limit`, which slow down busy
 //! loops. A request that arrives while an earlier request of its connection is delayed waits behind
 //! that request.
+//!
+//! A fault can return an error, delay the request, close the connection before or after the service
+//! has handled it, withhold the reply (`stall`), withhold events, or repeat the last events
+//! (`burst`). It acts only while the scenario has it switched on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -113,6 +117,8 @@ pub(crate) fn connect_error(cluster: &mut Cluster, node: NodeId, service: Servic
     }
 }
 
+/// Returns the name of the error that a call of libncssdk must return, if a fault applies to the
+/// call.
 pub(crate) fn sdk_error(cluster: &mut Cluster, call: Call) -> Option<&'static str> {
     match find_fault(cluster, call, None)?.1 {
         Action::SdkError(error) => Some(error),
@@ -145,8 +151,9 @@ impl SimDaemons {
         self.apply_fault(conn, bytes)
     }
 
-    /// Counts a query towards its node's rate limit. Returns a delay if the node is over the limit,
-    /// or if the connection is too new to get answers.
+    /// Counts a query (a request that only reads state) towards its node's rate limit. Returns a
+    /// delay if the node is over the limit, or if the connection is too new to get answers. The
+    /// queries of checks and properties are free.
     fn charge_query(&mut self, conn: ConnId, bytes: &[u8]) -> Option<Duration> {
         let connection = self.connections.get(&conn)?;
         let is_free = connection.is_check || !self.retries.are_delayed;
@@ -232,8 +239,8 @@ impl SimDaemons {
         Ok(())
     }
 
-    /// Sends every client of this connection's service and node its last event of each kind again,
-    /// `times` times.
+    /// Carries out a `burst`: sends every client of this connection's service and node its last
+    /// event of each kind again, `times` times.
     fn burst(&mut self, connection: Connection, times: u32) {
         for (conn, other) in &self.connections {
             if other.node != connection.node || other.service != connection.service {

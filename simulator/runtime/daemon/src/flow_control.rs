@@ -26,7 +26,8 @@ use quorate_cluster::Cluster;
 const ON: u32 = 2;
 const OFF: u32 = 0;
 
-/// The connections for which flow control begins and ends together.
+/// The connections for which flow control begins and ends together: those to one group of a node's
+/// services.
 type Scope = (NodeId, Services);
 
 /// The two groups of a node's services, which have separate flow control.
@@ -119,7 +120,7 @@ impl FlowControl {
 
     /// Returns whether a request must be refused with `CS_ERR_TRY_AGAIN`: it needs a message to
     /// other nodes, and flow control is in force on its node. This concerns only connections that
-    /// are not held.
+    /// were opened during flow control, and so are not held.
     pub(crate) fn refuses(&self, node: NodeId, service: Service, bytes: &[u8]) -> bool {
         self.active.contains(&(node, Services::Others))
             && Function::of_request(service, bytes).is_some_and(Function::is_flow_controlled)

@@ -156,6 +156,7 @@ fn describe_request(service: Service, bytes: &[u8]) -> String {
     }
 }
 
+/// Returns the key or the prefix that a request to cmap names.
 fn cmap_key(bytes: &[u8]) -> Option<String> {
     use cmap::Request;
     let key = match Request::decode(bytes).ok()? {

@@ -190,13 +190,15 @@ pub struct SimDaemons {
     flow_control: FlowControl,
     retries: Retries,
     query_limit: QueryRateLimit,
+    /// The nodes that will refuse the first connection after their start.
     pub slow_starts: SlowStarts,
     /// The generator that decides which starts are slow and which multicasts are lost. It is
     /// separate from the cluster's generator, so that clients do not change the cluster's random
     /// draws.
     rng: Rng,
     unmeasured_key: Option<String>,
-    /// The outputs that lockstep has held since the last [`Self::take_outputs`].
+    /// The replies, events and disconnects that lockstep has held since the last
+    /// [`Self::take_outputs`].
     held_outputs: Vec<HeldOutput>,
     /// Whether anything may have woken a client since the last [`Self::take_activity`].
     activity: bool,
@@ -251,6 +253,7 @@ impl SimDaemons {
         // Make the server keep a copy of each reply and event, for the log and the coverage counts.
         server.record_sent();
         let owner = server.user_id();
+        // Create the FIFO to which libncssdk reports, and poll it along with the clients' sockets.
         let path = server.runtime_dir().to_owned();
         let ncs_reports =
             NcsReports::create(&path).map_err(|error| DaemonError::Directory { path, error })?;
@@ -335,7 +338,8 @@ impl SimDaemons {
         self.config_file = Some(file.to_path_buf());
     }
 
-    /// Returns the `QUORATE_RUN_DIR` of the programs on a node.
+    /// Returns the directory of a node's sockets, which is `QUORATE_RUN_DIR` of the programs on
+    /// that node.
     #[must_use]
     pub fn run_dir(&self, node: NodeId) -> PathBuf {
         run_dir(self.server.runtime_dir(), node)

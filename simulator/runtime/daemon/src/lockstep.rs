@@ -13,7 +13,8 @@ use crate::SimDaemons;
 /// A reply, event or disconnect that is held until [`SimDaemons::release`] sends it.
 #[derive(Clone, Copy, Debug)]
 pub struct HeldOutput {
-    /// The output's connection and kind.
+    /// The connection on which the output is held, and its kind, such as reply, event or
+    /// disconnect.
     pub held: Held,
     /// The virtual time at which the daemon produced the output.
     pub at: Duration,
@@ -57,9 +58,9 @@ impl SimDaemons {
         self.server.release(conn);
     }
 
-    /// Returns the process that the daemons have woken although they hold all outputs: by answering
-    /// its handshake or its call of libncssdk, or by refilling its ring buffer. The scheduler must
-    /// wait for that process to block again.
+    /// Returns the id of the process, if any, that the daemons have woken although they hold all
+    /// outputs: by answering its handshake or its call of libncssdk, or by refilling its ring
+    /// buffer. The scheduler must wait for that process to block again.
     pub fn take_woken(&mut self) -> Option<u32> {
         self.server.take_woken().or(self.sdk_calls.woken.take())
     }

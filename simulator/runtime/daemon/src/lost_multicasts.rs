@@ -69,6 +69,7 @@ impl SimDaemons {
         if multicasts == 0 || !self.server.is_in_lockstep() {
             return 0;
         }
+        // Decide whether any are lost, and then how many: from one to all.
         let is_lossy = self.rng.chance(LOSS_PERCENT);
         if !is_lossy {
             return 0;

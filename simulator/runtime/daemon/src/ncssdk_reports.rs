@@ -1,10 +1,10 @@
 //! Reads the [reports](quorate_proto::ncs_report) in which libncssdk describes a program's calls
 //! and callbacks.
 //!
-//! libncssdk's locks and epochs (numbered memberships) exist only inside the library, so the
-//! daemons cannot see them in its requests. The library therefore writes a line for each call,
-//! return and callback into a FIFO of the cluster. The lines feed the log, the scenario's
-//! expectations and the summary of a search.
+//! libncssdk implements Novell's Cluster Services SDK on corosync. Its locks and epochs (numbered
+//! memberships) exist only inside the library, so the daemons cannot see them in its requests. The
+//! library therefore writes a line for each call, return and callback into a FIFO of the cluster.
+//! The lines feed the log, the scenario's expectations and the summary of a search.
 
 use std::collections::BTreeMap;
 use std::fs::{File, Permissions};
@@ -108,6 +108,7 @@ impl SimDaemons {
     fn handle_ncs_report(&mut self, report: Report) {
         let node = NodeId(report.node);
         let now = Instant::now();
+        // Find the record of the process, or create it at the process's first report.
         let entry = self.ncs_reports.processes.entry((node, report.process));
         let process = entry.or_insert(NcsProcess {
             calls: BTreeMap::new(),

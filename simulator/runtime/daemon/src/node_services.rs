@@ -105,8 +105,8 @@ impl NodeServices {
         self.members = members;
     }
 
-    /// Passes votequorum's decision on to the quorum service. After the first decision with
-    /// members, the node accepts connections.
+    /// Passes votequorum's decision whether the `members` of a ring are quorate on to the quorum
+    /// service. After the first decision with members, the node accepts connections.
     pub(crate) fn update_quorum(
         &mut self,
         server: &mut Server,

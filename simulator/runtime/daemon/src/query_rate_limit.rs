@@ -31,7 +31,7 @@ const CONNECT_TIME: Duration = Duration::from_millis(2);
 /// a query, so that busy loops on several nodes keep up with the clock.
 const QUERY_COST: Duration = Duration::from_micros(500);
 
-/// The debt up to which queries are answered at once.
+/// The debt up to which queries are answered at once, which allows 10,000 queries in a row.
 const BURST_ALLOWANCE: Duration = Duration::from_secs(5);
 
 /// How long a query waits if its node is over the limit. Simulating a delay takes more real time

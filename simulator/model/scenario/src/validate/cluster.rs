@@ -21,6 +21,7 @@ pub(super) fn cluster(
 ) -> Result<Scenario, ScenarioError> {
     let cluster = raw.get_ref();
     let mut warnings = Vec::new();
+    // The configuration is either generated for the given nodes, or read from a corosync.conf.
     let mut config = match (&cluster.nodes, &cluster.config) {
         (Some(nodes), None) => {
             let ids = node_ids(nodes.get_ref());
@@ -126,8 +127,8 @@ fn set_quorum_key(config: &mut ClusterConfig, name: &str, value: &Value) -> Resu
     result.map_err(|error| error.to_string())
 }
 
-/// Turns on the behaviour of corosync that a word of the key `compat` names. Returns `None` if the
-/// word is unknown.
+/// Turns on the behaviour of corosync that a word of the key `compat` names, such as
+/// `uint8-quorum`. Returns `None` if the word is unknown.
 pub fn add_compat(compat: &mut Compat, word: &str) -> Option<()> {
     match word {
         "uint8-quorum" => compat.uint8_quorum = true,

@@ -14,8 +14,9 @@ use crate::toml_values::number;
 
 pub(super) type RawEventList = Option<Spanned<Vec<Spanned<RawEvent>>>>;
 
-/// Validates the lists of one `expect` table. `nodes` is the table's key `node`, or is empty for
-/// all nodes. `known` contains all nodes of the cluster.
+/// Validates the lists `callbacks`, `received` and `received_exactly` of one `expect` table.
+/// `nodes` is the table's key `node`, or is empty for all nodes. `known` contains all nodes of the
+/// cluster.
 pub(super) fn event_expectations(
     source: &Source<'_>,
     known: &NodeStates,
@@ -60,6 +61,7 @@ pub(super) fn event_expectations(
     Ok(all)
 }
 
+/// Validates one expected event, such as `{ event = "quorum", quorate = false }`.
 fn expected_event(
     source: &Source<'_>,
     known: &NodeStates,
@@ -150,6 +152,8 @@ fn unknown_argument(known: &[&str]) -> ScenarioErrorKind {
     format!("not an argument of this event, or of the wrong type; expected one of {known}").into()
 }
 
+/// Converts a TOML value to the expected value of a callback's argument. Returns `None` if no
+/// argument can have such a value.
 fn argument(value: &Value) -> Option<Argument> {
     Some(match value {
         Value::Boolean(flag) => Argument::Flag(*flag),

@@ -61,9 +61,9 @@ pub(super) fn conditions(
     }
 }
 
-/// Validates one table of a step's `expect`. Returns the expected state of the nodes, if the table
-/// has one, and its expected events. `outer` is the byte range of the whole value of `expect`.
-/// Errors point there if the table has no range of its own.
+/// Validates one table of a step's `expect`, such as `{ node = 1, quorate = true }`. Returns the
+/// expected state of the nodes, if the table has one, and its expected events. `outer` is the byte
+/// range of the whole value of `expect`. Errors point there if the table has no range of its own.
 pub(super) fn expectation(
     source: &Source<'_>,
     situation: &Situation,

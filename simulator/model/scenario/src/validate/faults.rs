@@ -15,7 +15,8 @@ use crate::toml_schema::{RawCallTrigger, RawEventTrigger, RawFault};
 use crate::toml_values::Word;
 use crate::trigger::{ClusterEvent, EventTrigger, Since, Trigger};
 
-/// The largest value of a fault's key `burst`. More events would overflow any queue.
+/// The largest value of a fault's key `burst`, which says how often programs are sent their last
+/// events again. More events would overflow any queue.
 const BURST_MAX: u32 = 10_000;
 
 #[derive(Clone, Copy)]
@@ -53,6 +54,8 @@ impl FaultValidator<'_> {
         })
     }
 
+    /// Looks up the C function with this name. The error suggests what to use instead of a function
+    /// that a scenario cannot name.
     fn function(&self, name: &Spanned<Word>) -> Result<Function, ScenarioError> {
         let advice = suggest_function(name.get_ref());
         let reason = format!("not a function that sends a request{advice}");
@@ -61,7 +64,7 @@ impl FaultValidator<'_> {
     }
 
     /// Looks up the service with this name, and checks that `function` belongs to it. Returns
-    /// `None` for the name "ncssdk".
+    /// `None` for the name "ncssdk", which stands for Novell's SDK (libncssdk).
     fn service(
         &self,
         name: &Spanned<Word>,
@@ -105,6 +108,7 @@ impl FaultValidator<'_> {
         }
     }
 
+    /// Validates the keys that say what a fault does, of which exactly one is required.
     fn action(&self, raw: &Spanned<RawFault>) -> Result<Action, ScenarioError> {
         let fault = raw.get_ref();
         let mut actions = Vec::new();
@@ -216,6 +220,7 @@ impl FaultValidator<'_> {
         self.source.fail(name, reason)
     }
 
+    /// Validates the value of a step's key `on_call`.
     pub(super) fn trigger(&self, call: &RawCallTrigger) -> Result<Trigger, ScenarioError> {
         let since = call.since.as_ref().map(|word| match &**word.get_ref() {
             "membership" => Ok(Since::Membership),
@@ -233,6 +238,7 @@ impl FaultValidator<'_> {
         })
     }
 
+    /// Validates the value of a step's key `on_event`.
     pub(super) fn event_trigger(
         &self,
         raw: &RawEventTrigger,

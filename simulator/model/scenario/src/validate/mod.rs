@@ -113,6 +113,8 @@ fn scenario(file: &str, text: &str, read: ReadFile<'_>) -> Result<Scenario, Scen
         faults: scenario.faults.clone(),
     };
     (scenario.setup, scenario.steps) = steps::steps(source, &raw.setup, &raw.step, situation)?;
+    // If any operation sets a quorum device's vote or registration, corosync-qnetd decides no
+    // votes.
     let controls_device = scenario.operations().any(|operation| {
         matches!(operation, Operation::Qdevice(device) if device.action.replaces_qnetd())
     });

@@ -36,7 +36,7 @@ pub struct Situation {
 
 impl Situation {
     /// Parses and validates one operation in the syntax of a scenario, such as `kill = 3`. `file`
-    /// is the name that errors use for the text.
+    /// is the name that errors use for the text, and `read` loads a file that the operation names.
     ///
     /// # Errors
     ///
@@ -196,6 +196,7 @@ impl Situation {
         Ok(())
     }
 
+    /// Returns the state of a node's corosync, or an error if the cluster has no such node.
     pub(super) fn state(&self, node: NodeId) -> Result<DaemonState, ScenarioErrorKind> {
         let state = self.nodes.get(&node).copied();
         state.ok_or(ScenarioErrorKind::UnknownNode(node))

@@ -24,8 +24,8 @@ use crate::toml_values::{Id, Word, ids};
 /// nanoseconds in 63 bits, which overflow in 2262.
 const LAST_DATE: Duration = Duration::from_secs(7_289_654_400);
 
-/// Validates the programs, the properties and the top-level keys about them, and adds them to the
-/// scenario. The scenario must already have its cluster and its steps.
+/// Validates the tables `[main]` and `[[program]]`, the properties and the top-level keys about
+/// them, and adds them to the scenario. The scenario must already have its cluster and its steps.
 pub(super) fn add(
     source: &Source<'_>,
     raw: &RawScenario,
@@ -39,6 +39,7 @@ pub(super) fn add(
     if let Some(within) = &raw.within {
         scenario.properties.within = source.time(within)?;
     }
+    // The top-level key `lose_writes` becomes the first operation of the setup.
     let lose_writes = raw.lose_writes.as_ref();
     if let Some(raw) = lose_writes.filter(|raw| *raw.get_ref() != Losses::All(false)) {
         let losses = raw.get_ref().clone();
@@ -102,6 +103,7 @@ fn add_programs(
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
     let nodes = scenario.nodes();
+    // Each entry is a node and the name of a program on it.
     let mut named: BTreeSet<(NodeId, String)> = BTreeSet::new();
     for raw in tables {
         let mut program = program(source, raw.get_ref(), &nodes)?;
@@ -249,8 +251,8 @@ fn positive_time(
     }
 }
 
-/// Validates a program's keys `private` and `users`. Returns `None` if the program needs no private
-/// node.
+/// Validates a program's keys `private` (directories) and `users` (accounts). Returns `None` if the
+/// program needs no private node.
 fn private(source: &Source<'_>, raw: &RawProgram) -> Result<Option<Private>, ScenarioError> {
     let Some(raw_paths) = &raw.private else {
         let reason = "users exist only in a node's namespaces; add private = []";
@@ -308,6 +310,7 @@ fn node_list(value: &Value, all: &[NodeId]) -> Result<Vec<NodeId>, ScenarioError
     Ok(nodes)
 }
 
+/// Returns the elements of a TOML list, or any other value as a list of one.
 fn one_or_more(value: &Value) -> &[Value] {
     let list = value.as_array();
     list.map_or(std::slice::from_ref(value), Vec::as_slice)

@@ -89,7 +89,7 @@ impl<'a> Source<'a> {
 
     /// Parses the scenario's text into a `T`. `prepare` may rearrange the parsed tables before
     /// serde reads them. If a step has an unknown key, the error lists the valid ones: `more_keys`,
-    /// and then the operations.
+    /// and then the operations such as `kill`.
     pub(super) fn parse<T: DeserializeOwned>(
         &self,
         prepare: fn(&mut DeTable<'_>),
@@ -139,6 +139,7 @@ impl<'a> Source<'a> {
         }
     }
 
+    /// Returns the content of a file that the scenario names, or an error that points to the name.
     pub(super) fn content(&self, file: &Spanned<String>) -> Result<Vec<u8>, ScenarioError> {
         let content = (self.read)(file.get_ref());
         content.map_err(|reason| self.error(file.span(), format!("cannot be read: {reason}")))

@@ -23,8 +23,8 @@ struct StepValidator<'a> {
     earliest: Duration,
 }
 
-/// Validates the tables `[[setup]]` and `[[step]]`, starting from the cluster's initial
-/// `situation`. Returns the operations of the setup, and the steps.
+/// Validates the tables `[[setup]]`, which run before the programs start, and `[[step]]`, starting
+/// from the cluster's initial `situation`. Returns the operations of the setup, and the steps.
 pub(super) fn steps(
     source: &Source<'_>,
     setup: &[Spanned<RawStep>],
