@@ -41,8 +41,9 @@ impl Message {
     }
 }
 
-/// Receives a new connection to the virtual clock, and makes it non-blocking. After an error other
-/// than `EAGAIN` or `EINTR`, the caller closes `broker`.
+/// Receives a new connection to the virtual clock, which a program has passed over `broker`, and
+/// makes it non-blocking. After an error other than `EAGAIN` or `EINTR`, the caller closes
+/// `broker`.
 pub(crate) fn receive(broker: &OwnedFd) -> Result<OwnedFd, Errno> {
     // A message without a descriptor, as at the end of the stream, counts as a broken pipe.
     let connection = Message::receive(broker, &mut [0])?

@@ -17,10 +17,11 @@ use crate::ids::WaitId;
 
 #[derive(Debug)]
 pub(crate) struct Descriptors {
-    /// An epoll instance that contains all `pollers`. It is polled separately from the event loop's
-    /// epoll instance, because the kernel limits how deeply they nest.
+    /// An epoll instance that contains all `pollers`, and so shows which threads have a ready
+    /// descriptor. It is polled separately from the event loop's epoll instance, because the kernel
+    /// limits how deeply they nest.
     all: OwnedFd,
-    /// The epoll instance of each thread.
+    /// The epoll instance of each thread, by the thread's connection to the virtual clock.
     pollers: BTreeMap<WaitId, OwnedFd>,
 }
 
@@ -89,6 +90,7 @@ pub(crate) fn watch(poller: &OwnedFd, fd: impl AsFd, data: u64) -> Result<(), Er
     epoll::add(poller, fd, EventData::new_u64(data), EventFlags::IN)
 }
 
+/// The maximum number of events fetched by one `epoll_wait`.
 const BATCH: usize = 64;
 
 /// Polls an epoll instance without blocking, and returns the user data of up to [`BATCH`] events.

@@ -14,6 +14,7 @@ pub(crate) struct ThreadId {
 }
 
 impl ThreadId {
+    /// Returns the main thread of a process, which has the same id as the process.
     pub(crate) fn main_of(process: u32) -> Self {
         Self {
             process,

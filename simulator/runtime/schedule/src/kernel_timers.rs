@@ -40,8 +40,8 @@ pub(crate) struct KernelTimers {
 
 #[derive(Debug, Default)]
 struct ScannedProcess {
-    /// The process's executable, or `None` for a process that is not scanned: a zombie, another
-    /// user's process, or a helper of the simulator.
+    /// The device and inode of the process's executable, or `None` for a process that is not
+    /// scanned: a zombie, another user's process, or a helper of the simulator.
     program: Option<ExecutableId>,
     is_preloaded: bool,
     can_set_alarm: bool,
@@ -63,8 +63,8 @@ impl KernelTimers {
     }
 
     /// Records that a process has run, and plans its next scan. `may_have_executed` says that it
-    /// may have called `exec`. `is_connected` says that it has announced a wait, which proves that
-    /// it has the preload library.
+    /// may have called `exec`, so that its executable is identified again. `is_connected` says that
+    /// it has announced a wait, which proves that it has the preload library.
     pub(crate) fn has_run(&mut self, id: u32, may_have_executed: bool, is_connected: bool) {
         let process = self.processes.entry(id).or_default();
         if may_have_executed || process.runs == 0 {
@@ -136,8 +136,8 @@ impl ScannedProcess {
         self.program = program;
     }
 
-    /// Returns words for the user's warning if the process has, or may have, a timer. `timers` are
-    /// the simulated timers, which do not count.
+    /// Returns words for the user's warning, such as `a timer`, if the process has, or may have, a
+    /// timer. `timers` are the simulated timers, which do not count.
     fn scan(&self, id: u32, timers: &Timers) -> Option<&'static str> {
         // A process without an identified executable is not checked.
         self.program?;

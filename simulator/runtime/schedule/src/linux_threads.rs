@@ -47,7 +47,7 @@ const SHORTEST_PAUSE: Duration = Duration::from_micros(10);
 #[derive(Debug)]
 pub struct LinuxThreads {
     pace: Pace,
-    /// Whether the run is seeded.
+    /// Whether the run is seeded, so that threads take turns.
     is_in_turns: bool,
     directory: PathBuf,
     detector: BlockDetector,
@@ -74,7 +74,8 @@ pub struct LinuxThreads {
     /// as `Influence::Acted`. This flag keeps that from causing an examination of all threads,
     /// because a start wakes no other process. `end_turn` resets it.
     has_started: bool,
-    /// The state of a check command while it is the only process that can run; otherwise `None`.
+    /// The state of a check command, which tests an expectation or a property, while it is the only
+    /// process that can run; otherwise `None`. The programs need not be examined meanwhile.
     lone_check: Option<LoneCheck>,
 }
 
@@ -215,7 +216,8 @@ impl LinuxThreads {
         }
     }
 
-    /// Returns whether some thread is due to wake in less than `SHORTEST_PAUSE` of virtual time.
+    /// Returns whether some thread is due to wake in less than `SHORTEST_PAUSE` of virtual time. So
+    /// brief a sleep does not count as a break in a long computation.
     fn has_brief_sleep(&self) -> bool {
         self.clock.as_ref().is_some_and(|clock| {
             let soon = clock.page.now().saturating_add(nanoseconds(SHORTEST_PAUSE));

@@ -66,7 +66,7 @@ impl LoneCheck {
     }
 
     /// Returns whether the programs count as blocked or running, judging only by the command's
-    /// state.
+    /// state, since nothing else can be running.
     pub(crate) fn examined(self) -> Examined {
         match self {
             Self::Ready(_) => Examined::Blocked,

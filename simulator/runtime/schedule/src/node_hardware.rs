@@ -13,7 +13,7 @@ use crate::disk::Disks;
 use crate::page::nanoseconds;
 use crate::virtual_clock::VirtualClock;
 
-/// The range from which the seed draws the duration of a sync.
+/// The range from which the seed draws the duration of a disk sync.
 const SYNC_TIME: Range<Duration> = Duration::from_millis(2)..Duration::from_millis(10);
 
 /// A handle for changing the nodes' dates and disks, as programs in virtual time see them. Methods
@@ -28,8 +28,8 @@ impl<'a> NodeHardware<'a> {
         &mut self.0.disks
     }
 
-    /// Makes a node's `CLOCK_REALTIME` jump by `by` nanoseconds, backwards if negative. Waits and
-    /// timers that end at a date follow the jump.
+    /// Makes a node's date (`CLOCK_REALTIME`) jump by `by` nanoseconds, backwards if negative.
+    /// Waits and timers that end at a date follow the jump.
     pub fn step_clock(&mut self, node: u32, by: i64) -> io::Result<()> {
         let skew = &self.0.page.machine(node)?.skew;
         skew.store(skew.load(Acquire).saturating_add(by), Release);
@@ -58,7 +58,8 @@ impl<'a> NodeHardware<'a> {
         disks.set_lose_writes(is_losing);
     }
 
-    /// Simulates a [power cut](Disks::cut_power). Halt the node's programs first.
+    /// Simulates a [power cut](Disks::cut_power), in which a node loses unsynced writes to the
+    /// paths that `may_lose` accepts. Halt the node's programs first.
     pub fn cut_power(&mut self, node: u32, may_lose: impl FnMut(&Path) -> bool) -> io::Result<()> {
         self.0.serve()?;
         self.0.disks.cut_power(node, may_lose);

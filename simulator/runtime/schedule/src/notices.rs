@@ -74,6 +74,7 @@ impl Notices {
     }
 }
 
+/// Builds the warning that explains why a process runs in real time.
 fn notice(process: u32, program: WallClockProgram) -> WallClockNotice {
     let what = match program {
         WallClockProgram::Waits { .. } if is_go(process) => {
@@ -95,6 +96,7 @@ fn notice(process: u32, program: WallClockProgram) -> WallClockNotice {
     WallClockNotice { program, what }
 }
 
+/// Formats a warning, naming the first affected process.
 fn message(WallClockNotice { what, .. }: &WallClockNotice, process: u32) -> String {
     let title = process::title(process);
     format!("{title} (pid {process}) {what}; meanwhile virtual time passes as real time does")
@@ -128,7 +130,8 @@ fn has_other_user(process: u32) -> bool {
     user.is_some_and(|user| user != rustix::process::geteuid().as_raw())
 }
 
-/// Returns the likely reason why the preload library has not intercepted a call of the process.
+/// Returns the likely reason why the preload library has not intercepted a call of the process,
+/// such as `it is statically linked`.
 fn reason(process: u32) -> &'static str {
     match mappings(process) {
         Ok(maps)

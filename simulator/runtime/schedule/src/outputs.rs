@@ -82,7 +82,8 @@ impl Outputs {
         }
     }
 
-    /// Returns the limit on the delay of a node's events. `token` is the node's token timeout.
+    /// Returns the limit on the delay of a node's events. It is at most a hundredth of `token`, the
+    /// node's token timeout.
     fn delay_of(&self, node: u32, token: Duration) -> Duration {
         let percent = Rng::new(self.seed ^ u64::from(node)).pick(&NODE_DELAYS);
         (token / 100).min(MAX_DELAY) * percent / 100
@@ -119,13 +120,14 @@ impl Outputs {
         self.queues.values().filter_map(first).min()
     }
 
-    /// Takes a random reply. The batch begins with the earlier events for the same process.
+    /// Takes a random reply. The batch begins with the earlier events for the same process, which
+    /// must arrive first. Returns `None` if no reply is held.
     pub(crate) fn choose_reply(&mut self) -> Option<Release> {
         self.choose(|queue| queue.first_reply().is_some(), |_| true)
     }
 
     /// Takes a random output that is due. By chance, the batch also has the other events for the
-    /// same process.
+    /// same process. Returns `None` if no output is due.
     pub(crate) fn choose_events(&mut self, now: Duration) -> Option<Release> {
         let is_due = |queue: &Queue| queue.outputs.front().is_some_and(|first| first.due <= now);
         let together = self.together;

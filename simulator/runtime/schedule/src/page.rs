@@ -32,7 +32,7 @@ const HIGHEST_LOAD: u64 = 50;
 pub(crate) struct Page {
     mapped: MappedPage,
     now: u64,
-    /// The nanoseconds by which the programs' clock is ahead of `now`.
+    /// The *lead*: the nanoseconds by which the programs' clock is ahead of `now`.
     lead: u64,
     /// In a seeded run, a counter that rises whenever a turn begins or ends. A thread is given the
     /// number when it is released. If it finds a later number in the page, it must ask for a turn.
@@ -120,7 +120,8 @@ impl Page {
     }
 
     /// Makes the time that programs read later than `deadline`, without advancing the cluster's
-    /// time. Call this when a wait times out.
+    /// time. Call this when a wait times out, so that the woken thread reads a time after its
+    /// deadline.
     pub(crate) fn pass(&mut self, deadline: u64) {
         self.lead = self
             .lead
@@ -128,8 +129,8 @@ impl Page {
         self.set(self.now);
     }
 
-    /// Returns the slot that tells programs a node's date offset and disk errors. Claims a free
-    /// slot if the node has none, and fails if none is left.
+    /// Returns a node's slot in the page, which tells programs the node's date offset and disk
+    /// errors. Claims a free slot if the node has none, and fails if none is left.
     pub(crate) fn machine(&self, node: u32) -> io::Result<&NodePage> {
         let too_many = || io::Error::other("too many nodes have dates or disk errors of their own");
         let machine = self.mapped.machine(node).ok_or_else(too_many)?;

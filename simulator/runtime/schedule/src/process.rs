@@ -27,6 +27,7 @@ use rustix::process::{
     Pid, PidfdFlags, Signal, getpid, kill_process, pidfd_open, set_child_subreaper,
 };
 
+/// Parses a whitespace-separated list of ids, as found in `/proc`.
 pub(crate) fn ids(text: &str) -> Vec<u32> {
     let words = text.split_whitespace();
     words.filter_map(|id| id.parse().ok()).collect()
@@ -39,6 +40,7 @@ pub(crate) fn start_order(process: u32) -> u32 {
     process.wrapping_sub(*OWN)
 }
 
+/// Returns the kernel's id of the calling thread.
 pub fn own_thread() -> Option<u32> {
     fs::read_link("/proc/thread-self")
         .ok()?
@@ -235,6 +237,7 @@ pub(crate) fn serves_fuse(process: u32) -> bool {
         .any(|entry| fs::read_link(entry.path()).is_ok_and(|file| file == Path::new("/dev/fuse")))
 }
 
+/// Returns the id of the cluster node on which a process was started.
 pub(crate) fn node_of(process: u32) -> Option<u32> {
     let directory = run_dir_of(process)?;
     directory
@@ -336,6 +339,7 @@ pub fn is_stopped(process: u32) -> bool {
     status(process, process, "State").is_some_and(|state| state.starts_with(['T', 't']))
 }
 
+/// Returns the ids of all processes of the machine.
 pub fn all() -> impl Iterator<Item = u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())

@@ -91,8 +91,10 @@ pub struct Scheduler {
     anchor: Option<Anchor>,
     /// The result of the last examination of whether the programs' threads are blocked.
     examined: Examined,
-    /// The real time until the next poll of whether the running programs have blocked.
+    /// The real time until the next poll of whether the running programs have blocked. It doubles
+    /// with each poll, up to a limit.
     poll: Duration,
+    /// Warnings for the user about programs that run in real time or out of turn.
     pub notices: Notices,
 }
 
@@ -167,7 +169,8 @@ impl Scheduler {
         self.threads.hardware()
     }
 
-    /// Returns a descriptor that is readable when [`Self::accept_waits`] has messages to handle.
+    /// Returns a descriptor that is readable when [`Self::accept_waits`] has messages about waits
+    /// or timers to handle.
     #[must_use]
     pub fn fd(&self) -> Option<BorrowedFd<'_>> {
         self.threads.fd()
@@ -331,8 +334,9 @@ impl Scheduler {
     }
 
     /// Determines whether the programs are running or blocked. Returns `Busy` without looking if
-    /// nothing in the `agenda` depends on their state. `processes` is called only when needed.
-    /// Virtual time may skip only after [`Self::examine_deadlines`] has been called too.
+    /// nothing in the `agenda` (what is due or awaited) depends on their state. `processes` lists
+    /// the programs, and is called only when needed. Virtual time may skip only after
+    /// [`Self::examine_deadlines`] has been called too.
     ///
     /// # Errors
     ///
@@ -458,6 +462,8 @@ impl Scheduler {
         };
         // The programs count as settled as soon as they block, which only polling can detect.
         let poll = (agenda.awaits_settling && agenda.is_settled).then_some(POLL);
+        // The horizon is the latest virtual time that may be reached now. Without one, time stands
+        // still.
         let Some(horizon) = self.horizon(state, agenda) else {
             // Real time between two requests to advance the clock must not become virtual time.
             self.anchor = None;
@@ -539,8 +545,9 @@ impl Scheduler {
         }
     }
 
-    /// Returns what is due first, with its virtual time, whether or not time may advance that far.
-    /// `step` is the time of the next step.
+    /// Returns what is due first, with its virtual time, whether or not time may advance that far:
+    /// an event of the cluster, a held output, an action, the next step, or a program's deadline.
+    /// `step` is the time of that step.
     #[must_use]
     pub fn first(&self, agenda: &Agenda, step: Option<Duration>) -> Option<(Duration, Next)> {
         let others = [

@@ -20,6 +20,8 @@ use crate::notices;
 use crate::process::{self, ExecutableId, executable, ids};
 use crate::timed_calls::{awaits_reader, call_name, is_sanitizer_thread, is_vfork, timed_call};
 
+/// How long a thread must sleep to count as blocked if the kernel hides its `wchan` and system
+/// call.
 const GRACE: Duration = Duration::from_millis(5);
 
 /// The real time after which a thread counts as blocked if `/proc` leaves that in doubt. Until
@@ -63,14 +65,13 @@ pub(crate) enum ThreadState {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum BlockingCall {
+    /// The thread is not in a system call with a timeout.
     Untimed,
     /// The thread is in the named system call, with a timeout in real time.
     Timed(&'static str),
     /// The kernel hides the thread's system call, as Yama does. `may_be_timed` says whether the
     /// call could have a timeout that the preload library does not see.
-    Hidden {
-        may_be_timed: bool,
-    },
+    Hidden { may_be_timed: bool },
     /// The simulator lacks permission to inspect the thread, as in a set-user-ID program.
     Untraceable,
 }
@@ -318,7 +319,7 @@ impl Thread {
         self.state
     }
 
-    /// Returns the call in which the thread was blocked when it was last examined.
+    /// Returns the kind of system call in which the thread was blocked when it was last examined.
     pub(crate) fn call(&self) -> BlockingCall {
         self.call
     }
@@ -359,6 +360,7 @@ impl Thread {
     }
 }
 
+/// Returns whether a thread's `wchan` contains one of the substrings in `functions`.
 fn sleeps_in(wchan: Option<&str>, functions: &[&str]) -> bool {
     wchan.is_some_and(|wchan| functions.iter().any(|part| wchan.contains(part)))
 }

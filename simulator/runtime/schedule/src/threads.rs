@@ -14,6 +14,7 @@ use crate::turns::Origin;
 /// Lets the scheduler observe and wake the threads of all programs. The default methods suit
 /// programs that cannot be observed, such as the clients of real daemons.
 pub trait Threads: Findings + Debug {
+    /// Reads the host's monotonic clock.
     fn wall_clock(&self) -> Instant {
         Instant::now()
     }
@@ -60,14 +61,15 @@ pub trait Threads: Findings + Debug {
         false
     }
 
-    /// Returns the span of virtual time for which `slow_children` last delayed the start of a child
-    /// process.
+    /// Returns the span of virtual time for which the scenario's setting `slow_children` last
+    /// delayed the start of a child process.
     fn slow_start(&self) -> Range<Duration> {
         Range::default()
     }
 
     /// Wakes a thread that is to run before virtual time advances at all, such as a thread of a
-    /// check command. Returns whether there was such a thread.
+    /// *check command*, which tests an expectation or a property. Returns whether there was such a
+    /// thread.
     fn wake_urgent(&mut self) -> bool {
         false
     }
@@ -132,8 +134,8 @@ pub trait Threads: Findings + Debug {
     }
 }
 
-/// What the event loop or its caller has done to the programs. The scheduler needs this to know
-/// which threads may no longer be blocked.
+/// What the event loop or its caller has done to the programs, such as starting, signalling or
+/// answering one. The scheduler needs this to know which threads may no longer be blocked.
 #[derive(Clone, Copy, Debug)]
 pub enum Influence {
     /// The event loop has woken the process with this pid, or is about to.
@@ -155,7 +157,7 @@ pub enum Influence {
     Held,
 }
 
-/// The pids that matter for deciding whether the programs are blocked.
+/// The processes that must be blocked before virtual time advances, and the exceptions.
 #[derive(Debug, Default)]
 pub struct Processes {
     /// The processes that are connected to a node's corosync.

@@ -35,7 +35,7 @@ enum Timeout {
 
 use Timeout::{Hidden, Milliseconds, Pointer};
 
-/// The crate `libc` lacks this number.
+/// The number of the system call `futex_wait`, which the crate `libc` lacks.
 const SYS_FUTEX_WAIT: i64 = 455;
 #[cfg(not(target_arch = "aarch64"))]
 const SYS_SENDFILE: i64 = libc::SYS_sendfile;
@@ -175,8 +175,8 @@ pub(crate) fn call_name(syscall: &str) -> Option<&'static str> {
     all.find_map(|(number, name)| (number == wanted).then_some(name))
 }
 
-/// Returns whether the call is `vfork` or `clone`. A thread that blocks there for long is waiting
-/// for its child.
+/// Returns whether the text of `/proc/PID/syscall` shows `vfork` or `clone`. A thread that blocks
+/// there for long is waiting for its child.
 pub(crate) fn is_vfork(syscall: &str) -> bool {
     match number_of(syscall) {
         #[cfg(not(target_arch = "aarch64"))]
@@ -222,6 +222,7 @@ fn has_timeout(process: u32, descriptor: i32, timeout: sockopt::Timeout) -> bool
         && copy().is_some_and(|terminal| has_read_timeout(terminal.as_fd()))
 }
 
+/// Duplicates another process's descriptor into the simulator, with `pidfd_getfd`.
 fn copy_of(process: u32, descriptor: i32) -> Option<OwnedFd> {
     let process = pidfd_open(Pid::from_raw(process as i32)?, PidfdFlags::empty()).ok()?;
     pidfd_getfd(process, descriptor, PidfdGetfdFlags::empty()).ok()

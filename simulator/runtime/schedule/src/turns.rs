@@ -22,7 +22,8 @@ const SECOND: u64 = 1_000_000_000;
 /// The longest virtual delay between waking a thread and letting it run, in microseconds.
 const LONGEST_DELAY: u64 = 50;
 
-/// The longest delay of a thread that keeps yielding, as in a loop around `sched_yield`.
+/// The longest delay of a thread that keeps yielding, as in a loop around `sched_yield`. The delay
+/// doubles up to this limit.
 const LONGEST_YIELD: u64 = 1000 * MICROSECOND;
 
 /// The simulated CPU time charged for each turn, in microseconds.
@@ -57,7 +58,8 @@ const SLOW_START_DOUBLINGS: u32 = 4;
 pub struct Origin {
     /// The seed from which the new thread's stream is derived.
     pub key: u64,
-    /// Whether the new thread belongs to a check command, which takes no virtual time.
+    /// Whether the new thread belongs to a *check command*, which tests an expectation or a
+    /// property and takes no virtual time.
     pub is_check: bool,
 }
 
@@ -65,7 +67,9 @@ pub struct Origin {
 #[derive(Clone, Copy, Debug)]
 pub struct Seeded {
     pub seed: u64,
+    /// Whether threads sometimes stall.
     pub has_stalls: bool,
+    /// Whether the scheduler delays the start of some child processes.
     pub has_slow_children: bool,
 }
 
@@ -148,6 +152,7 @@ pub(crate) struct TurnPlan {
 #[derive(Debug)]
 pub(crate) struct Turns {
     seeded: Seeded,
+    /// The creator of any thread that appears from now on.
     origin: Origin,
     /// Whether the origin is a thread of a program, rather than an action, a timer or a check
     /// command. Only the children of programs may start late.
@@ -281,8 +286,9 @@ impl Turns {
         }
     }
 
-    /// Makes the planned stall the delay of a thread of the process `id`. Does nothing if the
-    /// process's stalls would exceed their limit per second.
+    /// Stalls a thread of the process `id`, as if the kernel had preempted it: the planned stall
+    /// becomes the thread's delay. Does nothing if the process's stalls would exceed their limit
+    /// per second.
     fn begin_stall(&mut self, id: u32, stream: &mut Stream, now: u64) {
         let Some(process) = self.processes.get_mut(&id) else {
             return;

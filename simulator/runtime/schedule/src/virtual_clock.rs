@@ -44,11 +44,14 @@ const BACKLOG: i32 = 4096;
 const LISTENER: WaitId = 0;
 const TIMERS: WaitId = WaitId::MAX;
 
+/// A message that the preload library has sent to the virtual clock.
 enum Decoded {
+    /// A process reports a write, a sync or another use of a file.
     Disk(DiskRequest),
+    /// A thread begins or ends a wait.
     Wait(WaitRequest),
-    /// A process asks to use this connection only for passing new connections to the clock, as it
-    /// must after `chroot` or `setuid`.
+    /// A process asks to use this connection only for passing new connections to the clock, because
+    /// `chroot` or `setuid` will keep it from reaching the socket by path.
     Broker,
     /// A process creates, sets or reads a timer. Each such request has a connection of its own.
     Timer(TimerRequest),
@@ -89,6 +92,7 @@ pub(crate) struct VirtualClock {
     /// The epoll instance that watches the listener, the connections and the timers.
     poller: OwnedFd,
     new: BTreeMap<WaitId, NewConnection>,
+    /// The connections over which programs pass new connections to the clock.
     brokers: BTreeMap<WaitId, OwnedFd>,
     /// The id that was given to the most recent connection.
     last: WaitId,

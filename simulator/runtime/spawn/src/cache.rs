@@ -27,8 +27,8 @@ pub(crate) fn file(soname: &str) -> Result<PathBuf, LibraryError> {
     })
 }
 
-/// Returns the path of a copy of the library in the first cache directory that is usable. The file
-/// outlasts this process.
+/// Returns the path of a copy of the library with this SONAME, in the first cache directory that is
+/// usable. The file outlasts this process.
 pub fn lasting_file(soname: &str) -> Result<PathBuf, LibraryError> {
     let variable = |name| std::env::var_os(name).map(PathBuf::from);
     // /var/tmp comes first because other users can read it, as a program that changes its user

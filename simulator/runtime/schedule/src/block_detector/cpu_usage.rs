@@ -11,7 +11,7 @@ use super::COMPUTING_LIMIT;
 /// before the first reading.
 const INTERVAL: Duration = Duration::from_millis(50);
 
-/// The unit of the CPU times in `/proc/PID/stat`.
+/// The unit of the CPU times in `/proc/PID/stat`, which is one clock tick of the kernel.
 const TICK: Duration = Duration::from_millis(10);
 
 /// The CPU time that each process has used since all programs were last blocked.
@@ -30,8 +30,8 @@ struct ProcessUsage {
 }
 
 impl CpuUsage {
-    /// Returns one of `processes` that has used more CPU time than `COMPUTING_LIMIT` since all
-    /// programs were last blocked. Virtual time stops waiting for such a process.
+    /// Returns the pid of one of `processes` that has used more CPU time than `COMPUTING_LIMIT`
+    /// since all programs were last blocked. Virtual time stops waiting for such a process.
     pub(super) fn computing(
         &mut self,
         mut processes: impl Iterator<Item = u32> + Clone,

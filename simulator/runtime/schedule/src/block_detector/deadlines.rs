@@ -18,8 +18,9 @@ use crate::waits::{Announced, Waits};
 /// announced.
 const UNREGISTERED_GRACE: Duration = Duration::from_millis(50);
 
-/// The real time that a thread in a sliced wait gets to notice the simulation's reply. Such a
-/// thread repeats its call with short real timeouts, and looks for the reply only in between.
+/// The real time that a thread in a *sliced* wait gets to notice that the simulation has ended the
+/// wait. Such a thread repeats its call with short real timeouts, and looks for the simulation's
+/// reply only in between.
 const SLICE_LIMIT: Duration = Duration::from_nanos(2 * LONGEST_SLICE_NS);
 
 impl BlockDetector {
@@ -61,6 +62,7 @@ impl BlockDetector {
             // if it has a child, for which it most likely waits.
             let seems_untimed =
                 || waits.threads_of(process).next().is_some() || !thread.children().is_empty();
+            // `call` is the name of the system call with a timeout, if the kernel shows it.
             let call = match thread.call() {
                 BlockingCall::Untimed => continue,
                 BlockingCall::Timed(call) => Some(call),

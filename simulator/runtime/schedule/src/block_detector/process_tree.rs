@@ -16,8 +16,9 @@ use crate::ids::ThreadId;
 use crate::process::threads;
 use crate::thread_state::{Thread, ThreadState, read_from};
 
-/// The number of threads from which `skip_foreign_ids` pays. With fewer threads, all are simply
-/// examined again whenever any process starts on the host.
+/// The number of threads from which `skip_foreign_ids` checks each new pid, to avoid a needless
+/// rescan. With fewer threads, all are simply examined again whenever any process starts on the
+/// host.
 const MANY_THREADS: usize = 100;
 
 impl BlockDetector {
@@ -41,7 +42,7 @@ impl BlockDetector {
 
     /// Avoids a rescan when only unrelated processes have started on the host: marks the cached
     /// lists as current if no pid assigned since the last scan belongs to the programs. Returns
-    /// `None` if a rescan is needed, or if the test does not pay.
+    /// `None` if a rescan is needed, or if there are so few threads that the test does not pay.
     pub(super) fn skip_foreign_ids(&mut self) -> Option<()> {
         let threads: usize = self.processes.values().map(|it| it.threads.len()).sum();
         if threads < MANY_THREADS {
@@ -80,6 +81,7 @@ impl BlockDetector {
         self.complete_at = None;
         for _ in 0..2 {
             let last_pid = self.last_pid.as_ref().and_then(read_from);
+            // `None`: a thread runs, or the walk has failed. `Some(false)`: walk again.
             match self.walk_trees(processes, hints) {
                 None => return false,
                 Some(false) => {}
@@ -96,8 +98,8 @@ impl BlockDetector {
         false
     }
 
-    /// Abandons a scan after an error, and records which resource was exhausted, if any. Always
-    /// returns `None`, for the scan to return.
+    /// Abandons a scan after an error, and records which resource, such as file descriptors, was
+    /// exhausted, if any. Always returns `None`, for the scan to return.
     fn give_up(&mut self, error: &io::Error) -> Option<bool> {
         let shortage = Shortage::of_errno(error.raw_os_error()?, "/proc".as_ref());
         self.shortage = self.shortage.take().or(shortage);

@@ -44,6 +44,7 @@ impl BlockDetector {
             .collect()
     }
 
+    /// Takes the one-time warning that the kernel hides the programs' system calls.
     pub(crate) fn take_warning(&mut self) -> Option<&'static str> {
         // `replace` marks the warning as given, and runs only if there is something to warn of.
         (self.hides_calls && !std::mem::replace(&mut self.has_warned, true))

@@ -14,7 +14,7 @@ use super::inode::Inode;
 /// contents.
 pub(crate) type Paths = BTreeMap<PathBuf, Rc<Inode>>;
 
-/// A directory's inode, and a file name within that directory.
+/// Identifies a directory entry by the directory's inode and the file name within that directory.
 pub(crate) type EntryName = (FileId, OsString);
 
 #[derive(Clone, Debug)]

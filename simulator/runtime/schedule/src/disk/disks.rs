@@ -41,13 +41,13 @@ pub struct Disks {
     pub volatile: BTreeMap<u32, Vec<PathBuf>>,
     /// The effects that the caller has yet to take and log, each with its time and its node id.
     pub events: Vec<(u64, u32, Event)>,
-    /// One node id for each sync that a program has begun. The event loop empties this list, and
-    /// counts each entry as an `fsync` event of the scenario.
+    /// One node id for each sync, such as `fsync`, that a program has begun. The event loop empties
+    /// this list, and counts each entry as an `fsync` event of the scenario.
     pub syncs: Vec<u32>,
     /// Whether any node had a regular file when it lost its power; `None` before the first power
     /// cut under `lose_writes`.
     pub had_files: Option<bool>,
-    /// The disks by node id; `None` while power cuts lose no writes.
+    /// What is durable on each node's disk, by node id; `None` while power cuts lose no writes.
     tracked: Option<BTreeMap<u32, Disk>>,
     /// The reported syncs, each with the caller's pid. `begin_syncs` starts them once all earlier
     /// writes are known.
@@ -233,9 +233,9 @@ impl Disks {
         }
     }
 
-    /// Returns `UNAFFECTED` if a write or sync may proceed during a disk error, 0 if the call
-    /// fails, or the number of bytes of a short write. `device` and the inode `numbers` identify
-    /// the file.
+    /// Decides the outcome of a write or sync during a disk error. Returns `UNAFFECTED` if the call
+    /// may proceed, 0 if it fails, or the number of bytes of a short write. `device` and the inode
+    /// `numbers` identify the file.
     fn reply_while_failing(
         &mut self,
         node: u32,
@@ -282,6 +282,7 @@ impl Disks {
         disk.decide(device, numbers, usage)
     }
 
+    /// Opens the directory of a node for scanning.
     fn tree(&self, node: u32) -> io::Result<Tree> {
         let name = format!("{NODE_PREFIX}{node}");
         let volatile = self.volatile.get(&node).cloned().unwrap_or_default();

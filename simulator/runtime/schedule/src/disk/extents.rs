@@ -9,7 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 use rustix::fs::{SeekFrom, seek};
 use rustix::io::Errno;
 
-/// The unit of `st_blocks`, in bytes.
+/// The unit in which `st_blocks` counts a file's allocated space, in bytes.
 pub(crate) const STAT_BLOCK: u64 = 512;
 
 /// Returns the parts of a range of the file that contain data, leaving out the holes.

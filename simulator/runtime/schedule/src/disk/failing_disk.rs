@@ -13,7 +13,7 @@ use super::extents;
 use super::inode::InodeKind;
 use super::tree::Tree;
 
-/// A node's disk during one `disk_error`.
+/// A node's disk during one injected error (`disk_error`), with the outcome of the calls so far.
 #[derive(Debug)]
 pub(crate) struct FailingDisk {
     tree: Tree,

@@ -1,9 +1,9 @@
 //! Tracks which content of one file is on the simulated disk, and which changes the disk lacks.
 //!
 //! A *flush* (a sync or a periodic writeback) takes virtual time, and counts only when it has
-//! ended. So a file has one snapshot of its durable content, and one more for each flush in
-//! progress. The flushes of a disk are numbered, and each change carries the number of the disk's
-//! next flush. A flush of this file writes the changes whose numbers are at most its own.
+//! ended. So a file has one *snapshot* (a record) of its durable content, and one more for each
+//! flush in progress. The flushes of a disk are numbered, and each change carries the number of the
+//! disk's next flush. A flush of this file writes the changes whose numbers are at most its own.
 //!
 //! ```text
 //! snapshots:  flush 3 (ended)              flush 5 (in progress)
@@ -108,8 +108,8 @@ impl FileHistory {
             .try_for_each(|(_, snapshot)| snapshot.save(file, range.clone()))
     }
 
-    /// Returns whether a hidden sync, as with `O_SYNC`, may have made a change durable. A power cut
-    /// must then keep the file's content.
+    /// Returns whether a hidden sync, as with `O_SYNC` or `aio_fsync`, may have made a change
+    /// durable. A power cut must then keep the file's content.
     pub(crate) fn may_be_synced(&self, file: &File) -> io::Result<bool> {
         let (Some(hidden), Some(old)) = (self.hidden_syncs, self.durable()) else {
             return Ok(false);

@@ -12,6 +12,7 @@ use quorate_preload_protocol::disks::FileId;
 
 use super::file_history::FileHistory;
 
+/// A regular file, directory or symbolic link on a node's disk, independent of its names.
 #[derive(Debug)]
 pub(crate) struct Inode {
     pub(crate) id: FileId,

@@ -31,9 +31,9 @@ use super::snapshot::{Difference, SECTOR};
 /// sentence, such as `is missing`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
-    /// The creation or rename that made the path is lost.
+    /// The path does not exist, because the creation or rename that made it is lost.
     Missing,
-    /// The removal or rename of the path is lost.
+    /// The path exists again, because its removal or rename is lost.
     Reappeared,
     /// A program had replaced the file at this path, as by `rename`, and the path refers to the
     /// earlier file again.
@@ -96,8 +96,9 @@ struct TornLengths {
 
 impl TornLengths {
     /// Computes which lengths a file can have if only a part of its unsynced `changes` survives.
-    /// `old` is the length on the disk, and `new` the present length. Resizes up to the flush
-    /// number `committed` are on the disk. Returns `None` if a change is of an unknown kind.
+    /// `old` is the length on the disk, and `new` the present length. Each change has the number of
+    /// the flush (sync or writeback) that writes it, and resizes up to the number `committed` are
+    /// on the disk. Returns `None` if a change is of an unknown kind.
     fn of(old: u64, new: u64, changes: &[(u64, Change)], committed: u64) -> Option<Self> {
         let mut lengths = Self {
             unfreed: old.min(new),
@@ -137,7 +138,7 @@ impl TornLengths {
     }
 
     /// Returns the length of a file that is torn at the offset `end`. The length can exceed `end`,
-    /// for example because of growth by `ftruncate`.
+    /// for example because growth by `ftruncate` is kept whole or not at all.
     fn with_data_until(&self, end: u64) -> u64 {
         let gap = self.skipped.iter().find(|gap| gap.contains(&end));
         gap.map_or(end, |gap| gap.end).max(self.shortest)

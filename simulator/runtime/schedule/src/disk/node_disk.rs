@@ -1,6 +1,6 @@
 //! Tracks what is durable on one node's disk, and carries out the node's power cuts.
 //!
-//! Data reaches the disk by flushes: the syncs of programs, and the periodic writeback. A flush
+//! Data reaches the disk by *flushes*: the syncs of programs, and the periodic writeback. A flush
 //! takes virtual time, and counts only when it has ended. The content of a file is durable once
 //! that file has been flushed. Names are different. As in ext4 and XFS, all creations, renames and
 //! removals go into one journal, which is written in order, and a flush of any file writes all
@@ -37,10 +37,10 @@ use super::restore::restore;
 use super::snapshot::Snapshot;
 use super::tree::{EntryChange, Tree, TreeChanges};
 
-/// The number of bytes that a disk may spend on copying whole files into snapshots. Each new
-/// snapshot adds [`SMALL_FILE`] bytes to the budget. A full copy is exact, but without a limit each
-/// sync of a growing file would cost more. Beyond the limit, snapshots copy only what a program is
-/// about to overwrite.
+/// The number of bytes that a disk may spend on copying whole files into snapshots (records of
+/// their synced content). Each new snapshot adds [`SMALL_FILE`] bytes to the budget. A full copy is
+/// exact, but without a limit each sync of a growing file would cost more. Beyond the limit,
+/// snapshots copy only what a program is about to overwrite.
 const COPYING_BUDGET: u64 = 32 << 20;
 
 /// The age at which Linux has written unsynced data to the disk (`vm.dirty_expire_centisecs`), in
@@ -71,10 +71,10 @@ pub(crate) struct Disk {
     committed: u64,
     /// The serial number of the next flush, with which new changes are marked.
     next_serial: u64,
-    /// The histories of files for which no path is known yet. Such a file was created after the
-    /// last scan, or is not on this disk at all.
+    /// The recorded writes and syncs of files for which no path is known yet. Such a file was
+    /// created after the last scan, or is not on this disk at all.
     unnamed: BTreeMap<FileId, FileHistory>,
-    /// The bytes that have been spent of `COPYING_BUDGET`.
+    /// The bytes of `COPYING_BUDGET` that have been spent on copying whole files.
     copied: u64,
     /// The time between two periodic writebacks.
     interval: u64,
@@ -279,7 +279,8 @@ impl Disk {
         names
     }
 
-    /// Returns the files whose content a power cut must keep, because of hidden syncs.
+    /// Returns the files whose content a power cut must keep, because a program may have synced
+    /// them without a report, as with `O_SYNC`.
     fn possibly_synced(&self) -> io::Result<BTreeSet<FileId>> {
         let mut ids = BTreeSet::new();
         for file in self.tree.inodes() {
@@ -315,6 +316,7 @@ impl Disk {
         for inode in self.tree.inodes() {
             inode.history.borrow_mut().complete_flushes(self.now);
         }
+        // Files that may have been synced without a report keep their content.
         let possibly_synced = self.possibly_synced()?;
         if !possibly_synced.is_empty() {
             // An unreported sync would have written the whole journal too.

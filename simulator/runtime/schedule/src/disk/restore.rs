@@ -66,7 +66,8 @@ pub(crate) fn restore(
 }
 
 /// Calls `act` with a name for `path` that leads through the open descriptor of the parent
-/// directory in `present`. The kernel thus looks up only the last component of `path`.
+/// directory. `present` maps the existing paths to their open inodes. The kernel thus looks up only
+/// the last component of `path`.
 fn in_directory<R>(
     present: &Paths,
     path: &Path,

@@ -21,6 +21,7 @@ use std::rc::Rc;
 
 use super::extents;
 
+/// The unit in which a snapshot saves a file's content, in bytes.
 const PAGE: u64 = 4096;
 
 /// The number of bytes that a disk writes completely or not at all.
@@ -32,8 +33,8 @@ pub(crate) struct Snapshot {
     pub(crate) len: u64,
     /// The saved pages, by page number. Equal snapshots share this map.
     pages: Rc<BTreeMap<u64, Vec<u8>>>,
-    /// The page number from which on each page has been saved or was a hole, so that later writes
-    /// to it need no copy.
+    /// The page number at which the completely saved tail begins. Each page from there on has been
+    /// saved or was a hole, so later writes to it need no copy.
     complete_from: u64,
 }
 
@@ -41,6 +42,7 @@ pub(crate) struct Snapshot {
 /// byte to the last changed byte.
 #[derive(Debug)]
 pub(crate) struct Difference {
+    /// The offset in the file of the first byte that differs.
     pub(crate) offset: u64,
     /// The bytes that the snapshot has at `offset`.
     pub(crate) old: Vec<u8>,

@@ -33,8 +33,8 @@ pub(crate) struct Tree {
     volatile: Vec<PathBuf>,
     /// The paths below the node's directory at which the scans have found mount points.
     pub(crate) mounts: Vec<PathBuf>,
-    /// The inodes that the scans have found. The references are weak: an inode lives while it has a
-    /// name, or while a power cut could still bring one back.
+    /// The inodes that the scans have found, by device and inode number. The references are weak:
+    /// an inode lives while it has a name, or while a power cut could still bring one back.
     known: BTreeMap<FileId, Weak<Inode>>,
     /// The device numbers of the inodes that the scans have found. An overlay file system has
     /// several.
@@ -207,6 +207,7 @@ impl Tree {
     }
 }
 
+/// Returns a function that puts a path in front of the message of an I/O error.
 pub(crate) fn error_with_path(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

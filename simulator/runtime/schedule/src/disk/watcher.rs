@@ -15,6 +15,7 @@ use rustix::io::Errno;
 use super::directory_entries::EntryName;
 use super::inode::Inode;
 
+/// An inotify instance that reports creations, removals and renames in a node's directories.
 #[derive(Debug)]
 pub(crate) struct Watcher {
     events: OwnedFd,

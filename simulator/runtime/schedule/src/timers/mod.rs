@@ -30,7 +30,8 @@ use timer::{Date, Timer};
 
 #[derive(Debug)]
 pub(crate) struct Timers {
-    /// An epoll instance with the descriptors of `watched`.
+    /// An epoll instance with the descriptors of `watched`, which reports when a program closes a
+    /// timerfd, calls `exec` or exits.
     poller: OwnedFd,
     /// The descriptors that show when to remove timers, keyed by a serial number that is never
     /// reused.
@@ -189,6 +190,7 @@ impl Timers {
         Ok(())
     }
 
+    /// Deletes the timers whose end a readable descriptor shows. `serial` is its key in `watched`.
     fn handle_readable(&mut self, serial: u64) {
         let Some(Watched { fd, process, role }) = self.watched.get(&serial).cloned() else {
             return;

@@ -41,7 +41,8 @@ fn sort_key(key: TimerKey, timer: &Timer) -> Option<TimerSortKey> {
 pub(super) struct Table {
     timers: BTreeMap<TimerKey, Timer>,
     order: BTreeSet<TimerSortKey>,
-    /// The timers with an expiration that the program has not received yet.
+    /// The expired timers whose signal the program has not received yet, or whose timerfd it has
+    /// not read. A periodic timer restarts only after that.
     awaiting: BTreeSet<TimerKey>,
 }
 
@@ -86,7 +87,8 @@ impl Table {
         self.timers.range(keys).map(|(key, _)| *key)
     }
 
-    /// Removes the timers that `of` returns.
+    /// Removes the timers that `of` returns: a process's POSIX timers, and also its alarm if
+    /// `first` is `TimerId::Alarm`.
     pub(super) fn remove_of(&mut self, process: u32, first: TimerId) {
         for key in Vec::from_iter(self.of(process, first)) {
             self.remove(key);

@@ -60,9 +60,9 @@ pub(super) struct Timer {
     id: TimerId,
     /// The process that created the timer.
     pub(super) process: u32,
-    /// This number orders timers by their creation.
+    /// A number that orders timers by their creation.
     pub(super) serial: u64,
-    /// Whether the timer's absolute times are times of `CLOCK_REALTIME`.
+    /// Whether the timer's absolute times are dates, that is, times of `CLOCK_REALTIME`.
     pub(super) is_date: bool,
     pub(super) date: Option<Date>,
     /// Whether a jump of the node's date has cancelled the timerfd, and the program has yet to
@@ -87,7 +87,8 @@ pub(super) struct Timer {
     /// Whether the timer has sent its signal, or made its timerfd readable, and the program has not
     /// yet received that expiration.
     is_queued: bool,
-    /// The overrun count, as in timer_getoverrun(2).
+    /// The overrun count, as in timer_getoverrun(2): the periods missed before the program received
+    /// the expiration.
     overrun: u64,
 }
 
@@ -145,6 +146,8 @@ impl Timer {
         })
     }
 
+    /// Returns the timer's state as the program sees it, such as the time until the next
+    /// expiration.
     pub(super) fn reply(&self, now: u64) -> TimerReply {
         // A timer that is due but has not expired yet shows 1 ns, because 0 would mean that it is
         // disarmed. An expired periodic timer shows the time until its next period.

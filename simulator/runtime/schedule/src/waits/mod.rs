@@ -43,6 +43,7 @@ use crate::turns::{Origin, Seeded, Stream, TurnPlan, Turns};
 /// virtual millisecond of sleep imposed on a thread that polls in a loop.
 const BUSY_WAITS: u32 = 1000;
 
+/// An entry of `Waits::order`. The first entry is the next thread to release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct WaitSortKey {
     /// The virtual time at which to release the thread, in nanoseconds.
@@ -79,7 +80,7 @@ pub(crate) enum Announced {
     Parked,
     /// The thread is in a call from which the kernel may also wake it, such as `poll`.
     Watched,
-    /// The thread has been released from a sliced wait, but has not noticed yet. It repeats its
+    /// The thread has been released from a *sliced* wait, but has not noticed yet. It repeats its
     /// blocking call with short real timeouts, and looks for the reply only in between.
     Overdue,
 }
@@ -88,6 +89,7 @@ pub(crate) enum Announced {
 enum Phase {
     /// The thread has left its last wait, and has announced no new one.
     Running,
+    /// The thread has announced a wait, which is not over yet.
     Waiting,
     /// The wait is over, and the thread waits for its turn.
     Ready,
@@ -134,7 +136,7 @@ pub(crate) struct Waits {
     changed: BTreeSet<ChangedWait>,
     ready: BTreeSet<WaitId>,
     /// The ready threads that are released before virtual time advances at all, such as those of a
-    /// check command.
+    /// command that checks an expectation or a property.
     urgent: VecDeque<WaitId>,
     /// The threads that can learn that their wait is over only by [retrying](WaitKind::Retrying) a
     /// call, as on a shared semaphore. The value says whether another attempt is due, because
@@ -146,6 +148,7 @@ pub(crate) struct Waits {
     /// the simulation, so their state must be read from `/proc`.
     polling: BTreeMap<WaitId, ThreadId>,
     pub(crate) descriptors: Descriptors,
+    /// The processes that may have run since the threads were last examined.
     pub(crate) dirty: DirtySet,
     /// The number of busy waits of each process.
     busy_waits: BTreeMap<u32, u32>,
@@ -257,6 +260,7 @@ impl Waits {
         }
     }
 
+    /// Handles a thread's message, such as the start or the end of a wait.
     pub(crate) fn handle(&mut self, id: WaitId, request: &WaitRequest, page: &Page) {
         let Some(waiter) = self.waiters.get_mut(&id) else {
             return;
@@ -390,7 +394,8 @@ impl Waits {
     }
 
     /// Releases a thread. `turn` is the number of its turn, or `NO_TURNS` in an unseeded run, for a
-    /// mere retry of a call, and for a release out of turn.
+    /// mere retry of a call, and for a release out of turn. `plan` tells the thread how much CPU
+    /// time to add, and at which call to stall.
     fn send_reply(&mut self, id: WaitId, turn: u64, plan: TurnPlan) {
         let kind = self.waiters.get(&id).map(|waiter| waiter.wait.kind);
         let phase = if kind == Some(WaitKind::Sliced) {
@@ -435,7 +440,7 @@ impl Waits {
     }
 
     /// Records that a new process or thread may appear, so that the lists of threads must be read
-    /// again.
+    /// again. `origin` says who starts it, and seeds its delays and stalls.
     pub(crate) fn expect_process(&mut self, origin: Origin, page: &Page) {
         self.dirty.threads_changed = true;
         if let Some(turns) = &mut self.turns {
@@ -443,6 +448,7 @@ impl Waits {
         }
     }
 
+    /// Records that all check commands have finished, so that woken threads get a delay again.
     pub(crate) fn end_checks(&mut self) {
         self.turns.iter_mut().for_each(Turns::end_checks);
     }
@@ -552,6 +558,7 @@ impl Waits {
         Some(process)
     }
 
+    /// Takes the node and name of an unreported process in `concurrent`.
     pub(crate) fn take_concurrent_sender(&mut self) -> Option<String> {
         self.concurrent.values_mut().find_map(Option::take)
     }

@@ -2,8 +2,9 @@
 //! its virtual time comes.
 //!
 //! To *admit* a thread is to queue it for the virtual time at which it may run: a seeded delay
-//! after its wake-up, or after its deadline. An *urgent* thread belongs to a check command, or was
-//! woken while one runs, and is released without a delay.
+//! after its wake-up, or after its deadline. To *release* it is to send the reply that lets it run.
+//! An *urgent* thread belongs to a command that checks the scenario, or was woken while one runs,
+//! and is released without a delay.
 
 use std::time::Duration;
 
@@ -108,7 +109,8 @@ impl Waits {
     }
 
     /// Releases one thread that must run before virtual time advances. Urgent threads come first,
-    /// and then the threads that must retry a call.
+    /// and then the threads that must retry a call to learn whether their wait is over, as on a
+    /// shared semaphore.
     pub(crate) fn release_urgent(&mut self, page: &mut Page) -> Option<ThreadId> {
         if let Some(id) = self.urgent.pop_front() {
             return self.release(id, page);
@@ -125,7 +127,8 @@ impl Waits {
     }
 
     /// Releases all ready threads of the chosen processes out of turn, because the thread that is
-    /// still running may be waiting for them. Returns whether any thread was released.
+    /// still running may be waiting for them. `is_chosen` selects the processes by pid. Returns
+    /// whether any thread was released.
     pub(crate) fn release_early(
         &mut self,
         page: &mut Page,
