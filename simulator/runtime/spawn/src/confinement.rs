@@ -25,8 +25,8 @@ pub enum Sockets {
     Files,
 }
 
-/// Returns the kind of sockets on which a real corosync listens, or `None` if none is found. Does
-/// not connect to the sockets.
+/// Returns the kind of sockets on which a real corosync listens on this machine, or `None` if none
+/// is found. Does not connect to the sockets.
 pub fn corosync() -> Option<Sockets> {
     let table = std::fs::read("/proc/net/unix").ok()?;
     find_listeners(&String::from_utf8_lossy(&table))

@@ -7,6 +7,7 @@ use elf::ElfStream;
 use elf::abi::{DT_NEEDED, DT_RUNPATH};
 use elf::endian::NativeEndian;
 
+/// The entries of the ELF dynamic section that decide which libraries are loaded.
 #[derive(Default)]
 pub(crate) struct DynamicSection {
     /// The SONAMEs of the libraries that the program itself is linked with.
@@ -38,7 +39,7 @@ impl DynamicSection {
         Some(section)
     }
 
-    /// Returns whether a directory of the run path contains the library.
+    /// Returns whether a directory of the run path contains the library with this SONAME.
     pub(crate) fn finds(&self, soname: &str) -> bool {
         self.run_path
             .iter()

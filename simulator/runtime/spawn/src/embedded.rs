@@ -6,7 +6,8 @@ use std::io;
 /// A hash of the shared libraries, and the file name and the content of each library.
 static BUILD: (u64, &[(&str, &[u8])]) = quorate_embed::include_libraries!();
 
-/// Embeds text files of the source tree as a slice of `(name, content)`.
+/// Embeds text files of the source tree at compile time, as a slice of `(name, content)`. The path
+/// of each file is the prefix, its name and the suffix, joined.
 macro_rules! source_files {
     ($prefix:literal, [$($name:literal),+ $(,)?], $suffix:literal) => {
         &[$(($name, include_str!(concat!(env!("QUORATE_SOURCES"), "/", $prefix, $name, $suffix)))),+]
@@ -60,8 +61,9 @@ pub fn libraries() -> &'static [(&'static str, &'static [u8])] {
     BUILD.1
 }
 
-/// Returns a warning if the embedded libraries lack full optimization. The guard of `quorate-ffi`
-/// needs optimization to survive a thread that is cancelled or exits during a call.
+/// Returns a warning if the embedded libraries lack full optimization. The guard of `quorate-ffi`,
+/// which wraps each call from C, needs optimization to survive a thread that is cancelled or exits
+/// during a call.
 pub fn optimization_warning() -> Option<&'static str> {
     match env!("QUORATE_OPT_LEVEL") {
         "2" | "3" => None,
@@ -78,6 +80,7 @@ pub(crate) fn hash() -> u64 {
     BUILD.0
 }
 
+/// Returns the content of the embedded library with this SONAME.
 pub(crate) fn library(soname: &str) -> io::Result<&'static [u8]> {
     let found = libraries()
         .iter()

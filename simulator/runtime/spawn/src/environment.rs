@@ -30,8 +30,8 @@ pub type Variable = (&'static str, OsString);
 /// The directories that contain corosync's tools, and that the `PATH` of ordinary users lacks.
 const SYSTEM_PROGRAMS: [&str; 2] = ["/usr/sbin", "/sbin"];
 
-/// Returns the two variables that put a program on the node whose sockets are in `run_dir`.
-/// `library` is the path of the preload library.
+/// Returns the two variables that put a program on the node whose sockets are in `run_dir`:
+/// `LD_PRELOAD`, with the preload library at the path `library` first, and `RUN_DIR`.
 pub fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
     let mut libraries = other_preloads();
     libraries.insert(0, library.into());
@@ -50,8 +50,8 @@ pub fn other_preloads() -> Vec<OsString> {
     others.map(|path| OsStr::from_bytes(path).into()).collect()
 }
 
-/// Returns all variables for a program that this process starts. If `libraries` is `None`, the
-/// program gets the client libraries that were chosen for the cluster.
+/// Returns all variables for a program that this process starts on the node of `run_dir`. If
+/// `libraries` is `None`, the program gets the client libraries that were chosen for the cluster.
 pub fn of_program(
     run_dir: &Path,
     libraries: Option<Libraries>,
@@ -90,8 +90,8 @@ pub fn of_program(
     Ok(variables)
 }
 
-/// Returns the node's `QUORATE_NODE_DIR`. Creates that directory and the shared directory, unless
-/// the cluster belongs to another user.
+/// Returns the directory for the node's files, which programs know as `QUORATE_NODE_DIR`. Creates
+/// that directory and the shared directory, unless the cluster belongs to another user.
 pub fn node_dir(run_dir: &Path) -> PathBuf {
     let files = run_dir.with_file_name(FILES);
     let files = files.read_link().unwrap_or(files);

@@ -16,6 +16,7 @@ pub enum LibraryError {
         attempts: Vec<LibraryError>,
     },
     /// An embedded library could be written neither to a cache directory nor to a file in memory.
+    /// The fields are the errors of these two attempts.
     #[error("{0}; in memory: {1}")]
     NoMemory(Box<LibraryError>, #[source] Arc<io::Error>),
     /// The library, or a link to it, cannot be put into this directory.

@@ -14,8 +14,8 @@ use quorate_scenario::search_path::{files_in_path, find_in_path};
 use crate::embedded::EXPORT_LIST;
 use crate::preload::own_directory;
 
-/// Returns the path of Quorate's library, if `make install` or a package has installed it under the
-/// same prefix as the `quorate` command or the running executable.
+/// Returns the path of Quorate's library with this SONAME, if `make install` or a package has
+/// installed it under the same prefix as the `quorate` command or the running executable.
 pub(crate) fn beside_command(soname: &str) -> Option<PathBuf> {
     // The RPM packages put all replacements for corosync's libraries into one directory. Debian's
     // packages have a directory for each service.
@@ -46,9 +46,9 @@ pub(crate) fn is_in_system(soname: &str) -> bool {
         || CACHE.split(|byte| *byte == 0).any(is_cached)
 }
 
-/// The directories to search for installed copies of Quorate's libraries. A test executable also
-/// searches beside the `quorate` command, whose libraries, unlike those embedded in the test, are
-/// sure to be optimized.
+/// The directories to search for installed copies of Quorate's libraries, such as `../lib` from the
+/// running executable. A test executable also searches beside the `quorate` command, whose
+/// libraries, unlike those embedded in the test, are sure to be optimized.
 static LIBRARY_DIRS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
     let other = other_command();
     let multiarch = format!("../lib/{}", multiarch());
@@ -63,8 +63,9 @@ static LIBRARY_DIRS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
     places
 });
 
-/// Returns the directory of the `quorate` executable, or `None` if the executable is not found or
-/// this process is `quorate` itself.
+/// Returns the directory of the `quorate` executable, which is the file in `QUORATE_COMMAND` or
+/// else is searched in `PATH`. Returns `None` if it is not found, or if this process is `quorate`
+/// itself.
 fn other_command() -> Option<PathBuf> {
     if std::env::current_exe().ok()?.ends_with("quorate") {
         return None;

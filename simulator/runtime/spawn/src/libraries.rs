@@ -70,7 +70,7 @@ pub fn choose(cluster: &Path, libraries: Libraries) -> io::Result<()> {
     }
 }
 
-/// Returns what [`choose`] has set for the cluster.
+/// Returns which client libraries [`choose`] has set for the cluster.
 pub fn chosen(cluster: &Path) -> Libraries {
     if cluster.join(MARKER_FILE).exists() {
         Libraries::Quorate
@@ -79,8 +79,9 @@ pub fn chosen(cluster: &Path) -> Libraries {
     }
 }
 
-/// Returns the value of [`SEARCH_PATH`], and creates the directories of links that the value names.
-/// If `libraries` is `None`, the program gets the libraries that were [`chosen`] for the cluster.
+/// Returns the value of [`SEARCH_PATH`] for a program that would otherwise have `inherited`, and
+/// creates the directories of links that the value names. If `libraries` is `None`, the program
+/// gets the libraries that were [`chosen`] for the cluster.
 pub fn search_path(
     cluster: &Path,
     libraries: Option<Libraries>,
@@ -164,6 +165,7 @@ pub fn optimization_warning(command: &Command, cluster: &Path) -> Option<&'stati
     program.needed.iter().any(is_embedded).then_some(warning)
 }
 
+/// Returns the value that was set explicitly for one of a command's environment variables.
 fn variable_of<'a>(command: &'a Command, name: &str) -> Option<&'a OsStr> {
     command.get_envs().find(|(own, _)| *own == name)?.1
 }
@@ -176,8 +178,8 @@ fn program_of(command: &Command) -> Option<PathBuf> {
     Some(here.join(program.ok()?))
 }
 
-/// Returns the path of the library that is installed beside the command, or else of a copy of the
-/// embedded library.
+/// Returns the path of Quorate's library with this SONAME: the file that is installed beside the
+/// command, or else a copy of the embedded library.
 pub fn file_of(soname: &'static str) -> Result<PathBuf, LibraryError> {
     static FILES: Mutex<BTreeMap<&str, Result<PathBuf, LibraryError>>> =
         Mutex::new(BTreeMap::new());

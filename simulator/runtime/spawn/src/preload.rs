@@ -25,6 +25,8 @@ pub fn lasting_library() -> Result<PathBuf, LibraryError> {
     installed().map_or_else(|| cache::lasting_file(LIBRARY), Ok)
 }
 
+/// Returns the path of the preload library that is installed with this executable, if the dynamic
+/// linker can load it from there.
 fn installed() -> Option<PathBuf> {
     let path = own_directory()?.join("../lib/quorate").join(LIBRARY);
     (path.is_file() && cache::check_loadable(&path).is_ok()).then_some(path)

@@ -16,10 +16,12 @@ use crate::table::{Effect, name, seconds};
 
 /// The watchdog timeout of Proxmox's HA manager.
 const PROXMOX_TIMEOUT: u64 = 60_000;
-/// The default watchdog timeout of sbd.
+/// The default watchdog timeout of sbd, the fencing daemon of Pacemaker.
 const SBD_TIMEOUT: u64 = 5000;
 
+/// The default of `totem.token`.
 const DEFAULT_TOKEN: u32 = 3000;
+/// The default of `totem.token_coefficient`.
 const DEFAULT_COEFFICIENT: u32 = 650;
 /// The default of `quorum.device.timeout`.
 const DEFAULT_DEVICE_TIMEOUT: u32 = 10_000;
@@ -34,8 +36,8 @@ const MINORITY_KEYS: [&str; 5] = [
     "quorum.device.model",
 ];
 
-/// The keys that, if set wrongly, make the loss of a single node stop the cluster. If the report
-/// already has advice on one of them, it omits its general warning about such a node.
+/// The keys of corosync.conf that, if set wrongly, make the loss of a single node stop the cluster.
+/// If the report already has advice on one of them, it omits its general warning about such a node.
 const MISSING_VOTES_KEYS: [&str; 4] = [
     "quorum.two_node",
     "quorum.expected_votes",
@@ -50,6 +52,7 @@ const MAX_NODES_FOR_FIXES: usize = 8;
 /// all failures.
 const MAX_FIXES: usize = 8;
 
+/// What is known about the watchdog, which resets a node if corosync stalls for too long.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Watchdog {
     /// The timeout that the user has passed with `--watchdog`.
@@ -102,6 +105,7 @@ pub(crate) fn add(
 }
 
 /// Returns a warning if a change makes the cluster tolerate fewer node failures, one after another.
+/// `before` and `after` are the results without and with the change.
 fn fewer_losses(before: &Failures, after: &Failures) -> Option<String> {
     let limit = |failures: &Failures| {
         let survives = failures.survives.as_ref()?;
@@ -155,6 +159,7 @@ fn weaknesses(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) -
     found
 }
 
+/// Returns the advice to remove the option that most likely lets both sides of a split be quorate.
 fn cause_of_split_brain(config: &ClusterConfig) -> Advice {
     let is_set = |key: &&str| {
         let value = config.keys().get(key);
@@ -204,7 +209,8 @@ fn stall_reason(stall: u64, whose: &str, timeout: u64) -> String {
     )
 }
 
-/// Returns whether a stall is long enough to risk a reset of the node.
+/// Returns whether a stall lasts at least three quarters of the `watchdog` timeout, and so risks a
+/// reset of the node.
 fn is_near(stall: u64, watchdog: u64) -> bool {
     stall >= watchdog / 4 * 3
 }

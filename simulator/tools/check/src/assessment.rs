@@ -21,7 +21,7 @@ pub const COROSYNC: &str = "3.1.7";
 
 #[derive(Debug, Error)]
 pub enum CheckError {
-    /// corosync refuses the file that `--from` names.
+    /// corosync refuses the file that `--from` names, so no cluster can be running with it.
     #[error("--from: no cluster runs with this file: {}", .0.render())]
     OldFile(Box<ConfigError>),
     /// The cluster cannot have the failures that `--down` names, or they cannot be simulated.
@@ -46,10 +46,11 @@ pub struct Assessment {
     pub advice: Vec<Advice>,
     /// Less urgent remarks, which `--strict` ignores.
     pub notes: Vec<Advice>,
+    /// The value of `totem.cluster_name`, if the file has that key.
     pub cluster_name: Option<String>,
     /// The failures that the cluster survives, in a few sentences.
     pub summary: Vec<Statement>,
-    /// The rows of the table of failures.
+    /// The rows of the table of failures, which shows which nodes keep quorum.
     pub rows: Vec<Row>,
     /// The results of the simulated failures. `None` if neither corosync 2 nor corosync 3 starts
     /// with the file, or if the cluster does not use votequorum.
@@ -99,6 +100,7 @@ impl Assessment {
         let parse = |file: &SourceFile| ClusterConfig::parse_on(machine, &file.name, &file.text);
         let old = question.from.as_ref().map(parse).transpose();
         let old = old.map_err(|error| CheckError::OldFile(Box::new(error)))?;
+        // Review the file's text. Its errors are part of the result.
         let mut review = Review::of(machine, &question.file.name, &question.file.text);
         let mut assessment = Assessment {
             file: question.file.name.clone(),
@@ -131,6 +133,7 @@ impl Assessment {
                     watchdog,
                 )?;
             }
+            // With `--from`, plan how the running cluster gets the new file.
             match &question.from {
                 Some(from) if assessment.valid => {
                     let edit = EditVerdict::new((from, running), (&question.file, &config), &down);
@@ -164,8 +167,8 @@ impl Assessment {
                 .is_some_and(|edit| edit.scenario.is_some())
     }
 
-    /// Fills in the summary and the table for the failures on top of `down`, and adds the resulting
-    /// advice to `review`.
+    /// Simulates the failures on top of `down`, fills in the summary and the table, and adds the
+    /// resulting advice to `review`.
     fn add_failures(
         &mut self,
         review: &mut Review,
@@ -194,7 +197,7 @@ impl Assessment {
 }
 
 /// Warns if an edit does not raise `config_version`, or leaves no number for each intermediate
-/// file. Without Proxmox the second case is only a note.
+/// file. Without Proxmox the second case is only a note, which `--strict` ignores.
 fn advise_on_version(review: &mut Review, edit: &EditVerdict, is_proxmox: bool) {
     if let Some(advice) = edit.advice() {
         review.advise(advice);
@@ -215,9 +218,9 @@ fn is_of_proxmox(config: &ClusterConfig) -> bool {
         && nodes.all(|node| has(&format!("nodelist.node.{}.quorum_votes", node.position)))
 }
 
-/// Erases the stall from the cases in which a link fails and all nodes stay together. This is for a
-/// file of corosync 2: the stall is calculated from knet's timers, but corosync 2 switches links by
-/// rules of its own.
+/// Erases the time without message delivery (`stall_ms`) from the cases in which a link fails and
+/// all nodes stay together. This is for a file of corosync 2: the time is calculated from knet's
+/// timers, but corosync 2 switches links by rules of its own.
 fn clear_link_stalls(failures: &mut Failures) {
     for case in &mut failures.cases {
         let has = |predicate: fn(&SimulatedFailure) -> bool| case.failures.iter().any(predicate);

@@ -21,7 +21,9 @@ pub enum DownError {
     Simulation(#[from] quorate_cluster::OperationError),
 }
 
-/// Turns the arguments of `--down` into a sorted list of failures without duplicates.
+/// Turns the arguments of `--down` into a sorted list of failures without duplicates. Fails if an
+/// argument names no part of the cluster, if no node would be left, or if the cluster does not use
+/// votequorum.
 pub(crate) fn parse(
     config: &ClusterConfig,
     words: &[String],
@@ -60,6 +62,7 @@ fn resolve(config: &ClusterConfig, word: &str) -> Option<SimulatedFailure> {
     }
 }
 
+/// Returns whether the cluster has the node, link or quorum device that a failure concerns.
 fn exists(config: &ClusterConfig, failure: &SimulatedFailure) -> bool {
     match failure {
         SimulatedFailure::Node(node) => config.node(NodeId(*node)).is_some(),
@@ -96,6 +99,7 @@ pub(crate) fn after_edit(
     down.iter().filter(remains).cloned().collect()
 }
 
+/// Returns whether `down` includes every link of the cluster.
 pub(crate) fn has_no_network(down: &[SimulatedFailure], config: &ClusterConfig) -> bool {
     let mut links = config.links().into_iter();
     !down.is_empty() && links.all(|link| down.contains(&SimulatedFailure::Link(link as u8)))
@@ -122,7 +126,7 @@ pub(crate) fn moved_links(
     links.filter(has_moved).map(|link| link as u8).collect()
 }
 
-/// Compares the host and port of the quorum device's server.
+/// Returns whether two configurations name the same host and port for the quorum device's server.
 pub(crate) fn has_same_server(one: &ClusterConfig, other: &ClusterConfig) -> bool {
     let keys = ["quorum.device.net.host", "quorum.device.net.port"];
     keys.iter()

@@ -22,7 +22,8 @@ pub struct Question {
     /// `--other-machine`: whether the files are meant for other machines, so that their host names,
     /// key and directories need not exist here.
     pub is_other_machine: bool,
-    /// `--down`: the nodes, links and quorum device that have already failed.
+    /// `--down`: the nodes, links and quorum device that have already failed, as the user has named
+    /// them.
     pub down: Vec<String>,
     /// `--watchdog`: the time after which a watchdog resets a node that stalls.
     pub watchdog: Option<Duration>,

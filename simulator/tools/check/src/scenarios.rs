@@ -1,8 +1,8 @@
 //! Writes the files of `--scenarios`, with which a user can confirm the results on real daemons.
 //!
-//! Each row of the table becomes a scenario that causes the row's failure and expects its outcome.
-//! With `--from`, the scenario `00-edit.toml` rehearses the steps of the edit. The directory also
-//! gets copies of the configuration files that these scenarios name.
+//! Each row of the table of failures becomes a scenario that causes the row's failure and expects
+//! its outcome. With `--from`, the scenario `00-edit.toml` rehearses the steps of the edit. The
+//! directory also gets copies of the configuration files that these scenarios name.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
@@ -47,6 +47,7 @@ pub fn write_scenarios(
     if let Some(hosts) = &question.hosts {
         fs::write(directory.join(HOSTS), &hosts.text)?;
     }
+    // With `--from`, write the scenario that rehearses the edit, and the files that it installs.
     if let Some((old, edit)) = question.from.as_ref().zip(assessment.edit.as_ref()) {
         if let Some(steps) = &edit.scenario {
             write_config(&directory.join(OLD_CONFIG), &old.text)?;
@@ -59,6 +60,7 @@ pub fn write_scenarios(
             write_config(&directory.join(&stage.file), &stage.text)?;
         }
     }
+    // Write one scenario for each row of the table, named after the row's number and failure.
     for (number, row) in (1..).zip(&assessment.rows) {
         let words = row.failure.split(|c: char| !c.is_ascii_alphanumeric());
         let mut name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
@@ -99,9 +101,9 @@ fn header(question: &Question, name: &str, config: &str) -> String {
     text + "compat = [\"corosync-3.1\"]\n"
 }
 
-/// Returns the TOML that makes a scenario start its cluster by `operations`. It must directly
-/// follow the keys of `[cluster]`. The text is empty if the operations just start all `nodes`,
-/// which a scenario does by default.
+/// Returns the TOML that makes a scenario start its cluster by `operations`: `start = false`, which
+/// must directly follow the keys of `[cluster]`, and one table `[[setup]]` for each operation. The
+/// text is empty if the operations just start all `nodes`, which a scenario does by default.
 pub(crate) fn setup(operations: &[Operation], nodes: usize) -> String {
     if matches!(operations, [Operation::Up(started)] if started.len() == nodes) {
         return String::new();

@@ -16,8 +16,8 @@ use quorate_scenario::{
 };
 use toml::{Table, Value};
 
-/// Parses a scenario's text into a self-contained table. The words in `compat` are appended to the
-/// key `cluster.compat`.
+/// Parses a scenario's text into a self-contained table, which includes the files that the scenario
+/// names. The words in `compat` are appended to the key `cluster.compat`.
 ///
 /// # Errors
 ///
@@ -43,8 +43,9 @@ pub fn table(
     Ok(table)
 }
 
-/// Embeds `files` in the table `[files]`, and updates the keys that refer to them. The names lose
-/// their directories: `/etc/a.conf` becomes `a.conf`, or `2-a.conf` if that name is taken.
+/// Embeds `files` (contents by path) in the table `[files]`, and updates the keys that refer to
+/// them. The names lose their directories: `/etc/a.conf` becomes `a.conf`, or `2-a.conf` if that
+/// name is taken.
 fn embed_files(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
     let mut included = match table.remove("files") {
         Some(Value::Table(included)) => included,
@@ -95,7 +96,8 @@ fn bytes_of(value: &Value) -> Vec<u8> {
     value.as_str().map_or(bytes.collect(), Vec::from)
 }
 
-/// Replaces the table `[main]`, or removes it if `main` is `None`.
+/// Writes the main program's command and node into the table `[main]`, or removes that table if
+/// `main` is `None`.
 pub fn set_main(table: &mut Table, main: Option<&Main>) {
     table.remove("main");
     if let Some(Main { words, node }) = main {
@@ -115,8 +117,8 @@ pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, ha
     }
 }
 
-/// Copies the replaceable programs from `scenario` back into its `table`, because the command line
-/// may have substituted other programs.
+/// Copies the name and command of each program with `replaceable = true` from `scenario` back into
+/// its `table`, because the command line may have substituted other programs.
 pub fn update_replaceable(table: &mut Table, scenario: &Scenario) {
     for (keys, program) in tables(table, "program").zip(&scenario.programs) {
         if program.is_replaceable {
@@ -140,7 +142,8 @@ pub(crate) fn table_of<const N: usize>(keys: [(&str, Value); N]) -> Table {
     Table::from_iter(keys.map(|(key, value)| (key.to_owned(), value)))
 }
 
-/// Overwrites the properties in `table`, because options may have changed them.
+/// Overwrites the properties in `table` (`invariant`, `progress`, `eventually` and their time limit
+/// `within`), because options may have changed them.
 pub fn set_properties(table: &mut Table, properties: &Properties) {
     let value = |property: &Property| {
         let command = Value::from(property.command.as_str());
@@ -236,7 +239,7 @@ pub(crate) fn command(words: &[OsString]) -> Value {
     line.into()
 }
 
-/// Returns all values that name a file.
+/// Returns all values that name a file, so that the files can be renamed.
 fn file_names(table: &mut Table) -> Vec<&mut String> {
     let mut names = Vec::new();
     for (key, value) in table.iter_mut() {
@@ -265,7 +268,8 @@ fn file_names(table: &mut Table) -> Vec<&mut String> {
     names
 }
 
-/// Adds `allowed` to the list `allow` of the table `[expect]`.
+/// Adds the condition `allowed`, such as a brief split, to the list `allow` of the table
+/// `[expect]`, unless it is listed already.
 pub(crate) fn allow(expect: &mut Table, allowed: Allowed) {
     let word = allowed.name().into();
     match expect.entry("allow").or_insert(Value::Array(Vec::new())) {

@@ -87,6 +87,7 @@ pub(crate) fn wrapped_by<'a>(wrapper: &str, command: &'a str) -> Option<&'a str>
     }
 }
 
+/// Returns whether two commands have the same words, apart from the directories in paths.
 pub(crate) fn differ_only_in_paths(one: &str, other: &str) -> bool {
     words(one)
         .into_iter()
@@ -94,6 +95,7 @@ pub(crate) fn differ_only_in_paths(one: &str, other: &str) -> bool {
         .eq(words(other).into_iter().map(file_name))
 }
 
+/// Returns whether two commands are equal, or start a program or script with the same file name.
 pub(crate) fn are_versions(one: &str, other: &str) -> bool {
     one == other || name(one).is_some_and(|own| name(other) == Some(own))
 }
@@ -128,8 +130,9 @@ fn is_own_file(word: &str) -> bool {
     is_script(word) || (word.contains('/') && !is_of_system)
 }
 
-/// Returns whether the script or program of a stored command has been deleted or moved. `directory`
-/// is where the command first ran. In case of doubt, the answer is false.
+/// Returns whether the script or program of a stored command has been deleted or moved: it exists
+/// neither in the working directory, nor in `directory` (where the command first ran), nor in
+/// `PATH`. In case of doubt, the answer is false.
 pub(crate) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
     let Some(file) = subject(command) else {
         return false;

@@ -17,7 +17,8 @@ use crate::histories::RunSettings;
 use crate::observer::{Activity, Event};
 use crate::reduce::SLOW_REPLAYS;
 
-/// The least time that a run on real daemons gets before it counts as hanging.
+/// The least time that a run on real daemons gets before it counts as hanging. A longer `--timeout`
+/// takes precedence.
 const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The result of trying a find on real daemons.
@@ -88,7 +89,7 @@ fn run_on_real_daemons(cx: Context<'_>, found: &FailedRun) -> Result<Confirmatio
 }
 
 /// Returns the name of a feature that `failure` needs and that only the simulation has, such as
-/// `stalls`.
+/// `stalls`. Returns `None` if real daemons can try the scenario.
 fn simulated_only(scenario: &Scenario, failure: &Failure) -> Option<String> {
     match failure {
         Failure::Misuse { misuse, .. } => {

@@ -8,6 +8,8 @@ use crate::observer::Observer;
 use crate::options::Options;
 use crate::runner::HistoryRunner;
 
+/// The shared arguments of all functions that run histories.
+///
 /// Each task, such as shrinking or replaying, has a copy with its own limits on parallel runs and
 /// real time.
 #[derive(Clone, Copy)]

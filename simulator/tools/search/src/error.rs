@@ -9,7 +9,7 @@ pub enum SearchError {
     /// error only when the time is used up.
     #[error("--duration is over, so the search leaves its finds as they are")]
     Cancelled,
-    /// A program or property of the user cannot be executed.
+    /// A program or property of the user cannot be executed, as the given message explains.
     #[error("{0}")]
     Usage(String),
     /// Quorate or the machine has failed, which says nothing about the programs.

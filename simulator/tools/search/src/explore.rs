@@ -24,7 +24,8 @@ use crate::time_limit::TimeLimit;
 /// passed when repeated alone.
 const MAX_SLOW: usize = 10;
 
-/// The state that the workers share. Runs are numbered from 0 within this process's shard.
+/// The state that the workers share: what to run next, when to stop, and the statistics. Runs are
+/// numbered from 0 within this process's share (`--shard`) of the search.
 struct Exploration<'a> {
     explorer: Explorer<'a>,
     /// Runs with this or a higher number do not start, or are cancelled. An error, or a failure
@@ -50,7 +51,8 @@ struct Workers<'a> {
     deadline: Option<Instant>,
     progress: Box<dyn Progress>,
     shared: Mutex<Exploration<'a>>,
-    /// Signalled when a run ends or an error stops the search. A worker sleeps on it in `next`.
+    /// Signalled when a run ends or an error stops the search. A worker sleeps on it in `next`
+    /// while its choice depends on an unfinished run.
     has_changed: Condvar,
 }
 
@@ -125,6 +127,7 @@ pub(crate) fn explore(
 }
 
 impl Workers<'_> {
+    /// Runs one history after another on the calling thread, until no further run may start.
     fn work(&self, order: &Mutex<ReorderBuffer>) {
         while let Some(planned) = self.next() {
             let run = planned.run;

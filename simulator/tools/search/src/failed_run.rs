@@ -8,6 +8,7 @@ use crate::command;
 use crate::histories::History;
 use crate::signature::{message, signature};
 
+/// The number of last lines of output that an error about a run quotes.
 const LAST_LINES: usize = 20;
 
 /// The exit statuses of a shell for a command that it cannot execute or find.
@@ -17,8 +18,9 @@ const NOT_EXECUTED: [i32; 2] = [126, 127];
 pub struct FailedRun {
     pub history: History,
     pub verdict: Verdict,
-    /// The failure that the search reports, and that shrinking must preserve. It is normally the
-    /// run's first failure, but a shrunk history may fail in another way before it.
+    /// The failure that the search reports, such as a crash or a failed invariant, and that
+    /// shrinking must preserve. It is normally the run's first failure, but a shrunk history may
+    /// fail in another way before it.
     pub failure: Failure,
     /// Tells the user which run has discovered the failure, as in `run 3 (seed 1003)`.
     pub origin: String,
@@ -60,7 +62,8 @@ impl FailedRun {
         self.verdict.failures_by_cause()[0]
     }
 
-    /// Returns the failed program, if its exit is the first failure of the run.
+    /// Returns the details (last line, backtrace) of the failed program, if its exit is the first
+    /// failure of the run.
     fn program_at_fault(&self) -> Option<&FailedProgram> {
         match self.first_failed_check().cause {
             Some(Failure::Program { .. } | Failure::ExitStatus { .. }) => {
@@ -140,7 +143,7 @@ impl FailedRun {
     }
 
     /// Returns the lines that tell the user which programs have failed, followed by warnings that
-    /// may explain the failure.
+    /// may explain the failure, such as that a program has done what the simulation cannot model.
     #[must_use]
     pub fn messages(&self) -> Vec<String> {
         self.verdict
@@ -234,7 +237,8 @@ impl FailedRun {
         })
     }
 
-    /// Returns the summary that begins the report on this run.
+    /// Returns the summary that begins the report on this run: the steps, the deliberate delays,
+    /// and the programs' last lines of output.
     #[must_use]
     pub fn synopsis(&self) -> Synopsis {
         // Parsing the history cannot fail, because it has already run.
@@ -291,8 +295,9 @@ pub fn synopsis_of(scenario: &Scenario) -> Synopsis {
     }
 }
 
-/// Returns a sentence for each kind of delay that the scenario has turned on. `verb` is "needs" if
-/// the scenario is known to pass without the delays, and otherwise "uses".
+/// Returns a sentence for each kind of delay that the scenario has turned on: slow children and
+/// stalls. `verb` is "needs" if the scenario is known to pass without the delays, and otherwise
+/// "uses".
 fn delays(scenario: &Scenario, verb: &str) -> Vec<String> {
     let mut sentences = Vec::new();
     if scenario.has_slow_children {

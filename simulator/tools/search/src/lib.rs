@@ -3,9 +3,10 @@
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
-//! A *run* executes one history, and yields a verdict. A failing history is *shrunk*, that is, cut
-//! down to the steps that the failure needs, and is then printed or saved as a find. Later searches
-//! run stored finds again, to see whether their bugs are fixed.
+//! A history is the user's scenario with random *steps* added, such as node failures and their
+//! repairs. A *run* executes one history, and yields a verdict. A failing history is *shrunk*, that
+//! is, cut down to the steps that the failure needs, and is then printed or saved as a find. Later
+//! searches run stored finds again, to see whether their bugs are fixed.
 //!
 //! [`Search::run`] is the place to start reading. This crate prints nothing: it tells an
 //! [`Observer`] what happens.

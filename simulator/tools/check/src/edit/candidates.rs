@@ -26,6 +26,7 @@ use super::config_file::ConfigFile;
 use super::config_text::ConfigText;
 use super::settings::{CLUSTER_NAME, Need, READ_AT_START};
 
+/// The number of links that knet supports.
 const MAX_LINKS: usize = 8;
 /// The most nodes that an intermediate file may leave out, so that a later file can add them back
 /// with new addresses. The limit of two lets two nodes swap their addresses.
@@ -65,6 +66,7 @@ impl Proposals<'_> {
         self.texts.push(text);
     }
 
+    /// Proposes to move the traffic to another knet link, to remove a link, or to add one.
     fn change_links(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let target = &self.task.new.text;
@@ -168,8 +170,9 @@ impl Proposals<'_> {
         }
     }
 
-    /// Thins out `nodes`, so that fewer files are simulated. Nodes affect quorum alike if they have
-    /// the same votes, and are both running or both down. Only one of each such group is kept.
+    /// Thins out `nodes`, which could be added or removed next, so that fewer files are simulated.
+    /// Nodes affect quorum alike if they have the same votes, and are both running or both down.
+    /// Only one of each such group is kept.
     fn representatives<'a>(
         &self,
         config: &ClusterConfig,
@@ -244,7 +247,7 @@ impl Proposals<'_> {
 }
 
 /// Adapts the section `quorum` to a node list that now has `nodes` entries and `added_votes` more
-/// votes.
+/// votes: drops `two_node` beyond two nodes, and adjusts `expected_votes`.
 fn adapt_quorum(text: &mut ConfigText, nodes: usize, added_votes: i64) {
     const EXPECTED: &str = "quorum.expected_votes";
 

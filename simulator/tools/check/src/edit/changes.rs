@@ -40,7 +40,7 @@ pub struct Change {
     /// The description of the change for the user, such as `link 1 is added`.
     pub text: String,
     pub reload: ReloadEffect,
-    /// How this change would usually be applied if it were the only one.
+    /// How this change would usually be applied if it were the only one, such as by a reload.
     procedure: Procedure,
     #[serde(skip)]
     pub(super) need: Need,
@@ -68,6 +68,7 @@ impl<'a> Edit<'a> {
         edit
     }
 
+    /// Returns whether any change has this `need`, such as a restart.
     pub(super) fn needs(&self, need: Need) -> bool {
         self.changes.iter().any(|change| change.need == need)
     }
@@ -121,8 +122,8 @@ impl<'a> Edit<'a> {
         found
     }
 
-    /// Records a change of `key`. Its `need` determines the effect of a reload and the usual
-    /// procedure.
+    /// Records a change of `key`, which `text` describes for the user. Its `need` determines the
+    /// effect of a reload and the usual procedure.
     fn add(&mut self, key: &str, text: String, need: Need) {
         use ReloadEffect::{Applied, Ignored, Refused, Unknown};
         let (reload, procedure) = match need {
@@ -203,6 +204,7 @@ impl<'a> Edit<'a> {
         }
     }
 
+    /// Records that a link is added or removed, or else each node's changed address on it.
     fn compare_link(&mut self, link: usize) {
         let key = format!("nodelist.node.ring{link}_addr");
         let [had, has] = [self.old, self.new].map(|config| config.links().contains(&link));
@@ -307,6 +309,7 @@ fn has_made_up_id(config: &ClusterConfig, node: &NodeConfig) -> bool {
         && node.addresses[0].is_some_and(is_id)
 }
 
+/// Returns the nodes of `one` whose ids `other` does not have.
 fn only_in<'a>(one: &'a ClusterConfig, other: &ClusterConfig) -> Vec<&'a NodeConfig> {
     let nodes = one.nodes().iter();
     nodes.filter(|node| other.node(node.id).is_none()).collect()

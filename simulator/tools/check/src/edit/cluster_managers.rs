@@ -44,9 +44,11 @@ pub(super) const UNCLEAN_NOTE: &str = "Pacemaker fences a lost node before it st
 pub(super) const ADDRESSES_NOTE: &str = "these steps change only corosync's addresses; also check /etc/hosts, and with Pacemaker the \
     floating addresses and fence devices";
 
+/// The explanation of how to copy a file to all nodes of a running Proxmox cluster.
 pub(super) const PROXMOX_NOTE: &str = "on Proxmox, copy a file to all nodes by saving it as /etc/pve/corosync.conf, which also \
     reloads it. That misses the nodes whose corosync is stopped, so copy it to /etc/corosync/corosync.conf there";
 
+/// The warning for an edit that changes the name of the cluster, or the name or id of a node.
 pub(super) const RENAMING_NOTE: &str = "these steps do not rename anything outside corosync. Pacemaker, Proxmox and DLM also store the \
     names or ids of the nodes or of the cluster, so read their manuals first";
 

@@ -6,7 +6,7 @@ use super::config_text::ConfigText;
 use super::settings::CONFIG_VERSION;
 use crate::question::SourceFile;
 
-/// A valid corosync.conf.
+/// A valid corosync.conf, as editable text and as a parsed configuration.
 #[derive(Clone, Debug)]
 pub(super) struct ConfigFile {
     /// The file's name in the steps that are printed for the user.
@@ -29,7 +29,8 @@ impl ConfigFile {
     }
 
     /// Makes the intermediate file number `stage`, counted from 1, on the way from `old` to `new`.
-    /// Returns `None` if corosync would refuse the file.
+    /// Raises the `config_version` in `text` if both files have a version. Returns `None` if
+    /// corosync would refuse the file.
     pub(super) fn of_stage(
         stage: usize,
         mut text: ConfigText,
@@ -54,6 +55,7 @@ impl ConfigFile {
         })
     }
 
+    /// Returns the value of `totem.config_version`, if the file has that key.
     pub(super) fn version(&self) -> Option<u64> {
         self.config
             .keys()

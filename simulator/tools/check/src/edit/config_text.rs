@@ -26,6 +26,7 @@ use super::settings::is_within;
 
 #[derive(Clone, Debug)]
 struct ConfigLine {
+    /// The full name of the line's key, such as `totem.token`, or else of the line's section.
     path: String,
     /// The value of the line's key. `None` for braces, comments and empty lines.
     value: Option<String>,
@@ -34,6 +35,7 @@ struct ConfigLine {
 }
 
 impl ConfigLine {
+    /// Creates the line `name: value`, where the name is the last part of `path`.
     fn key(path: &str, value: impl Display, indent: &str) -> Self {
         let (_, name) = path.rsplit_once('.').unwrap_or_default();
         Self {
@@ -183,6 +185,7 @@ impl ConfigText {
     }
 }
 
+/// Returns the path of the key or section `name` within `section`.
 fn join(section: &str, name: &str) -> String {
     let name = name.trim_end_matches([' ', '\t', ':']);
     if section.is_empty() {
@@ -192,6 +195,7 @@ fn join(section: &str, name: &str) -> String {
     }
 }
 
+/// Returns the link that the lines of a section `interface` configure, if they state its number.
 fn link_number(interface: &[ConfigLine]) -> Option<u32> {
     let is_number = |line: &&ConfigLine| {
         line.path.ends_with(".linknumber") || line.path.ends_with(".ringnumber")

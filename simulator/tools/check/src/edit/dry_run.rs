@@ -31,7 +31,7 @@ pub(super) enum Rejection {
         "votequorum would disable the quorum device, which conflicts with an option that only a restart ends"
     )]
     DisablesDevice,
-    /// The step is known to be unsafe without simulating it.
+    /// The step is known to be unsafe without simulating it. The text says why.
     #[error("{0}")]
     Impossible(&'static str),
     #[error(transparent)]
@@ -49,6 +49,7 @@ pub(super) struct DryRun {
     pub(super) has_bypassed_pmxcfs: bool,
 }
 
+/// The members, votes and quorum that each running node reports.
 pub(super) type NodeStatuses = BTreeMap<NodeId, NodeStatus>;
 
 impl DryRun {
@@ -74,7 +75,7 @@ impl DryRun {
 
     /// Returns whether `operation`, such as lowering the expected votes, gives all running nodes
     /// quorum without leaving a lasting effect: `step` must then be safe, and afterwards the
-    /// cluster must behave as if only `step` had run.
+    /// cluster must behave as if only `step` had run. This is tried on copies.
     pub(super) fn gives_quorum_only_until(&self, operation: Operation, step: &EditStep) -> bool {
         let compare = || {
             let mut with = self.cluster.clone();
@@ -176,8 +177,8 @@ impl DryRun {
     }
 }
 
-/// Formats `state` for the key `expect` of a scenario's step. Nodes with the same status share one
-/// inline table.
+/// Formats the nodes' `state` as assertions for the key `expect` of a scenario's step. Nodes with
+/// the same status share one inline table.
 fn expectations(state: &NodeStatuses) -> Vec<String> {
     let mut groups: BTreeMap<_, Vec<u32>> = BTreeMap::new();
     for (node, status) in state {

@@ -66,8 +66,8 @@ pub enum Procedure {
     Unknown,
 }
 
-/// The input of the planner: the two files, what is already down, and the simulated clusters at the
-/// start and at the goal.
+/// The input of the planner: the old and the new file, what is already down, and the simulated
+/// clusters at the start and at the goal.
 struct EditTask<'a> {
     old: &'a ConfigFile,
     new: &'a ConfigFile,
@@ -77,8 +77,8 @@ struct EditTask<'a> {
     is_server_down: bool,
     /// The operations that start the cluster with the old file, and cause the failures of `down`.
     setup: Vec<Operation>,
-    /// The cluster with the old file, with the user's manual preparations as the first steps. Each
-    /// attempt at a plan continues from a copy of it.
+    /// The simulated cluster that runs the old file, with the user's manual preparations as the
+    /// first steps. Each attempt at a plan continues from a copy of it.
     start: DryRun,
     /// A cluster that has started with the new file. The table of failures describes this cluster,
     /// so the edited cluster should behave like it.
@@ -86,6 +86,7 @@ struct EditTask<'a> {
 }
 
 impl<'a> EditTask<'a> {
+    /// Starts one simulated cluster with the old file and one with the new file.
     fn new(
         old: &'a ConfigFile,
         new: &'a ConfigFile,

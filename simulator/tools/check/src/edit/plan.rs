@@ -26,9 +26,10 @@ use super::{EditTask, Procedure};
 /// The number of files after which the search gives up.
 const MAX_FILES: usize = 400;
 
-/// A sequence of steps that have all been simulated.
+/// A sequence of steps that gives a running cluster its new file. All steps have been simulated.
 pub(super) struct Plan {
     pub(super) procedure: Procedure,
+    /// The steps, and the simulated cluster as they have left it.
     pub(super) dry_run: DryRun,
     /// The files that the cluster reloads before the new file, in their order.
     pub(super) stages: Vec<ConfigFile>,

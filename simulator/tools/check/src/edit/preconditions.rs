@@ -13,8 +13,8 @@ use super::settings::CLUSTER_NAME;
 use super::step::names;
 use crate::down::has_same_server;
 
-/// Returns the steps that come before the first stage, such as distributing a key. `down` lists the
-/// nodes that have failed.
+/// Returns the steps that come before any new file is installed, such as distributing a key or
+/// creating a log directory. `down` lists the nodes that have failed.
 pub(super) fn of_edit(edit: &Edit<'_>, down: &[NodeId]) -> Vec<String> {
     let mut steps = Vec::new();
     if !down.is_empty() {
@@ -44,7 +44,8 @@ pub(super) fn of_edit(edit: &Edit<'_>, down: &[NodeId]) -> Vec<String> {
     steps
 }
 
-/// Returns the step that gives all nodes the same encryption key, if the edit needs that step.
+/// Returns the step that gives all nodes the same encryption key, if the edit changes the
+/// encryption or adds a node to an encrypted cluster.
 fn key(edit: &Edit<'_>) -> Option<String> {
     let file = edit.new.key_file()?;
     let compare = format!("'sha256sum {file}' must print the same sum on all nodes");
@@ -104,13 +105,14 @@ fn device(edit: &Edit<'_>) -> Vec<String> {
     steps
 }
 
-/// Returns the steps that prepare one stage, such as adding an address or opening a port. They come
-/// after stopping the nodes that the stage removes.
+/// Returns the steps that prepare one *stage* (the installation of the next file), such as adding
+/// an address or opening a port. They come after stopping the nodes that the stage removes.
 ///
-/// `edit` is the stage's own edit. `first` is the original configuration, whose addresses and ports
-/// need no preparation.
+/// `edit` leads from the previous file to the next. `first` is the original configuration, whose
+/// addresses and ports need no preparation.
 pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
     let mut steps = Vec::new();
+    // Ask for each address that this stage gives a node, unless the node had it before the edit.
     let addresses = edit
         .new_addresses()
         .into_iter()
@@ -123,6 +125,7 @@ pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
             addresses.join(", ")
         ));
     }
+    // Ask to open the firewall for each link whose port or protocol is new.
     for link in edit.new.links() {
         let is_new = [first, edit.old]
             .iter()

@@ -109,6 +109,7 @@ pub(super) fn need_of(key: &str) -> Need {
 }
 
 /// Divides a key such as `totem.interface.1.mcastport` into the link's number and the last name.
+/// Returns `None` for a key outside `totem.interface`.
 pub(super) fn link_key(key: &str) -> Option<(usize, &str)> {
     let (link, name) = key.strip_prefix("totem.interface.")?.split_once('.')?;
     Some((link.parse().ok()?, name))

@@ -1,8 +1,9 @@
 //! Orders the steps of one stage, which takes a cluster from one corosync.conf to the next.
 //!
 //! There are three methods: a reload, a restart of one node at a time, and a stop of the whole
-//! cluster. Each method continues a copy of a dry run, and returns the copy with the new steps. The
-//! first two methods fail if a step would lose quorum, so that the planner can try other files.
+//! cluster. Each method continues a copy of a dry run (a simulated cluster with its steps so far),
+//! and returns the copy with the new steps. The first two methods fail if a step would lose quorum,
+//! so that the planner can try other files.
 
 use quorate_cluster::OperationError;
 use quorate_conf::{Address, ClusterConfig, NodeConfig};
@@ -125,7 +126,8 @@ impl<'a> Stage<'a> {
     }
 
     /// Fails if the stage would go wrong in a running cluster for a reason that the simulation does
-    /// not show. `is_handled` says which kinds of change the caller's method can apply.
+    /// not show, such as two nodes needing the same address. `is_handled` says which kinds of
+    /// change the caller's method can apply.
     fn check_feasible(&self, is_handled: impl Fn(Need) -> bool) -> Result<(), Rejection> {
         let Edit { old, new, .. } = self.edit;
         // corosync-qdevice keeps using the address with which it has connected. That matters if a
@@ -176,6 +178,8 @@ impl<'a> Stage<'a> {
         Ok(())
     }
 
+    /// Adds the manual steps that precede the stage, such as configuring an address or opening a
+    /// port.
     fn prepare(&self, dry_run: &mut DryRun) {
         for text in preconditions::of_stage(&self.edit, &self.task.old.config) {
             dry_run.add_manual_step(text);
@@ -205,14 +209,16 @@ impl<'a> Stage<'a> {
         self.edit.new.device().is_some() && is_new
     }
 
-    /// Returns whether this stage gives the quorum device a working server in place of a server
-    /// that is down before the edit.
+    /// Returns whether this stage gives the quorum device a working server (corosync-qnetd) in
+    /// place of a server that is down before the edit.
     fn replaces_failed_server(&self) -> bool {
         let old = &self.task.old.config;
         self.task.is_server_down && (old.device().is_none() || !has_same_server(old, self.edit.new))
     }
 }
 
+/// Adds the steps that restart corosync on `nodes`, one node at a time. Fails if a step loses
+/// quorum, or a node does not join again.
 pub(super) fn restart(
     dry_run: &mut DryRun,
     config: &ClusterConfig,

@@ -27,11 +27,12 @@ impl EditStep {
         }
     }
 
-    /// Returns a step in which the user prepares or observes the machines.
+    /// Returns a step in which the user prepares or observes the machines. It has no operations.
     pub(super) fn manual(text: impl AsRef<str>) -> Self {
         Self::new(text, [])
     }
 
+    /// Returns the step that shuts corosync down cleanly on `nodes`.
     pub(super) fn stop(config: &ClusterConfig, nodes: &[NodeId]) -> Self {
         let text = format!(
             "stop corosync on {} (with Pacemaker, first stop Pacemaker {})",
@@ -45,6 +46,7 @@ impl EditStep {
         Self::new(text, [Operation::Leave(nodes.to_vec())])
     }
 
+    /// Returns the step that stops corosync for good on a node that leaves the cluster.
     pub(super) fn retire(config: &ClusterConfig, node: NodeId) -> Self {
         let mut step = Self::stop(config, &[node]);
         step.text += ", and make sure that it never starts with the old file again";
@@ -83,6 +85,7 @@ impl EditStep {
         Self::new(text, [install(file, on)])
     }
 
+    /// Returns the step that reloads the installed file once more, to update knet's ping timers.
     pub(super) fn reload_again(file: &ConfigFile, on: NodeId) -> Self {
         let text = "run 'corosync-cfgtool -R' a second time: up to corosync 3.1.10, a reload computes knet's ping \
                     timers from the previous token timeout";
@@ -141,6 +144,8 @@ impl EditStep {
         )
     }
 
+    /// Returns the step that starts a new server for the quorum device, in place of a server that
+    /// is down.
     pub(super) fn start_server() -> Self {
         Self::new(
             "make sure that the new corosync-qnetd runs",
@@ -162,6 +167,7 @@ fn install(file: &ConfigFile, on: NodeId) -> Operation {
     })
 }
 
+/// Returns the operations that start or stop corosync-qdevice on `nodes`.
 fn set_devices(nodes: &[NodeId], is_enabled: bool) -> impl Iterator<Item = Operation> {
     let action = DeviceAction::Enabled(is_enabled);
     nodes

@@ -30,8 +30,8 @@ use crate::question::SourceFile;
 use crate::scenarios::{self, CONFIG, OLD_CONFIG};
 use crate::table::{Sign, Statement};
 
-/// What an edit changes, and how to apply it to a running cluster. `--json` prints this structure
-/// as `edit`.
+/// The result of `quorate check --from`: what an edit changes, and how to apply it to a running
+/// cluster. `--json` prints this structure as `edit`.
 #[derive(Debug, Default, Serialize)]
 pub struct EditVerdict {
     /// The path of the old file, as the user has written it.
@@ -63,6 +63,7 @@ pub struct EditVerdict {
     pub(crate) scenario: Option<String>,
 }
 
+/// The values of `totem.config_version` in the old and the new file.
 #[derive(Debug, Default, Serialize)]
 struct ConfigVersion {
     old: Option<u64>,
@@ -70,6 +71,7 @@ struct ConfigVersion {
     has_risen: bool,
 }
 
+/// A corosync.conf that the cluster runs with between the old and the new file.
 #[derive(Debug, Serialize)]
 pub(crate) struct IntermediateFile {
     /// The file's name, such as `stage-1.conf`.
@@ -88,6 +90,7 @@ impl EditVerdict {
         new: (&SourceFile, &ClusterConfig),
         down: &[SimulatedFailure],
     ) -> Self {
+        // Compare the files, and begin with a verdict that recommends nothing.
         let old = ConfigFile::of_user(old.0, old.1, OLD_CONFIG);
         let new = ConfigFile::of_user(new.0, new.1, CONFIG);
         let edit = Edit::new(&old.config, &new.config);
@@ -200,6 +203,7 @@ impl EditVerdict {
         statements.partition(|statement| self.precautions.contains(&statement.text))
     }
 
+    /// Adds a sentence to the summary, with control characters escaped.
     fn say(&mut self, sign: Sign, text: impl AsRef<str>) {
         let text = escape(text.as_ref()).to_string();
         self.summary.push(Statement { sign, text });
@@ -236,6 +240,7 @@ impl EditVerdict {
         }
     }
 
+    /// Records a procedure that keeps quorum, or else recommends a repair or a stop.
     fn recommend(&mut self, task: &EditTask<'_>, edit: &Edit<'_>) -> Result<(), OperationError> {
         // Try to keep the cluster running, unless the edit must first bring back its whole network,
         // or has a change that needs a stop anyway.
@@ -276,8 +281,8 @@ impl EditVerdict {
         self.adopt(task, edit, plan)
     }
 
-    /// Completes `plan` with the steps for cluster managers and for verification, records it as the
-    /// recommendation, and adds the warnings that apply.
+    /// Completes `plan` with the steps for Proxmox and Pacemaker and for verification, records it
+    /// as the recommendation, and adds the warnings that apply.
     fn adopt(
         &mut self,
         task: &EditTask<'_>,
@@ -431,6 +436,7 @@ fn why_not_simulated(edit: &Edit<'_>, down: &[SimulatedFailure]) -> Option<&'sta
         .any(|config| !config.addresses().dead_links.is_empty());
     // The file configures a quorum device, but the device cannot run.
     let is_broken = |config: &ClusterConfig| config.has_device() && config.device().is_none();
+    // At least one node can start with the file, and is not named by `--down`.
     let runs_a_node = |config: &ClusterConfig| {
         let absent = config.addresses().absent;
         let mut nodes = config.nodes().iter();

@@ -74,6 +74,7 @@ pub(super) fn verifications(edit: &Edit<'_>, state: &NodeStatuses) -> Vec<Verifi
     all
 }
 
+/// Verifies the members, votes, quorum and flags against `status`, that of a simulated node.
 fn quorum(status: &NodeStatus) -> Verification {
     let flags = FLAGS.iter().filter(|(flag, _)| status.flags & flag != 0);
     let flags: String = flags.map(|(_, word)| format!(" {word}")).collect();
@@ -136,7 +137,7 @@ fn addresses(edit: &Edit<'_>, state: &NodeStatuses) -> Option<Verification> {
 }
 
 /// Verifies that corosync-qdevice has reconnected to its server, if a changed setting has made it
-/// restart.
+/// restart. Returns `None` otherwise, or if the simulated device does not vote afterwards.
 fn server(edit: &Edit<'_>, status: &NodeStatus) -> Option<Verification> {
     let host = edit.new.keys().str("quorum.device.net.host")?;
     let has_restarted = edit.needs(Need::DeviceRestart) && status.qdevice.as_ref()?.casts_vote;

@@ -22,8 +22,8 @@ use super::case::{Case, SimulatedFailure};
 #[derive(Clone)]
 pub(crate) struct Baseline<'a> {
     pub(super) config: &'a ClusterConfig,
-    /// The defects that follow from the file's addresses. The dead links include those that
-    /// `--down` names.
+    /// The defects that follow from the file's addresses: nodes that cannot start, and dead links.
+    /// The dead links include those that `--down` names.
     pub(super) addresses: Addresses,
     /// The quorum device, or `None` if there is none, or if the device or its server does not run.
     pub(super) device: Option<Device>,
@@ -220,8 +220,8 @@ impl<'a> Baseline<'a> {
             .any(|failure| *failure == SimulatedFailure::Device || Some(failure) == server.as_ref())
     }
 
-    /// Returns the operations that cause `failures[index]`, after the failures before `index` have
-    /// happened.
+    /// Returns the operations, such as powering a node off, that cause `failures[index]`, after the
+    /// failures before `index` have happened.
     fn operations(&self, failures: &[SimulatedFailure], index: usize) -> Vec<Operation> {
         let before = &failures[..index];
         let after = &failures[..=index];
@@ -275,7 +275,8 @@ impl<'a> Baseline<'a> {
         Operation::Partition(groups)
     }
 
-    /// Applies simultaneous failures to a copy of the baseline.
+    /// Applies simultaneous failures to a copy of the baseline. Returns the outcome, and the
+    /// cluster in its new state.
     pub(super) fn at_once(
         &self,
         failures: Vec<SimulatedFailure>,
@@ -317,7 +318,8 @@ impl<'a> Baseline<'a> {
         Ok((case, cluster))
     }
 
-    /// Calculates for how long `failures` stall the cluster in the worst case.
+    /// Calculates for how long `failures` stall the cluster (keep corosync from delivering
+    /// messages) in the worst case.
     fn stall(&self, failures: &[SimulatedFailure]) -> Duration {
         let has = |predicate: fn(&SimulatedFailure) -> bool| failures.iter().any(predicate);
         let loses_node = has(SimulatedFailure::is_node);
@@ -388,8 +390,8 @@ fn ids(nodes: &[u32]) -> Vec<NodeId> {
     nodes.iter().copied().map(NodeId).collect()
 }
 
-/// Returns whether two of the nodes' `sets` of links have no link in common. An empty set always
-/// makes the answer true.
+/// Returns whether two of the nodes' `sets` of links have no link in common, so that these nodes
+/// cannot reach each other directly. An empty set always makes the answer true.
 fn has_disjoint<'a>(sets: impl Iterator<Item = &'a BTreeSet<u8>> + Clone) -> bool {
     let mut ones = sets.clone();
     ones.any(|one| sets.clone().any(|other| one.is_disjoint(other)))

@@ -30,9 +30,10 @@ pub struct Case {
     /// Whether there are several failures that all happen before the cluster has detected the
     /// first.
     pub at_once: bool,
-    /// The quorate nodes, with one list for each part of the network that has any.
+    /// The ids of the quorate nodes, with one list for each part of the network that has any.
     pub quorate: Vec<Vec<u32>>,
-    /// The nodes that run without quorum, with one list for each part of the network that has any.
+    /// The ids of the nodes that run without quorum, with one list for each part of the network
+    /// that has any.
     pub inquorate: Vec<Vec<u32>>,
     /// The longest time in which corosync delivers no message, calculated from the timeouts. `None`
     /// if the time is unknown.
@@ -43,6 +44,7 @@ pub struct Case {
 }
 
 impl SimulatedFailure {
+    /// Returns the node that loses power, if the failure is the loss of a node.
     pub(crate) fn node(&self) -> Option<NodeId> {
         match self {
             Self::Node(node) => Some(NodeId(*node)),

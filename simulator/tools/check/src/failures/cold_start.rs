@@ -13,14 +13,15 @@ use super::sampling::heaviest_first;
 pub struct ColdStart {
     /// The number of booted nodes that always gives quorum, whichever nodes they are.
     pub any: usize,
-    /// A smallest set of nodes that gets quorum after booting.
+    /// The ids of a smallest set of nodes that gets quorum after booting.
     pub fewest: Vec<u32>,
     /// The nodes that must boot in any case: without any one of them, all other nodes together get
     /// no quorum.
     pub essential: Vec<u32>,
 }
 
-/// Finds the nodes that must boot. Of each class, only one node is tested for being essential.
+/// Finds the nodes that must boot. Of each class of interchangeable nodes, only one node is tested
+/// for being essential.
 ///
 /// Booting the nodes with the most votes first gives the best case, and the reverse order gives the
 /// worst case. The node that runs the quorum device's server may count for more than its votes, so

@@ -27,11 +27,14 @@ use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 use serde::Serialize;
 
+/// A node in the `nodelist` of corosync.conf.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct ListedNode {
+    /// The node's `nodeid`.
     pub id: u32,
     /// The node's name, or its address if it has no name.
     pub name: String,
+    /// The node's `quorum_votes`.
     pub votes: u32,
     /// Whether corosync starts on the node, and reaches other nodes. The value is also true for a
     /// node that `--down` names.
@@ -57,7 +60,7 @@ pub struct Failures {
     pub classes: Vec<Vec<u32>>,
     /// The numbers of the links that work.
     pub links: BTreeSet<u8>,
-    /// How many nodes may fail, or `None` if that was not simulated.
+    /// How many nodes may fail without stopping the cluster, or `None` if that was not simulated.
     pub survives: Option<Survives>,
     /// How many nodes may fail at once while the quorum device's server is down, or `None` without
     /// a working device.
@@ -133,6 +136,7 @@ pub(crate) fn simulate_failures(
         setup: baseline.setup.clone(),
         ..Failures::default()
     };
+    // Simulate the failures, unless the simulator cannot even model the cluster without them.
     if failures.admit(&baseline, &[]) {
         failures.add_cases(&baseline)?;
     }
@@ -145,6 +149,7 @@ pub(crate) fn simulate_failures(
 }
 
 impl Failures {
+    /// Records, for the user, a kind of failure that is not simulated.
     fn leave_out(&mut self, what: impl Into<String>) {
         self.not_simulated.insert(what.into());
     }

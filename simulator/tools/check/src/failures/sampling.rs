@@ -29,8 +29,9 @@ const MAX_CLASSES: usize = 6;
 /// either side.
 const MAX_SPLITS: usize = 130;
 
-/// Returns the members, beginning with the node whose side wins an even split. The second value is
-/// how many node ids `auto_tie_breaker_node` and the quorum device's `tie_breaker` list.
+/// Returns the members (the running nodes), beginning with the node whose side wins an even split.
+/// The second value is how many node ids `auto_tie_breaker_node` and the quorum device's
+/// `tie_breaker` list.
 fn tie_break_order(baseline: &Baseline<'_>) -> (Vec<u32>, usize) {
     let keys = [
         "quorum.auto_tie_breaker_node",
@@ -98,7 +99,7 @@ pub(super) fn simulated_classes(baseline: &Baseline<'_>, classes: &[Vec<u32>]) -
     classes.iter().filter(is_chosen).cloned().collect()
 }
 
-/// Returns one side of each split, or `None` if there are too many splits.
+/// Returns the node ids of one side of each split, or `None` if there are too many splits.
 pub(super) fn all_splits(classes: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
     // A side can take from each class any number of nodes, from none to all.
     let mut choices = classes.iter().map(|class| class.len() + 1);

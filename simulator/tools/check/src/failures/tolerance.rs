@@ -100,6 +100,7 @@ pub(super) fn links(baseline: &Baseline<'_>, links: &BTreeSet<u8>) -> usize {
     fatal.map(|lost| lost.len() - 1).min().unwrap_or(0)
 }
 
+/// Returns how many nodes may fail at once, and how many one after another.
 pub(super) fn survives(baseline: &Baseline<'_>) -> Result<Survives, OperationError> {
     let nodes = heaviest_first(baseline);
     let at_once = at_once(baseline)?;
@@ -127,14 +128,15 @@ fn subset<T: Clone>(items: &[T], set: u32) -> Vec<T> {
     indexes.map(|index| items[index].clone()).collect()
 }
 
+/// Simulates the simultaneous loss of `nodes`.
 fn lose(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Case, OperationError> {
     let (case, _) =
         baseline.at_once(nodes.iter().copied().map(SimulatedFailure::Node).collect())?;
     Ok(case)
 }
 
-/// Simulates the loss of every single node, then of every two nodes, and so on until a loss stops
-/// the cluster.
+/// Finds how many nodes may fail at once, by simulating the loss of every single node, then of
+/// every two nodes, and so on until a loss stops the cluster.
 fn limit_by_all_sets(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, OperationError> {
     let mut limit = Limit::default();
     while limit.fatal.is_none() && limit.nodes + 1 < nodes.len() {
@@ -165,8 +167,8 @@ fn limit_by_bisection(baseline: &Baseline<'_>, nodes: &[u32]) -> Result<Limit, O
     Ok(limit)
 }
 
-/// Simulates the orders in which `nodes` can fail one after another, breadth-first. Only the first
-/// `choices` of the nodes that still run are tried as the next to fail.
+/// Finds how many of `nodes` may fail one after another, by simulating the orders breadth-first.
+/// Only the first `choices` of the nodes that still run are tried as the next to fail.
 fn limit_in_turn(
     baseline: &Baseline<'_>,
     nodes: &[u32],
@@ -194,8 +196,9 @@ fn limit_in_turn(
     Ok(limit)
 }
 
-/// Summarizes votequorum's state on each of `nodes`. Two clusters with equal fingerprints react
-/// alike to further failures, so only one of them needs to be simulated further.
+/// Summarizes votequorum's state on each of `nodes` as a text, which is empty where corosync is
+/// down. Two clusters with equal fingerprints react alike to further failures, so only one of them
+/// needs to be simulated further.
 fn quorum_fingerprint(cluster: &Cluster, nodes: &[u32]) -> Vec<String> {
     let of = |&node: &u32| {
         let engine = cluster.engine(NodeId(node))?;

@@ -1,9 +1,9 @@
 //! Divides cases of one kind by rules that a person can read, until each group has one outcome.
 //!
-//! Cases of one kind can have different outcomes, so that "any 2 nodes" cannot be a single row.
-//! Listing each case would make the table too long. Instead, this module builds a decision tree: it
-//! divides the cases by the property that leaves the fewest cases in groups with mixed outcomes,
-//! and repeats that within each group.
+//! A [`Case`] is a combination of failures with its outcome. Cases of one kind can have different
+//! outcomes, so that "any 2 nodes" cannot be a single row. Listing each case would make the table
+//! too long. Instead, this module builds a decision tree: it divides the cases by the property that
+//! leaves the fewest cases in groups with mixed outcomes, and repeats that within each group.
 //!
 //! For example, take four nodes with `auto_tie_breaker`, which favors node a. The six cases in
 //! which two nodes fail at once are divided by whether they include a:
@@ -21,9 +21,10 @@ use quorate_timeline::text::plural;
 use super::outcome::{FailureKind, lost, name, nameable_nodes, names, outcome, split, votes};
 use crate::failures::{Case, Failures, SimulatedFailure};
 
+/// The number of links that knet supports.
 const MAX_LINKS: u8 = 8;
 
-/// A criterion for dividing cases.
+/// A criterion for dividing cases, such as whether a certain node is lost.
 ///
 /// The variants speak of *failed nodes*. These are the nodes that lose power. In a network split
 /// they are the smaller side, or the half that the quorum device does not favor.
@@ -56,6 +57,7 @@ pub(super) struct Rule {
 /// Cases with the same outcome, and the rules that select them.
 pub(super) type Group<'a> = (Vec<Rule>, Vec<&'a Case>);
 
+/// Returns the failed nodes of `case`, as `Property` defines them.
 fn failed_nodes(failures: &Failures, case: &Case) -> Vec<u32> {
     split(failures, case).map_or_else(|| lost(case), |split| split.sides[1].clone())
 }
@@ -72,7 +74,8 @@ pub(super) fn divide<'a>(failures: &Failures, cases: Vec<&'a Case>) -> Vec<Group
     if has_one_outcome(failures, &cases) {
         return vec![(Vec::new(), cases)];
     }
-    // A rule may name a node only if the loss of a node from every class was simulated.
+    // A rule may name a node only if the loss of a node from every class of interchangeable nodes
+    // was simulated.
     let mut nameable = Vec::new();
     if failures.has_all_nodes {
         nameable = nameable_nodes(failures);
@@ -135,6 +138,7 @@ fn group_by<'a>(
         };
         values.entry(value).or_default().push(case);
     }
+    // In ascending order, extend the previous group's range as long as it keeps a single outcome.
     let mut groups: Vec<(Rule, Vec<&Case>)> = Vec::new();
     for (value, cases) in values {
         match groups.last_mut() {

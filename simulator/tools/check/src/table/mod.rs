@@ -1,7 +1,8 @@
 //! Puts simulated failures into words: the rows of the table, and the summary above the table.
 //!
-//! `quorate check` simulates hundreds of cases. A reader needs a few lines instead, such as "any 1
-//! node" or "a split 2 | 2 stops the whole cluster".
+//! `quorate check` simulates hundreds of *cases*, each a combination of failures with the nodes
+//! that stay quorate. A reader needs a few lines instead, such as "any 1 node" or "a split 2 | 2
+//! stops the whole cluster".
 //!
 //! * `outcome` classifies a single case, and words its result without node ids, so that similar
 //!   cases get the same words.

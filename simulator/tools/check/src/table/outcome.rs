@@ -39,7 +39,7 @@ impl Effect {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FailureKind {
     Node,
-    /// A split into two sides with different numbers of votes.
+    /// A split of the network into two sides with different numbers of votes.
     Uneven(Favored),
     /// A split into two sides with equal votes.
     Halves(Favored),
@@ -48,7 +48,7 @@ pub(super) enum FailureKind {
 }
 
 /// Which side of a split, if any, has an advantage in getting the quorum device's vote. The numbers
-/// are indexes into [`Split::sides`].
+/// are indexes into [`Split::sides`], where 0 is the larger or favored side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Favored {
     Neither,
@@ -99,17 +99,19 @@ pub(super) fn names(failures: &Failures, ids: &[u32], conjunction: &str) -> Stri
     }
 }
 
+/// Returns the sum of the votes of the nodes `ids`.
 pub(super) fn votes(failures: &Failures, ids: &[u32]) -> u64 {
     let nodes = failures.nodes.iter().filter(|node| ids.contains(&node.id));
     nodes.map(|node| u64::from(node.votes)).sum()
 }
 
-/// Returns the nodes that lose power.
+/// Returns the ids of the nodes that lose power in a case.
 pub(super) fn lost(case: &Case) -> Vec<u32> {
     let nodes = case.failures.iter().filter_map(SimulatedFailure::node);
     nodes.map(|node| node.0).collect()
 }
 
+/// Returns the two sides of the network split in a case, or `None` if the case has no split.
 pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
     let part = case.failures.iter().find_map(|failure| match failure {
         SimulatedFailure::Split(part) => Some(part.clone()),
@@ -222,8 +224,8 @@ fn sizes(parts: &[Vec<u32>]) -> String {
 }
 
 /// Returns the nodes that the report may name in a claim such as "the side with pve1 survives". A
-/// simulated node stands for its whole class, so only nodes that are alone in their class qualify.
-/// No node qualifies unless all splits were simulated.
+/// simulated node stands for its whole class of similar nodes, so only nodes that are alone in
+/// their class qualify. No node qualifies unless all splits were simulated.
 pub(super) fn nameable_nodes(failures: &Failures) -> Vec<u32> {
     if !failures.has_all_splits {
         return Vec::new();

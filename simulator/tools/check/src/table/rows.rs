@@ -17,7 +17,7 @@ use super::outcome::{
 };
 use crate::failures::{Case, Failures, Limit, SimulatedFailure};
 
-/// A row of the table, which stands for cases of one kind that have the same outcome.
+/// A row of the table of failures, which stands for cases of one kind that have the same outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Row {
     /// The failure, such as `any 1 node`.
@@ -27,7 +27,7 @@ pub struct Row {
     /// The nodes that run without quorum afterwards.
     pub inquorate: String,
     pub effect: Effect,
-    /// The longest stall among the row's cases.
+    /// The longest time without message delivery among the row's cases.
     pub stall_ms: Option<u64>,
     /// One of the row's cases, as an example from which `--scenarios` writes a scenario.
     pub case: Case,
@@ -75,6 +75,7 @@ pub(crate) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
 }
 
 impl Table<'_> {
+    /// Returns the words for one kind of failure, such as `1 node` or `uneven split`.
     fn label(&self, kind: FailureKind) -> String {
         let (split, favored) = match kind {
             FailureKind::Node => return "1 node".to_owned(),
@@ -103,7 +104,8 @@ impl Table<'_> {
         }
     }
 
-    /// Adds the rows for one combination of `kinds`, such as a node and a link.
+    /// Adds the rows for one combination of `kinds`, such as a node and a link. Each order of the
+    /// failures gets its own rows only if the order changes an outcome.
     fn add_kind(&mut self, kinds: &[FailureKind], mut cases: Vec<&Case>) {
         let labels = |table: &Self, kinds: &[FailureKind]| {
             Vec::from_iter(kinds.iter().map(|kind| table.label(*kind)))
@@ -148,9 +150,9 @@ impl Table<'_> {
         })
     }
 
-    /// Adds a row for each group into which the decision tree divides `cases`. A row begins with
-    /// "any" only if all cases have one outcome, and no failure of that kind was left out of the
-    /// simulation.
+    /// Adds a row for each group into which the decision tree divides `cases`, which `label` names,
+    /// as in `2 nodes`. A row begins with "any" only if all cases have one outcome, and no failure
+    /// of that kind was left out of the simulation.
     fn add_rows(&mut self, label: &str, cases: Vec<&Case>) {
         let loses_node = |case: &&Case| case.failures.iter().any(SimulatedFailure::is_node);
         let loses_link = |case: &&Case| case.failures.iter().any(SimulatedFailure::is_link);

@@ -34,6 +34,7 @@ pub enum Sign {
     Weakness,
     /// The outcome depends on something that corosync.conf does not say.
     Depends,
+    /// Quorate has not simulated the case that the sentence describes.
     NotSimulated,
 }
 
@@ -110,6 +111,7 @@ pub(crate) fn summary(
     summary.statements
 }
 
+/// Returns the most severe effect on quorum among `cases`.
 fn worst(cases: &[&Case]) -> Option<Effect> {
     cases.iter().map(|case| Effect::of(case)).max()
 }
@@ -128,8 +130,10 @@ impl<'a> Summary<'a> {
             .collect()
     }
 
-    /// Describes the cluster before any simulated failure.
+    /// Describes the cluster before any simulated failure: what is down, the votes and the quorum,
+    /// and the nodes or device that do not work.
     fn add_overview(&mut self, config: &ClusterConfig) {
+        // Name the parts that `--down` has taken away, because all later figures are without them.
         let Failures { nodes, quorum, .. } = self.failures;
         let down = &self.failures.down;
         if !down.is_empty() {
@@ -139,6 +143,7 @@ impl<'a> Summary<'a> {
                 format!("already down: {down}; every failure below comes on top of that"),
             );
         }
+        // State the numbers of nodes and votes, and the quorum.
         let running = nodes.len() - down.iter().filter(|failure| failure.is_node()).count();
         let device = match self.failures.device_votes {
             0 => String::new(),
@@ -153,6 +158,8 @@ impl<'a> Summary<'a> {
             ),
         );
         self.add_unequal_votes();
+        // Warn about the nodes and the quorum device that the file configures, but that do not
+        // work.
         for node in nodes.iter().filter(|node| !node.joins) {
             let name = name(self.failures, node.id);
             let text = format!(
@@ -169,6 +176,7 @@ impl<'a> Summary<'a> {
         }
     }
 
+    /// Says how the votes are distributed, unless all nodes have the same number of votes.
     fn add_unequal_votes(&mut self) {
         let mut by_votes: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
         for node in &self.failures.nodes {
@@ -222,6 +230,7 @@ impl<'a> Summary<'a> {
         self.add(Sign::Weakness, format!("after a reboot of {who}, or a restart of corosync there, the cluster has no quorum without {down}"));
     }
 
+    /// Says which nodes must boot before the cluster has quorum, after all nodes were down.
     fn add_cold_start(&mut self, config: &ClusterConfig, start: &ColdStart) {
         let count = self.failures.classes.concat().len();
         let fewest = names(self.failures, &start.fewest, "and");

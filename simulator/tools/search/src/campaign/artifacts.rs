@@ -49,7 +49,7 @@ pub(super) fn create(
     Ok(())
 }
 
-/// Draws the timelines from the event log in the directory `draft`.
+/// Draws the HTML and SVG timelines from the event log in the directory `draft`.
 fn write_timelines(draft: &Path, found: &FailedRun, replay: &str) -> anyhow::Result<()> {
     let synopsis = &found.synopsis();
     let mut picture = Builder::new(Duration::ZERO..=Duration::MAX);

@@ -56,7 +56,8 @@ pub struct Campaign {
 }
 
 impl Campaign {
-    /// Reads the finds in a directory, which need not exist.
+    /// Reads the finds in a directory, which need not exist. The finds will run with the programs
+    /// and properties that are `given`.
     ///
     /// # Errors
     ///
@@ -245,7 +246,7 @@ impl Campaign {
     /// Shrinks `found`, and stores the result in place of the find at `index`. After an
     /// interruption, the shortest version so far is stored.
     ///
-    /// `written` is a copy of the old find's files, if this search has stored them.
+    /// `written` is a copy of the old find's files, if this search has stored them. See `retire`.
     fn shrink(
         &mut self,
         cx: Context<'_>,
@@ -286,7 +287,7 @@ impl Campaign {
 
     /// Clears away the directory of a find that was shrunk or withdrawn. It is deleted if its files
     /// still match `written`, and so were not edited by the user. Otherwise it moves to `earlier/`
-    /// in `successor`, or stays if there is no successor.
+    /// in `successor`, the shrunk find's directory, or stays if there is no successor.
     fn retire(
         &self,
         find: &Path,
@@ -344,7 +345,8 @@ impl Campaign {
             && Find::open(path).is_ok_and(has_same_programs)
     }
 
-    /// Draws and confirms a shrunk find, as far as that is still to be done.
+    /// Adds what a shrunk find still lacks: its event log and timelines, and with `--confirm` the
+    /// result on real daemons.
     fn complete(
         &mut self,
         cx: Context<'_>,

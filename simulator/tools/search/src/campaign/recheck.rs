@@ -37,7 +37,7 @@ struct Candidate<'a> {
     record: PassRecord,
 }
 
-/// Sets the status of each find. Returns the runs that have shown another failure than their
+/// Runs each find, and sets its status. Returns the runs that have shown another failure than their
 /// find's.
 pub(super) fn recheck(
     cx: Context<'_>,
@@ -67,6 +67,7 @@ fn run_own_seed<'a>(
     find: &'a mut Find,
     others: &mut Vec<FailedRun>,
 ) -> Result<Option<Candidate<'a>>, SearchError> {
+    // Records and reports a final status. Such a find needs no variants.
     let decide = |find: &mut Find, status| {
         find.status = status;
         cx.observer.notify(Event::Tried(find));

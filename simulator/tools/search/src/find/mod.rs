@@ -44,19 +44,21 @@ pub enum FindStatus {
     /// Another search on the same directory has stored the find while this search was running. It
     /// counts as failing.
     OfOtherSearch,
-    /// This search cannot tell whether the bug is still there, for the given reason.
+    /// "not examined": this search cannot tell whether the bug is still there, for the given
+    /// reason.
     NotExamined(String),
-    /// The find has passed with its own seed, and in its variants.
+    /// "no longer fails": the find has passed with its own seed, and in its variants.
     Passes(Passes),
-    /// The find has failed with its own seed in the recorded way. Any failure counts if the find
-    /// was stored by release 0.1.0, or is of other programs than those now under test.
+    /// "still fails": the find has failed with its own seed in the recorded way. Any failure counts
+    /// if the find was stored by release 0.1.0, or is of other programs than those now under test.
     StillFails(FailedRun),
-    /// The find fails, but not in the recorded way. The new failure gets a find of its own.
+    /// "still fails, but with another failure": the find does not fail in the recorded way. The new
+    /// failure gets a find of its own.
     FailsOtherwise(FailedRun),
-    /// The find has passed with its own seed, but this variant has shown the recorded failure, and
-    /// has replaced the stored scenario.
+    /// "still fails, but with another seed or timing": the find has passed with its own seed, but
+    /// this variant has shown the recorded failure, and has replaced the stored scenario.
     Refreshed(FailedRun),
-    /// This search has discovered the find, or has shrunk it.
+    /// "new": this search has discovered the find, or has shrunk it.
     New(FailedRun),
 }
 
@@ -73,6 +75,7 @@ pub struct Passes {
 }
 
 impl Find {
+    /// Loads the find in `directory` from its `find.json` and its scenario.
     pub(crate) fn open(directory: &Path) -> anyhow::Result<Self> {
         let description = directory::read_description(directory)
             .with_context(|| format!("--finds: {}", directory.join(DESCRIPTION).display()))?;
@@ -99,7 +102,8 @@ impl Find {
         })
     }
 
-    /// Returns the run in which the find has failed in this search.
+    /// Returns the run in which the find has failed in this search, or `None` if it has passed or
+    /// has no result.
     #[must_use]
     pub fn found(&self) -> Option<&FailedRun> {
         match &self.status {
