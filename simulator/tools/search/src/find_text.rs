@@ -84,6 +84,7 @@ pub fn text(
         );
     }
     let text = printable(Scenario::without_defaults(&text));
+    // Suggest real daemons only if the scenario can run on them.
     let mut real = String::new();
     if !options.is_real && scenario.is_some_and(|it| it.simulated_only().is_none()) {
         let timeout = if hangs { " --timeout 600" } else { "" };
@@ -106,6 +107,7 @@ fn report_comment(found: &FailedRun) -> String {
     String::from_iter(lines.map(|line| format!("# {}", escape(line)).trim_end().to_owned() + "\n"))
 }
 
+/// Returns the message that tells the user where a find is saved, and which command replays it.
 pub fn replay_hint(options: &Options, file: &Path) -> String {
     let name = quoted(&file.into());
     format!(
@@ -132,9 +134,9 @@ fn replay_options(options: &Options) -> String {
         .collect()
 }
 
-/// Returns the value of the key `directory`, which is relative to the directory of `file`. If
-/// `file` is `None`, the find is printed, and the user is assumed to save it in the current
-/// directory.
+/// Returns the value of the key `directory`: the programs' working directory, relative to the
+/// directory of `file`. If `file` is `None`, the find is printed, and the user is assumed to save
+/// it in the current directory.
 fn working_directory(history: &History, file: Option<&Path>) -> Option<String> {
     let here = std::env::current_dir().ok()?;
     let from = match file {

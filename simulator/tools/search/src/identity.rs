@@ -5,8 +5,9 @@
 //! 1. Their first failures are [alike](Failure::is_like). For example, the same invariant fails, or
 //!    the same program ends with the same signal.
 //! 2. If they are crashes, they happen at the same place in the program.
-//! 3. Their signatures are equal. A signature comes from the first line of a failed command, the
-//!    end of a Python traceback, or the last line of a program.
+//! 3. Their *signatures* are equal: the first twelve words of the message, with the words that
+//!    contain digits masked. The message is the first line of a failed command, the end of a Python
+//!    traceback, or the last line of a program.
 //! 4. Unless they are crashes, the new history has all
 //!    [effects](crate::histories::History::effects) that the shrunk history of the find needs. An
 //!    effect is a kind of damage, such as a change of the membership or lost writes.
@@ -22,8 +23,9 @@ use quorate_scenario::Failure;
 
 use crate::failed_run::FailedRun;
 
-/// The most finds for one kind of failure and place of a crash. Without a limit, a command that
-/// prints other words in every run would look like a new bug each time.
+/// The most finds for one kind of failure and place of a crash. Further failures count as
+/// repetitions of the first. Without a limit, a command that prints other words in every run would
+/// look like a new bug each time.
 const MAX_VARIANTS: usize = 8;
 
 /// The most words in the name of a find's directory, before the hash.
@@ -64,8 +66,9 @@ impl Identity {
         Some(variants.swap_remove(index).1)
     }
 
-    /// Returns the name of the find's directory: a few words and a hash. Searches that find the
-    /// same bug choose the same name, so their results can be merged by copying directories.
+    /// Returns the name of the find's directory: a few words from the failure, and a hash of its
+    /// identity. Searches that find the same bug choose the same name, so their results can be
+    /// merged by copying directories.
     pub(crate) fn name(&self) -> String {
         let failure = self.failure.to_string();
         let mut parts = vec![&failure, &self.signature];

@@ -53,7 +53,7 @@ pub enum Event<'a> {
     /// The random histories have ended.
     Explored(&'a Explored),
     /// Follows `Explored` if no failure has stopped the search, so that the overall result can be
-    /// shown.
+    /// shown: how many histories have failed, and what was never tried.
     Completed(&'a Explored, &'a Generator),
     /// A run has shown a failure that is not known yet, and will now be shrunk.
     Failed(&'a FailedRun),
@@ -66,14 +66,15 @@ pub enum Event<'a> {
         to: usize,
         runs: usize,
     },
+    /// The shrunk history has been replayed, to see how reliably it fails.
     Replayed(Replays),
     /// The shrunk history has been tried on real daemons.
     Confirmed(&'a Confirmation),
     /// The failure that ends the search has been shrunk and replayed, and can be shown.
     Reduced(&'a FailedRun),
-    /// The artifacts of a find could not be created. The text says why.
+    /// The event log or the timelines of a find could not be created. The text says why.
     Incomplete(&'a str),
     Saved(&'a Find),
-    /// The list of finds has changed, so the overview has to be written again.
+    /// The list of finds has changed, so the HTML page that lists them has to be written again.
     Changed(&'a [Find]),
 }

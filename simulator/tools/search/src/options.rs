@@ -15,9 +15,11 @@ pub struct Options {
     pub seed: u64,
     /// The number of runs of all shards together, or `None` for no limit.
     pub runs: Option<u64>,
+    /// The share of the runs that this process makes, according to `--shard`.
     pub shard: Shard,
     /// The limit of the search's real time, from `--duration`.
     pub time: Option<TimeLimit>,
+    /// The number of parallel runs.
     pub jobs: usize,
     /// The real time without progress after which a run counts as hanging.
     pub timeout: Duration,
@@ -38,8 +40,8 @@ impl Options {
     }
 
     /// Returns the limit of `--duration` if it must be divided between new histories and the work
-    /// on finds. Returns `None` if `--duration` is absent, or if `--runs 0` asks for no new
-    /// histories.
+    /// on finds (rerunning and shrinking them). Returns `None` if `--duration` is absent, or if
+    /// `--runs 0` asks for no new histories.
     pub(crate) fn shared_time(&self) -> Option<TimeLimit> {
         if self.explores() { self.time } else { None }
     }

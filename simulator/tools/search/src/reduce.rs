@@ -31,7 +31,7 @@ pub(crate) const SLOW_REPLAYS: usize = 3;
 pub(crate) enum Likeness {
     /// The same invariant, expectation or program must fail. The message may differ.
     Failure,
-    /// The signature and the place of any crash must match too.
+    /// The signature of the message and the place of any crash must match too.
     Symptom,
 }
 
@@ -73,8 +73,8 @@ struct Shrinker<'a> {
     /// The number of histories that have been tried. Parallel runs whose result was not needed are
     /// left out, so the count does not depend on `--jobs`.
     candidates: usize,
-    /// The error that has ended the shrinking. Once it is set, no further candidate runs, and each
-    /// is treated as if it had passed.
+    /// The error, such as Ctrl-C, that has ended the shrinking. Once it is set, no further
+    /// candidate runs, and each is treated as if it had passed.
     error: Option<SearchError>,
 }
 
@@ -148,6 +148,7 @@ impl Shrinker<'_> {
             Shortcuts::Off => Vec::new(),
             Shortcuts::OnTrial | Shortcuts::On => shortcuts::options(history, known),
         };
+        // Give up as soon as the remaining runs cannot supply the missing failures.
         while runs >= failures {
             runs -= 1;
             let failed =
@@ -163,8 +164,9 @@ impl Shrinker<'_> {
     }
 }
 
-/// Replaces `found` by the shortest history that still fails in the same way, and replays it.
-/// Returns how often it has failed again. After an error, `found` is the shortest history so far.
+/// Replaces `found` by the shortest history that still fails in the same way, as `likeness` defines
+/// it, and replays it. Returns how often it has failed again. After an error, `found` is the
+/// shortest history so far.
 pub(crate) fn shrink_and_replay(
     cx: Context<'_>,
     found: &mut FailedRun,
@@ -307,6 +309,7 @@ fn fails_like(
     Ok(known.recurrence(history, verdict))
 }
 
+/// Replays a failing history several times, and counts how often the same failure appears.
 pub(crate) fn replay(cx: Context<'_>, found: &FailedRun) -> Result<Replays, SearchError> {
     let runs = if found.hangs() { SLOW_REPLAYS } else { REPLAYS };
     let progress = cx.observer.begin(None);

@@ -113,7 +113,8 @@ struct Series<'a> {
 }
 
 impl Series<'_> {
-    /// Runs up to `count` variants, with seeds from `first_seed` on.
+    /// Runs up to `count` variants, with seeds from `first_seed` on, and stops at the first wanted
+    /// failure.
     fn run(&self, first_seed: u64, count: usize, stalls: Stalls) -> Result<Variants, SearchError> {
         let progress = self.cx.observer.begin(None);
         let passed = AtomicUsize::new(0);

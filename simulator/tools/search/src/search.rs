@@ -54,6 +54,7 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Returns the stored and the new finds of `--finds`.
     #[must_use]
     pub fn finds(&self) -> &[Find] {
         self.campaign
@@ -61,6 +62,7 @@ impl<'a> Search<'a> {
             .map_or(&[], |campaign| &campaign.finds)
     }
 
+    /// Returns how many runs have passed only with more real time than `--timeout`.
     #[must_use]
     pub fn long_runs(&self) -> LongRuns {
         self.cx.runner.long_runs()
@@ -116,9 +118,9 @@ impl<'a> Search<'a> {
         save_node_files(cx, found)
     }
 
-    /// Implements `--retry`: runs a find as it is, and then up to `count` variants until a run
-    /// fails. Without `count`, the number depends on the schedule. The result goes into `found` or
-    /// `passed`.
+    /// Implements `--retry`, which tests a fix: runs a find as it is, and then up to `count`
+    /// variants until a run fails. Without `count`, the number depends on the schedule. The result
+    /// goes into `found` or `passed`.
     pub fn retry(&mut self, history: &History, count: Option<usize>) -> Result<(), SearchError> {
         let cx = self.cx;
         let own = reduce::run_and_rule_out_load(cx, history, retry::OWN_SEED, &|| false)?;

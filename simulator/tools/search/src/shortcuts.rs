@@ -2,8 +2,8 @@
 //! which are often half of its cost.
 //!
 //! If an invariant has failed, the runs check invariants only from the step of that failure on. For
-//! any other failure, the runs skip the invariants. If `progress` has failed, a run also ends as
-//! soon as `progress` has held, because that property cannot fail later.
+//! any other failure, such as a crash, the runs skip the invariants. If `progress` has failed, a
+//! run also ends as soon as `progress` has held, because that property cannot fail later.
 
 use std::ffi::OsString;
 

@@ -25,7 +25,8 @@ pub(crate) fn message(text: &str) -> &str {
     python_message(text).or(first_line).unwrap_or_default()
 }
 
-/// Returns the signature of the [`message`] in `text`. Equal neighbouring words count once.
+/// Returns the signature of the [`message`] in `text`. Words with digits become `#`, and equal
+/// neighbouring words count once.
 pub(crate) fn signature(text: &str) -> String {
     let words = message(text).split_whitespace();
     let mut words = Vec::from_iter(words.map(|word| if has_digit(word) { "#" } else { word }));

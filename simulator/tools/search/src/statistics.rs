@@ -20,13 +20,15 @@ pub struct Explored {
     pub(crate) has_tested_programs: bool,
     /// Whether no signal or error has cut the histories short.
     pub(crate) is_complete: bool,
-    /// The number of derived histories.
+    /// The number of histories that were derived from a passing run by inserting a failure.
     pub derived: u64,
     /// The number of runs that have timed out while parallel runs loaded the machine, and have
     /// passed when repeated alone.
     pub(crate) slow: usize,
     /// The operations, errors and events to which the programs were exposed, summed over all runs.
     pub coverage: Coverage,
+    /// How many distinct sequences of calls and events the programs have shown, and when the last
+    /// new one appeared.
     pub novelty: Novelty,
     /// For each check that runs have skipped, the number of those runs.
     pub skipped: BTreeMap<String, u64>,

@@ -9,7 +9,7 @@
 use std::time::{Duration, Instant};
 
 /// The lower bound of the *overtime*: the extra time that a search gets after `--duration` to
-/// shrink and replay a failure.
+/// shrink and replay a failure. Within its bounds, the overtime is a tenth of `--duration`.
 const LEAST_OVERTIME: Duration = Duration::from_secs(10);
 const MOST_OVERTIME: Duration = Duration::from_secs(300);
 
@@ -34,13 +34,14 @@ impl TimeLimit {
         self.duration / 4
     }
 
+    /// Returns how long a search with `--finds` may spend on shrinking, replaying and confirming.
     pub(crate) fn for_shrinking(self) -> Duration {
         self.duration / 2
     }
 
-    /// Returns the moment after which no new history starts. That is at least a quarter of
-    /// `--duration` from now, because stored finds run first and may use up all the time: the first
-    /// run of each is never cut short.
+    /// Returns the moment after which no new history starts. That is the end of `--duration`, but
+    /// at least a quarter of `--duration` from now, because stored finds run first and may use up
+    /// all the time: the first run of each is never cut short.
     pub(crate) fn end_of_exploring(self) -> Instant {
         (self.began + self.duration).max(Instant::now() + self.duration / 4)
     }

@@ -60,7 +60,7 @@ pub struct Builder {
     shown: RangeInclusive<Duration>,
     /// The date and time at which the recording began, if the log comes from a real node.
     began: Option<String>,
-    /// The time of the latest record.
+    /// The time of the latest record, which the title gives as the length of the log.
     end: Duration,
     /// The index of each node's cell, both in `current` and in every row.
     nodes: BTreeMap<u32, usize>,
@@ -130,6 +130,7 @@ impl Builder {
         Ok(())
     }
 
+    /// Updates the cells from one record, and adds the rows for its event, if it has any.
     fn apply(&mut self, record: &Record) {
         let (at, event) = (record.at, &record.event);
         let node = record.node.map(|node| node.0);
@@ -182,6 +183,7 @@ impl Builder {
                 return self.program_event(record, program, state);
             }
             LogEvent::Started => |cell| cell.quorum = NodeState::NotQuorate,
+            // The power cut has killed corosync, and already has a row.
             LogEvent::Killed if node.is_some() && powered_off == node => return,
             LogEvent::Killed
             | LogEvent::PoweredOff
@@ -271,7 +273,8 @@ impl Builder {
         }
     }
 
-    /// Changes the current cell of every node, and makes the last row show the result.
+    /// Changes the current cell of every node, as for a healed network, and makes the last row show
+    /// the result.
     fn change_all(&mut self, change: impl Fn(&mut Cell)) {
         self.current.iter_mut().for_each(change);
         if let Some(row) = self.rows.last_mut() {
@@ -452,6 +455,7 @@ impl Builder {
     }
 }
 
+/// Returns the node of a record, and the ids of all nodes that the record's event lists.
 fn mentioned_nodes(record: &Record) -> impl Iterator<Item = u32> {
     let others = match &record.event {
         LogEvent::Ring { members, .. } => members.clone(),

@@ -24,6 +24,7 @@ pub(crate) fn describe(event: &LogEvent) -> Option<String> {
     }
 }
 
+/// Returns the class of an event, which decides how the timeline styles it.
 pub(crate) fn kind_of(event: &LogEvent) -> RowKind {
     match event {
         LogEvent::Violation { .. }
@@ -40,8 +41,9 @@ pub(crate) fn kind_of(event: &LogEvent) -> RowKind {
     }
 }
 
-/// Shortens the logged text of a request, which is a function's name and its arguments. A function
-/// that only reads or tracks loses its arguments, so that a series of such calls is shown once.
+/// Shortens the logged text of a program's request to corosync, which is a function's name and its
+/// arguments. A function that only reads or tracks loses its arguments, so that a series of such
+/// calls is shown once.
 pub(crate) fn request(request: &str) -> &str {
     let name = request.split(' ').next().unwrap_or_default();
     let reads = ["get", "iter", "track"]
@@ -59,6 +61,7 @@ pub(crate) enum Received {
     /// corosync delivers it in order with cpg messages, so the timeline counts the messages before
     /// and after it separately.
     Membership(String),
+    /// The description of any other notification.
     Other(String),
 }
 

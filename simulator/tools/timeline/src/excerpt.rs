@@ -18,12 +18,12 @@ use crate::novelty::NoveltyDetector;
 use crate::text::{plural, truncate};
 use crate::{event_text, named_lines};
 
-/// How many of the latest records are kept in memory.
+/// How many of the latest records are kept in memory. The excerpt is chosen from these.
 const MAX_RECORDS: usize = 20_000;
 /// The length at which a line of program output is truncated.
 const MAX_CHARACTERS: usize = 1000;
 
-/// How many of the latest changes of the cluster the excerpt shows.
+/// How many of the latest changes of the cluster, such as a node's start, the excerpt shows.
 const MAX_CHANGES: usize = 30;
 /// How many novel lines the excerpt shows. The limit applies twice: to lines that are novel in the
 /// whole run, and to lines that are novel since the preceding change.

@@ -25,8 +25,8 @@ pub struct Description {
     /// The function and source line at which the program has crashed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_site: Option<String>,
-    /// The effects of the generated steps, such as `lost_member`. They help to decide whether a new
-    /// failure is the same bug.
+    /// The effects of the generated steps: coarse labels for what they do to the cluster, such as
+    /// `lost_member`. They help to decide whether a new failure is the same bug.
     pub(crate) effects: BTreeSet<String>,
     /// How reliably the find fails, such as `9 of 10 replays failed`. `None` until it has been
     /// shrunk.
@@ -36,8 +36,8 @@ pub struct Description {
     /// The last lines that programs have printed before the failure.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) last_words: String,
-    /// How many steps the find has, and how many of them the user wrote. Releases up to 0.1.1 did
-    /// not write this key.
+    /// How many steps the find has, and how many of them the user wrote, as opposed to the
+    /// generated steps after them. Releases up to 0.1.1 did not write this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) step_counts: Option<StepCounts>,
     /// The keys that the user or a later release has added to `find.json`. They are preserved.

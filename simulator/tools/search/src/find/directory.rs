@@ -33,7 +33,7 @@ const EARLIER: &str = "earlier";
 /// artifacts.
 pub(crate) const PICTURE: &str = "timeline.svg";
 
-/// The backup of the scenario, made when a variant first replaces it.
+/// The backup of the find's scenario, made when a variant first replaces it.
 const FIRST_SCENARIO: &str = "scenario.toml.orig";
 
 /// The files of a find that people open, with the most useful file first.
@@ -116,6 +116,7 @@ fn first_free(parent: &Path, names: impl Iterator<Item = String>) -> PathBuf {
         .unwrap_or_default()
 }
 
+/// Returns an unused path `earlier/N` inside a find, for files that are being replaced.
 fn next_earlier(find: &Path) -> PathBuf {
     first_free(
         &find.join(EARLIER),
@@ -209,7 +210,7 @@ impl Snapshot {
     }
 }
 
-/// Moves the find `old` to `earlier/N` inside the find `new`.
+/// Archives the find `old` in `earlier/N` inside the find `new`, which replaces it.
 pub(crate) fn supersede(old: &Path, new: &Path) -> io::Result<()> {
     move_if_present(old, &next_earlier(new))
 }

@@ -22,8 +22,9 @@ const PASS_RECORDS: &str = "passed.json";
 /// The relative link from a find's timeline to the overview.
 pub(crate) const OVERVIEW_LINK: &str = "../.report/index.html";
 
-/// Writes the overview, and returns its path. `draw` makes the HTML from the finds that `campaign`
-/// has now: this search's `own`, and those that other searches have stored meanwhile.
+/// Writes the HTML page that lists all finds in `campaign`, the directory of `--finds`, and returns
+/// its path. `draw` makes the HTML from the finds that `campaign` has now: this search's `own`, and
+/// those that other searches have stored meanwhile.
 pub fn write_overview(
     campaign: &Path,
     own: &[Find],
@@ -99,6 +100,7 @@ impl PassRecord {
         serde_json::from_slice(&fs::read(self.file()).unwrap_or_default()).unwrap_or_default()
     }
 
+    /// Applies a change to the counts of all finds, and drops those of finds that no longer exist.
     fn change(&self, change: impl FnOnce(&mut Counts)) {
         let _lock = directory::lock(&self.campaign);
         let before = self.read();

@@ -47,6 +47,7 @@ pub(super) fn procedure(
     let minority = (total - 1) / 2;
     // Forcing quorum risks a split brain, so it is ruled out if votes must stay safe.
     let may_override = state.votes.is_none();
+    // One procedure in four is a single change to a random number of votes.
     let variant = rng.below(4_u32);
     let is_single_change = variant == 0;
     // A step is `None` if it is a node failure that is not possible.
@@ -55,6 +56,7 @@ pub(super) fn procedure(
         let votes = rng.below(4);
         vec![Some(Operation::SetVotes(Votes { on, node, votes }))]
     } else if kind == StepKind::SetVotes {
+        // Take the node's vote away, fail a minority, and give the node one vote again.
         let loss = fail(rng, minority);
         vec![Some(set_votes(0)), loss, Some(set_votes(1))]
     } else if is_single_change {
@@ -81,6 +83,8 @@ fn take_random(rng: &mut Rng, nodes: &mut Vec<NodeId>) -> Option<NodeId> {
     Some(nodes.remove(index))
 }
 
+/// Returns an operation that kills, powers off or isolates `victims`, if `kinds` allows any of
+/// these failures.
 fn failure(kinds: &[StepKind], victims: Vec<NodeId>, state: &PredictedState) -> Option<Operation> {
     if victims.is_empty() {
         None

@@ -27,6 +27,7 @@ pub struct BaseScenario {
     /// The node that a `reload` step adds, and the text of a corosync.conf that lists that node.
     pub(super) added_node: Option<(NodeId, String)>,
     pub(super) check: Option<HistoryCheck>,
+    /// Whether generated changes of votes are limited, as `with_safe_votes` describes.
     pub(super) has_safe_votes: bool,
     /// Whether shrinking may simplify a clean stop, pause or restart of corosync to `kill`.
     pub(super) may_kill: bool,
@@ -37,8 +38,8 @@ pub struct BaseScenario {
     pub(super) settings: RunSettings,
 }
 
-/// The settings that are stored with a find, and override those of the search when the find runs
-/// again.
+/// The settings that are stored with a find: where its programs are, and its timeout. They override
+/// those of the search when the find runs again.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunSettings {
     /// The directory in which to look for programs that are not in the working directory.
@@ -137,7 +138,9 @@ impl BaseScenario {
         self
     }
 
-    /// Copies from `other` the rules of the search, which a scenario file does not store.
+    /// Copies from `other` the rules of the search, which a scenario file does not store: the
+    /// command of `--check`, whether steps may risk a split brain, and whether shrinking may
+    /// simplify a step to `kill`.
     pub(super) fn with_rules_of(mut self, other: &Self) -> Self {
         self.check.clone_from(&other.check);
         self.has_safe_votes = other.has_safe_votes;

@@ -1,7 +1,7 @@
 //! Derives a new history by inserting a failure into a *parent*: a history that has passed.
 //!
-//! The failure is timed at a point of the parent's run. The derived history keeps the parent's seed
-//! and earlier steps, so the run repeats up to that point.
+//! The failure is timed at a point: a call or event of the parent's run. The derived history keeps
+//! the parent's seed and earlier steps, so the run repeats up to that point.
 //!
 //! For example, if node 2 made its third multicast after step 4 of the parent's run, a derived
 //! history keeps steps 1 to 4, and then kills node 2 at that call. Inserted failures are sorted
@@ -43,14 +43,15 @@ pub(super) struct Parent {
 /// after another node was lost".
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Aim {
-    /// The effect of the step before the inserted failure, such as `lost_member`. It is empty if
-    /// that step was no failure.
+    /// A label, such as `lost_member`, for the effect of the step before the inserted failure. It
+    /// is empty if that step was no failure.
     previous_effect: &'static str,
     point: PointKind,
     /// Which occurrence of its call or event the point is: 1 for the first on its node since the
     /// cluster last changed, 2 for the second, and so on. The value 0 means the very first call by
     /// which any program reacts to that change.
     rank: u64,
+    /// The effect of the inserted failure.
     effect: &'static str,
     /// Whether the inserted failure hits the node of its point.
     hits_own_node: bool,
@@ -105,6 +106,7 @@ impl Aims {
         let rest = history.steps.split_off(point.steps);
         let when = trigger(point, &mut random.rng)?;
         history.steps.push(Step::new(0, when, Some(operation)));
+        // Drop the later steps (30 percent), keep them (30 percent), or draw up to 6 new ones.
         match random.rng.below(100_usize) {
             // End at the inserted failure, so that no later step cures the damage before it shows.
             0..30 => {}

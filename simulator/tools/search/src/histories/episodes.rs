@@ -52,7 +52,8 @@ const REPAIR_WHEN_IDLE_PERCENT: usize = 80;
 /// The chance that the next step is a repair when no majority of nodes is connected.
 const REPAIR_WITHOUT_MAJORITY_PERCENT: usize = 90;
 
-/// The chance that the next step is a repair if the latest failure was SIGSTOP or a mild fault.
+/// The chance that the next step is a repair if the latest failure was SIGSTOP or a mild fault,
+/// such as flow control.
 const REPAIR_AFTER_MILD_FAULT_PERCENT: usize = 30;
 
 /// The chance that the next step is a repair if nodes are already lost, but a majority would remain
@@ -83,8 +84,8 @@ const OMIT_FROM_REPAIR_ONE_IN: u64 = 3;
 /// transfer after a node returns.
 #[derive(Clone, Copy)]
 struct Round {
-    /// The event that begins the round, and from which an aimed failure counts calls. `None` means
-    /// that the round begins when the step runs.
+    /// The event that begins the round: a new membership or a `cpg_join`. An aimed failure counts
+    /// calls from this event. `None` means that the round begins when the step runs.
     since: Option<Since>,
     /// The node that the latest step brings back into the cluster, if any.
     returning: Option<NodeId>,
@@ -233,7 +234,8 @@ impl Episodes<'_, '_> {
         })
     }
 
-    /// Returns whether every program, apart from clients, restarts by itself after SIGKILL.
+    /// Returns whether every program restarts by itself after SIGKILL. Clients only drive the test,
+    /// and are ignored.
     fn restart_themselves(&self) -> bool {
         let mut programs = self.generator.scenario().programs.iter();
         programs.all(|it| it.is_client || it.restart_after.is_some())
@@ -278,6 +280,7 @@ impl Episodes<'_, '_> {
             StepKind::FlowControl,
             StepKind::PowerOff,
         ];
+        // Seeds 0, 2, 4 and 6 get the four kinds in order, and so on.
         let seed = self.history.seed;
         let kind = KINDS[(seed / 2 % 4) as usize];
         if seed % 2 != 0 || !self.generator.kinds().contains(&kind) || self.random.has_plan() {
@@ -346,6 +349,7 @@ impl Episodes<'_, '_> {
                 self.add_in_round(round, node, kind, operation);
                 return true;
             }
+            // Only the first attempt repeats the previous kind.
             wanted_kind = None;
         }
         false
@@ -407,6 +411,7 @@ impl Episodes<'_, '_> {
                 nodes.sort_unstable();
             }
         }
+        // Usually delay the repair until the cluster is idle and has noticed the previous step.
         let when = rng.chance(REPAIR_WHEN_IDLE_PERCENT).then_some(When::Idle);
         self.add(when, repair);
     }

@@ -1,10 +1,11 @@
 //! Decides which history a search runs next.
 //!
 //! A fresh history follows from its seed alone. Once a fresh history has passed, it can be the
-//! parent of derived histories. Run N uses only the results of runs that precede it by a lag that
-//! is fixed for each N. The histories therefore depend neither on the number of parallel runs nor
-//! on which run ends first. For example, run 80 of a repeatable search has a lag of 4 + 80 / 8 = 14.
-//! It waits for the results of runs 0 to 66, and ignores runs 67 to 79 even if they have ended.
+//! parent of derived histories, which add a failure at a point of the parent's run. Run N uses only
+//! the results of runs that precede it by a lag that is fixed for each N. The histories therefore
+//! depend neither on the number of parallel runs nor on which run ends first. For example, run 80
+//! of a repeatable search has a lag of 4 + 80 / 8 = 14. It waits for the results of runs 0 to 66,
+//! and ignores runs 67 to 79 even if they have ended.
 //!
 //! Behaviours (short sequences of calls and events on a node) are counted only for the summary.
 //! Preferring parents with rare behaviours does not find planted bugs in fewer runs.
@@ -30,6 +31,7 @@ const DERIVED_PERCENT: u64 = 50;
 /// The lag at the beginning of a search, and so the most runs that can be under way at once then. A
 /// search whose runs are not repeatable uses `LONGEST_LAG` throughout.
 const SHORTEST_LAG: u64 = 4;
+/// The limit up to which the lag grows as the search goes on.
 const LONGEST_LAG: u64 = 1024;
 
 #[derive(Clone, Debug)]
@@ -103,6 +105,7 @@ impl<'a> Explorer<'a> {
             self.learn_next()?;
         }
         self.planned += 1;
+        // Sometimes derive the history from an earlier run. If that fails, generate a fresh one.
         let mut random = RandomSteps::new(self.generator, Rng::new(seed).next_u64());
         let derived = if random.rng.chance(DERIVED_PERCENT.min(run) as usize) {
             self.derive(&mut random)
@@ -121,8 +124,8 @@ impl<'a> Explorer<'a> {
         })
     }
 
-    /// Records that a run has ended. Pass `None` for a failed run, because histories derived from
-    /// it would fail in the same way.
+    /// Records that a run has ended, with the calls and events that were seen in it. Pass `None`
+    /// for a failed run, because histories derived from it would fail in the same way.
     pub fn end(&mut self, planned: Planned, observations: Option<Observations>) {
         self.ended
             .insert(planned.run, observations.map(|seen| (planned, seen)));

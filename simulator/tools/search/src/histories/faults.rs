@@ -25,17 +25,19 @@ const DELAYS: [(&str, &str); 3] = [
     ("late events", "hold_events = true"),
 ];
 
-/// The fault that imitates a busy corosync. A fault that is named after a function refuses only
-/// that function.
+/// The fault that imitates a busy corosync, by refusing the first calls of every refusable
+/// function. A fault that is named after a function refuses only that function.
 const BUSY: &str = "refuse requests";
 
-/// The suffix of a fault that outlasts a program which retries only a few times.
+/// The suffix of a fault that refuses 25 calls instead of 3, and so outlasts a program which
+/// retries only a few times.
 const FOR_LONG: &str = " for long";
 
 /// The chance that a random fault is a delay instead of a refusal.
 const DELAY_ONE_IN: u64 = 3;
 
-/// Returns the name of a random fault. `services` are those that the programs use.
+/// Returns the name of a random fault that imitates a busy or starting corosync. `services` are
+/// those that the programs use.
 pub(super) fn draw(rng: &mut Rng, services: &[Service]) -> String {
     if rng.one_in(DELAY_ONE_IN) {
         rng.pick(&DELAYS).0.to_owned()
@@ -48,6 +50,7 @@ pub(super) fn draw(rng: &mut Rng, services: &[Service]) -> String {
 /// usually those to `services`. Any other service may be chosen too, because programs may need
 /// further services after a failure.
 pub(super) fn draw_refusal(rng: &mut Rng, services: &[Service]) -> String {
+    // Two draws in five refuse requests, and the others refuse connections.
     match rng.below(5_u32) {
         0 => BUSY.to_owned(),
         1 => format!("{BUSY}{FOR_LONG}"),

@@ -1,4 +1,4 @@
-//! Generates a history from a seed.
+//! Generates a history from a seed, by adding random failures and repairs to the user's scenario.
 
 use quorate_random::Rng;
 use quorate_scenario::{Losses, Operation, Step};
@@ -10,7 +10,8 @@ use super::kind::StepKind;
 use super::random_steps::RandomSteps;
 use super::timing::Timing;
 
-/// The chance that a repeatable history consists of episodes.
+/// The chance that a repeatable history consists of episodes: a few failures, followed by their
+/// repairs.
 const EPISODES_PERCENT: usize = 90;
 
 /// The chance that a history with a `progress` property loses its last steps, so that it ends on a
@@ -18,8 +19,8 @@ const EPISODES_PERCENT: usize = 90;
 const END_WITHOUT_MINORITY_PERCENT: usize = 50;
 
 /// The chance that a final signal to a program becomes a power cut of its node. A killed program
-/// would restart before `progress` tests whether the others work without it, but a node without
-/// power stays down.
+/// would restart before the `progress` command tests whether the others work without it, but a node
+/// without power stays down.
 const FINAL_POWER_CUT_PERCENT: usize = 50;
 
 /// The chance that a repeatable history has stalls. Not all do, because some bugs need programs to
@@ -52,7 +53,7 @@ impl Generator {
     }
 
     /// Appends up to `count` random steps. With a seeded schedule, each call draws its own subset
-    /// of the kinds of steps, and in a simulated cluster also its own timing.
+    /// of the kinds of steps, and in a simulated cluster also its own mix of waits and delays.
     pub(super) fn extend(&self, history: &mut History, random: &mut RandomSteps<'_>, count: usize) {
         let mut kinds = self.kinds.clone();
         if self.scenario().schedule.is_seeded() {
@@ -102,8 +103,8 @@ impl Generator {
     /// Cuts off `history`, so that it ends with a failure that leaves a majority of nodes
     /// connected.
     ///
-    /// `progress` is most likely to detect a hang after such an ending. A later repair or program
-    /// start would make the programs exchange messages anew, which cures most hangs.
+    /// The `progress` command is most likely to detect a hang after such an ending. A later repair
+    /// or program start would make the programs exchange messages anew, which cures most hangs.
     fn end_without_minority(&self, history: &mut History, random: &mut RandomSteps<'_>) {
         let is_good_end = |count: &usize| {
             let state = history.state_after(*count);

@@ -19,8 +19,8 @@ pub struct Generator {
     pub(super) kinds: Vec<StepKind>,
     /// The maximum number of random steps in a history.
     pub(super) steps: usize,
-    /// The functions at whose calls a step may be timed. A function is listed several times to make
-    /// it more likely.
+    /// The library functions at whose calls a step may be timed. A function is listed several times
+    /// to make it more likely.
     functions: Vec<Function>,
     /// The services to which the programs connect.
     pub(super) services: Vec<Service>,
@@ -98,8 +98,8 @@ impl Generator {
         &self.kinds
     }
 
-    /// Returns the name of each enabled kind of step, as the coverage report counts it.
-    /// `History::operations` uses the same names.
+    /// Returns the name of each enabled kind of step, such as `kill` or `fault_on`, as the coverage
+    /// report counts it. `History::operations` uses the same names.
     pub fn operations(&self) -> impl Iterator<Item = String> {
         self.kinds.iter().map(|kind| match kind {
             StepKind::Fault => "fault_on".to_owned(),

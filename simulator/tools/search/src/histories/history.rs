@@ -15,7 +15,7 @@ use crate::base_scenario::{table_of, tables};
 /// The time allowed for corosync to shut down cleanly before the next step may run.
 pub(super) const STOPPING: Duration = Duration::from_millis(100);
 
-/// A base scenario with random steps.
+/// The user's scenario with added random steps, such as node failures and their repairs.
 ///
 /// Repairs follow the last random step, so that programs can finish. Paused nodes resume, and
 /// faults are switched off. Corosync starts on the node that runs the command of `--check`. If the
@@ -134,7 +134,8 @@ impl History {
         kinds.chain(losses).map(StepKind::effect).collect()
     }
 
-    /// Returns the predicted state after the first `count` random steps.
+    /// Returns the predicted state of nodes, programs and faults after the first `count` random
+    /// steps.
     pub(super) fn state_after(&self, count: usize) -> PredictedState {
         let mut state = self.base.state();
         operations_of(&self.steps[..count]).for_each(|operation| state.carry_out(operation));
@@ -213,8 +214,10 @@ impl History {
         self
     }
 
+    /// Returns the history as the text of a scenario file for `quorate run`.
     #[must_use]
     pub fn to_toml(&self) -> String {
+        // Define each fault that the random steps switch on or off.
         let used: BTreeSet<_> = operations_of(&self.steps)
             .filter_map(switch)
             .map(|(name, _)| name)
@@ -246,7 +249,8 @@ impl History {
     }
 
     /// Returns the text of the base scenario, with the TOML in `faults` and `steps` and with this
-    /// history's settings.
+    /// history's seed and other settings. If the user has set `stalls` or `slow_children`, those
+    /// values stay.
     fn scenario_with(&self, faults: &str, steps: &str) -> String {
         let mut base = (*self.base).clone();
         // Limit the seed to 63 bits, because TOML integers are signed.

@@ -116,8 +116,8 @@ impl StepKind {
         }
     }
 
-    /// Returns the reason why a search cannot add this kind of step to `scenario`, or `None` if it
-    /// can.
+    /// Returns the reason why a search cannot add this kind of step to `scenario`, such as a
+    /// missing quorum device, or `None` if it can.
     #[must_use]
     pub fn obstacle(self, scenario: &Scenario) -> Option<&'static str> {
         let config = &scenario.config;
@@ -157,8 +157,8 @@ impl StepKind {
         )
     }
 
-    /// Returns whether this kind is a *mild fault*, which does little harm alone but makes the next
-    /// failure harder to handle.
+    /// Returns whether this kind is a *mild fault*, such as flow control, which does little harm
+    /// alone but makes the next failure harder to handle.
     pub(super) fn is_mild_fault(self) -> bool {
         matches!(
             self,
@@ -166,8 +166,9 @@ impl StepKind {
         )
     }
 
-    /// Returns this kind's weight in the draw of an aimed failure. Kinds that act at once weigh
-    /// most. Kinds whose timing hardly matters weigh 0, and are never chosen.
+    /// Returns this kind's weight in the draw of an aimed failure, which strikes at an exact call
+    /// or event. Kinds that act at once weigh most. Kinds whose timing hardly matters weigh 0, and
+    /// are never chosen.
     pub(super) fn aimed_weight(self) -> f64 {
         match self {
             Self::Pause | Self::Sigkill | Self::FlowControl => 6.0,

@@ -63,8 +63,9 @@ const START_PROGRAM_PERCENT: usize = 50;
 /// The chance that each further node is included in a step that targets several nodes.
 const EXTRA_TARGET_PERCENT: usize = 50;
 
-/// The chance that `next_failure` considers a `ring_seq` step. Once considered, that step is chosen
-/// before all others, so without this limit every history would contain it.
+/// The chance that `next_failure` considers a `ring_seq` step, which raises the ring number to just
+/// below 2^32. Once considered, that step is chosen before all others, so without this limit every
+/// history would contain it.
 const RING_SEQ_ONE_IN: u64 = 8;
 
 /// The chance that a loss of all of a node's peers kills their corosync instead of cutting their
@@ -162,9 +163,9 @@ impl<'a> RandomSteps<'a> {
         }
     }
 
-    /// Draws the next operation, and returns it with its kind. `previous` is the kind of the step
-    /// before. Returns `None` if the operation is impossible in `state`. The remaining operations
-    /// of a planned sequence come first, and have no kind.
+    /// Draws the next operation, such as `kill = 1`, and returns it with its kind. `previous` is
+    /// the kind of the step before. Returns `None` if the operation is impossible in `state`. The
+    /// remaining operations of a planned sequence come first, and have no kind.
     pub(super) fn next(
         &mut self,
         kinds: &[StepKind],
@@ -423,15 +424,15 @@ impl<'a> RandomSteps<'a> {
         !failed.is_empty() && !self.is_aimed && !self.rng.one_in(FURTHER_FAILURE_ONE_IN)
     }
 
-    /// Draws how long a temporary fault lasts. An aimed failure must last, so it gets only the two
-    /// longest durations.
+    /// Draws how long a temporary fault, such as flow control or a disk error, lasts. An aimed
+    /// failure must last, so it gets only the two longest durations.
     fn draw_duration(&mut self) -> Duration {
         let first = if self.is_aimed { 2 } else { 0 };
         Duration::from_millis(self.rng.pick(&DURATIONS[first..]))
     }
 
-    /// Draws a failure of `kind`, or the repair of an earlier failure of that kind. The caller must
-    /// still ask `state` whether the operation is possible.
+    /// Draws a failure of `kind`, or the repair of an earlier failure of that kind. Returns `None`
+    /// if no node is suitable. The caller must still ask `state` whether the operation is possible.
     fn operation(&mut self, kind: StepKind, state: &PredictedState) -> Option<Operation> {
         let up = state.nodes_in(DaemonState::Up);
         let paused = state.nodes_in(DaemonState::Paused);
@@ -485,6 +486,7 @@ impl<'a> RandomSteps<'a> {
                 time: self.draw_duration(),
             }),
             StepKind::LateReader => self.draw_late_reader(state)?,
+            // Raise the ring number only once in a history.
             StepKind::RingSeq if self.has_raised_ring => return None,
             StepKind::RingSeq => {
                 self.has_raised_ring = true;
@@ -542,6 +544,7 @@ impl<'a> RandomSteps<'a> {
                 return Some(Operation::QnetdUp);
             }
             _ if self.draws_repair(&hung) => (self.node(&hung)?, DeviceAction::Hang(false)),
+            // Of five failures, two stop corosync-qnetd, one stops a device, and two hang a device.
             0 | 1 => return Some(Operation::QnetdDown),
             2 => (self.node(&up)?, DeviceAction::Stop),
             _ => (self.node(&up)?, DeviceAction::Hang(true)),

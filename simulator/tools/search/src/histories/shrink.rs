@@ -64,8 +64,9 @@ pub fn shrink(history: &History, steps_run: usize, first_failing: FirstFailing<'
     }
 }
 
-/// Narrows down which files must lose their unsynced writes for `history` to fail. `lost` are all
-/// files that have lost writes. `first_failing` must itself keep the last candidate that fails.
+/// Narrows down which files must lose their unsynced writes in a power cut for `history` to fail.
+/// `lost` are all files that have lost writes, and ever smaller subsets are tried. `first_failing`
+/// must itself keep the last candidate that fails.
 pub fn shrink_losses(history: &History, lost: &BTreeSet<String>, first_failing: FirstFailing<'_>) {
     let losing =
         |files: &Vec<String>| changed(history, |it| it.losses = Some(Losses::Only(files.clone())));
@@ -88,7 +89,7 @@ pub fn shrink_losses(history: &History, lost: &BTreeSet<String>, first_failing: 
 
 /// Returns a copy of `history` in which steps wait for fixed delays instead of for calls or events,
 /// so that it can run on real daemons. `waits` says how long each step has waited in an earlier
-/// run.
+/// run, and is rounded up.
 ///
 /// Returns `None` if no step waits for a call or event, or if `waits` cannot be matched to the
 /// steps.
@@ -207,6 +208,7 @@ fn with_other_seed(history: &History, at: usize) -> Vec<History> {
     Vec::from_iter((1..=OTHER_SEEDS).flat_map(|seed| without_one(&with_seed(seed), at)))
 }
 
+/// Proposes replacing step `at` and the next step by a single step.
 fn merging(history: &History, at: usize) -> Vec<History> {
     let Some([first, second]) = history.steps.get(at..=at + 1) else {
         return Vec::new();
@@ -215,7 +217,8 @@ fn merging(history: &History, at: usize) -> Vec<History> {
     merged(first, second).into_iter().map(replace).collect()
 }
 
-/// Proposes simpler settings for the whole history, so the step does not matter.
+/// Proposes simpler settings for the whole history: no stalls or slow children, no lost writes, or
+/// seed 0. The step does not matter.
 fn with_simpler_key(history: &History, _: usize) -> Vec<History> {
     vec![
         changed(history, |it| {

@@ -113,6 +113,7 @@ fn simpler_times(when: &When) -> Vec<When> {
     all
 }
 
+/// Returns simpler replacements for an operation, such as the same operation on fewer nodes.
 fn simpler_operations(operation: &Operation, may_kill: bool) -> Vec<Operation> {
     let mut all = Vec::new();
     match operation {

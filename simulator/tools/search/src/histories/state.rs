@@ -14,8 +14,8 @@ use super::faults::as_late_reader;
 use super::kind::StepKind;
 use super::votes::SafeVotes;
 
-/// The state in which a series of steps should leave the cluster, computed from their operations
-/// alone, without running anything.
+/// The state in which a series of steps should leave the nodes, programs and faults, computed from
+/// their operations alone, without running anything.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PredictedState {
     pub(super) nodes: BTreeMap<NodeId, DaemonState>,
@@ -43,7 +43,8 @@ pub(super) struct PredictedState {
     has_removed_node: bool,
     /// Whether the scenario has a quorum device that votes as corosync-qnetd decides.
     has_qnetd: bool,
-    /// Whether a quorum device may fail although that risks split brain.
+    /// Whether a quorum device may fail although that risks split brain, because the failed device
+    /// keeps its vote for a while.
     pub(super) permits_overlaps: bool,
     has_programs: bool,
     /// The votes after the steps so far, by which unsafe changes of votes are rejected. `None`
@@ -187,7 +188,7 @@ impl PredictedState {
     }
 
     /// Returns whether the network, the quorum devices and the votes allow `operation` as the next
-    /// step.
+    /// step. For example, a reload is refused during a partition.
     fn permits(&self, operation: &Operation) -> bool {
         match operation {
             // Every node must load the new corosync.conf, or it would ignore the added node.
@@ -354,6 +355,7 @@ pub(super) fn victims(operation: &Operation) -> Vec<NodeId> {
     }
 }
 
+/// Returns the operation that sends SIGCONT to all programs of a node.
 pub(super) fn resume_programs(node: NodeId) -> Operation {
     Operation::Signal(Signalling {
         node,
@@ -362,6 +364,7 @@ pub(super) fn resume_programs(node: NodeId) -> Operation {
     })
 }
 
+/// Returns the operation that starts every program of a node that is not running.
 pub(super) fn start_programs(node: NodeId) -> Operation {
     Operation::StartProgram(Target::all(node))
 }

@@ -120,6 +120,7 @@ impl Generator {
     }
 }
 
+/// Parses the TOML of a find, which must include all files that it names.
 fn parse(table: &Table) -> anyhow::Result<BaseScenario> {
     let missing = |_: &str| Err("a find must contain its files".to_owned());
     BaseScenario::parse("the find", &table.to_string(), &missing).map_err(|error| match error {

@@ -1,8 +1,8 @@
 //! Chooses when each generated step runs.
 //!
-//! The round that follows a cluster change takes about a millisecond, so a step timed by the clock
-//! almost never interrupts it. With a seeded schedule, most steps therefore wait for one of the
-//! first library calls or cluster events after the previous step.
+//! A *round*, the exchange of messages that follows a cluster change, takes about a millisecond, so
+//! a step timed by the clock almost never interrupts it. With a seeded schedule, most steps
+//! therefore wait for one of the first library calls or cluster events after the previous step.
 
 use std::time::Duration;
 
@@ -35,8 +35,8 @@ const WRONG_DATE_AT_START_PERCENT: usize = 80;
 /// The chance that a power cut that loses unsynced writes waits for an fsync.
 const POWER_CUT_AT_SYNC_PERCENT: usize = 50;
 
-/// The chance that an aimed failure is timed by a node's multicasts, instead of by a random call or
-/// event.
+/// The chance that a failure that is aimed at a round is timed by a node's multicasts, instead of
+/// by a random call or event.
 const AIM_AT_SEND_PERCENT: usize = 90;
 
 /// The chance that such a failure strikes at one of the node's first six multicasts. Otherwise it
@@ -47,7 +47,8 @@ const NTH_SEND_PERCENT: usize = 35;
 /// on all nodes.
 const TRIGGER_ON_VICTIM_PERCENT: usize = 50;
 
-/// The chance that a step's trigger is a call instead of an event.
+/// The chance that a step's trigger is a library call instead of a cluster event, such as a
+/// membership change.
 const TRIGGER_ON_CALL_PERCENT: usize = 45;
 
 /// The probabilities and limits from which the start times of generated steps are drawn.
@@ -57,7 +58,8 @@ pub(super) struct Timing<'a> {
     /// The percentage of the other steps that wait for an idle cluster instead of for a fixed
     /// delay.
     idle: usize,
-    /// The orders of magnitude of a fixed delay, in microseconds.
+    /// The orders of magnitude of a fixed delay, in microseconds. The delay is one of these values
+    /// times 1 to 9.
     units: &'static [u64],
     /// The functions whose calls a step can wait for, repeated to weight the draw.
     functions: &'a [Function],
@@ -154,7 +156,8 @@ impl<'a> Timing<'a> {
     }
 
     /// Returns the moment at which a failure of `kind` keeps `node` from sending its first cpg
-    /// message, so that its peers wait in vain. `since` is the event that the message would answer.
+    /// message, so that its peers wait in vain. `since` is the event that the message would answer,
+    /// such as a new membership.
     ///
     /// Returns `None` if the step would wait for a call that the programs are not known to make.
     pub(super) fn before_first_message(

@@ -46,7 +46,8 @@ pub(crate) enum Stalls {
 }
 
 impl History {
-    /// Returns a variant of a find that uses `seed`.
+    /// Returns a variant of a find that uses `seed`. `stalls` says whether the variant may add
+    /// stalls.
     pub(crate) fn variant(&self, seed: u64, stalls: Stalls) -> Self {
         let mut rng = Rng::new(seed);
         let mut table = self.base.table.clone();
@@ -74,6 +75,7 @@ impl History {
             step_tables.len()
         };
         let movable = first_movable..step_tables.len();
+        // Sometimes shift the timing of every movable step a little.
         if rng.one_in(SHIFT_TIMES_ONE_IN) {
             for index in movable.clone() {
                 set_time(step_tables[index], &nearby(&steps[index].when, &mut rng));
@@ -100,13 +102,14 @@ impl History {
     }
 }
 
-/// Returns whether a step relies on exact timing. Variants must leave such a step, and all steps
-/// before it, unchanged.
+/// Returns whether a step relies on exact timing, for example because it has `at` or `expect`.
+/// Variants must leave such a step, and all steps before it, unchanged.
 fn is_timed(step: &Table) -> bool {
     let has = |key| step.contains_key(key);
     has("at") || has("expect") || has("within") || (has("check") && has("after"))
 }
 
+/// Replaces the timing keys of a table `[[step]]` by the keys for `when`.
 fn set_time(step: &mut Table, when: &When) {
     step.retain(|key, _| !["after", "pace", "on_call", "on_event"].contains(&key));
     step.extend(toml::from_str::<Table>(&when.to_string()).unwrap_or_default());

@@ -16,6 +16,7 @@ use quorate_scenario::Operation;
 #[derive(Clone, Debug)]
 pub(super) struct SafeVotes {
     votes: BTreeMap<NodeId, NodeVotes>,
+    /// The expected votes that corosync.conf gives the cluster.
     configured_expected: u64,
     /// The highest expected votes that any step has set so far.
     highest_expected: u64,
@@ -59,6 +60,7 @@ impl SafeVotes {
         }
     }
 
+    /// Records that a node with one vote was added to the cluster.
     pub(super) fn add(&mut self, node: NodeId) {
         self.votes.insert(node, NodeVotes::new(1));
         self.configured_expected += 1;

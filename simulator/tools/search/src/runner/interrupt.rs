@@ -9,8 +9,8 @@ use nix::sys::signalfd::SignalFd;
 
 use quorate_programs::signals;
 
-/// A signalfd through which the search learns that a signal has asked it to end. Polling leaves the
-/// signal pending, so that every job sees it.
+/// A signalfd through which the search learns that a signal such as SIGINT has asked it to end.
+/// Polling leaves the signal pending, so that every job sees it.
 #[derive(Debug)]
 pub struct Interrupt {
     signals: SignalFd,
@@ -30,7 +30,8 @@ impl Interrupt {
         poll(&mut fds, PollTimeout::ZERO).is_ok_and(|ready| ready > 0)
     }
 
-    /// Consumes the pending signal, if any, and returns the exit status for the process.
+    /// Consumes the pending signal, if any, and returns the exit status for the process: 128 plus
+    /// the signal's number.
     pub fn take_status(&self) -> Option<u8> {
         let signal = self.signals.read_signal().ok()??;
         Some(128 + signal.ssi_signo as u8)

@@ -32,6 +32,8 @@ use crate::failed_run::last_lines;
 use crate::histories::History;
 use crate::signature::signature;
 
+/// The path that each run gets as `--scenario`, so that it reads the history from its standard
+/// input.
 const SCENARIO: &str = "/dev/stdin";
 
 /// The most bytes that are kept of the output of a run.
@@ -47,7 +49,7 @@ const TRICKLE: usize = 4096;
 const TIME_TO_END: Duration = Duration::from_secs(2);
 
 /// A callback that the runner polls during a run. It returns true once the result is no longer
-/// wanted, and the run is then cancelled.
+/// wanted, for example because an earlier run has failed, and the run is then cancelled.
 pub(crate) type IsObsolete<'a> = &'a dyn Fn() -> bool;
 
 /// Counts the runs that have passed, but have needed more real time than `--timeout`.
@@ -73,7 +75,8 @@ pub struct HistoryRunner {
     /// Shows the user a notice from a run, such as that a program forces the simulation to run in
     /// real time.
     show_notice: fn(&str),
-    /// The signatures of the notices that have been shown, so that each is shown only once.
+    /// The notices that have been shown, so that each is shown only once. They are stored as
+    /// signatures, without the words that vary between runs, such as process ids.
     shown: Mutex<BTreeSet<String>>,
 }
 
@@ -184,6 +187,7 @@ impl HistoryRunner {
                 last_lines(&printed)
             )));
         };
+        // Count a run that has passed, but has needed more time than `--timeout`.
         if began.elapsed() > self.timeout && verdict.is_success() {
             let mut long_runs = self.long_runs.lock();
             long_runs.count += 1;
@@ -204,6 +208,8 @@ impl HistoryRunner {
         Ok(verdict)
     }
 
+    /// Fails with `Interrupted` after a signal such as Ctrl-C, and with `Cancelled` if the run is
+    /// obsolete.
     fn ensure_wanted(&self, is_obsolete: IsObsolete<'_>) -> Result<(), SearchError> {
         if self.interrupt.has_come() {
             Err(SearchError::Interrupted)

@@ -32,7 +32,7 @@ pub use properties::merged_properties;
 use crate::histories::{ADDED_NODE, History, RunSettings};
 use crate::{base_scenario, command};
 
-/// What the present command gives explicitly.
+/// The programs, properties and settings that the present command gives explicitly.
 #[derive(Clone, Debug)]
 pub struct Given {
     /// The content of the `--scenario` file, plus the keys that options such as `--nodes` set.
@@ -109,6 +109,7 @@ impl Remark {
         })
     }
 
+    /// Returns a `SameTool` remark if the two commands start the same tool.
     fn of_same_tool(stored: &str, present: &str) -> Option<Self> {
         (command::name(stored) == command::name(present)).then(|| Self::SameTool(stored.to_owned()))
     }
@@ -130,6 +131,8 @@ pub enum AdoptError {
     /// The find tests other programs than the present command does. The list has their names.
     #[error("it is a find of other programs: {}", .0.join(", "))]
     OtherPrograms(Vec<String>),
+    /// The merged scenario is invalid, for example because its steps do not fit the present
+    /// cluster.
     #[error("the find does not fit the present cluster and programs: {0:#}")]
     Invalid(anyhow::Error),
 }
@@ -218,6 +221,7 @@ impl StoredFind {
         Ok(Adopted { history, remarks })
     }
 
+    /// Returns the directory and the timeout with which the find runs again.
     fn settings(&self, given: &Given) -> RunSettings {
         RunSettings {
             directory: self.directory.clone(),
@@ -355,7 +359,8 @@ impl Merge<'_> {
     }
 }
 
-/// Returns the text of a corosync.conf that lists one node more than `cluster` has.
+/// Returns the text of a corosync.conf that lists one node more than `cluster` has, for a generated
+/// reload. `cluster` and `files` are the tables `[cluster]` and `[files]`.
 fn with_added_node(cluster: &Table, files: &Table) -> Option<String> {
     let sections = [("cluster", cluster), ("files", files)];
     let table = base_scenario::table_of(sections.map(|(key, keys)| (key, keys.clone().into())));
@@ -378,6 +383,7 @@ fn pair(successors: &mut [Option<usize>], count: usize, is_match: impl Fn(usize,
     }
 }
 
+/// Returns a copy of a table such as `[cluster]`, or an empty table if the scenario lacks the key.
 fn section(scenario: &Table, key: &str) -> Table {
     scenario
         .get(key)
@@ -386,6 +392,7 @@ fn section(scenario: &Table, key: &str) -> Table {
         .unwrap_or_default()
 }
 
+/// Returns a copy of the tables of a list such as `[[step]]`.
 fn list(scenario: &Table, key: &str) -> Vec<Table> {
     let values = scenario.get(key).and_then(Value::as_array);
     values

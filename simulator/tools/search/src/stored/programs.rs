@@ -34,6 +34,7 @@ pub struct TypedProgram {
     pub replaces: Option<String>,
 }
 
+/// The present programs, which may replace the stored programs.
 #[derive(Clone, Debug)]
 pub struct GivenPrograms {
     all: Vec<ProgramTable>,
@@ -103,7 +104,8 @@ impl ProgramTable {
         command::are_versions(&self.command(), &other.command())
     }
 
-    /// Returns this stored program with the keys of its successor `new` written over its own.
+    /// Returns this stored program with the keys of its successor `new` written over its own: the
+    /// command, and the nodes if `new` names any. The other keys stay.
     fn overlaid(&self, new: &Self) -> Self {
         let mut keys = self.keys.clone();
         keys.extend(new.keys.clone());
@@ -120,6 +122,7 @@ impl ProgramTable {
     }
 }
 
+/// Joins the value of a key `command`, which is a string or a list of words, into one line.
 fn command_line(command: &Value) -> String {
     match command {
         Value::Array(words) => Vec::from_iter(words.iter().filter_map(Value::as_str)).join(" "),
@@ -361,6 +364,7 @@ impl Merge<'_> {
         Ok(successors)
     }
 
+    /// Makes the steps that name the program `old` refer to the program `new`.
     fn rename_in_steps(&mut self, old: &str, new: &str) {
         let operations = tables(&mut self.table, "step").flat_map(|step| step.iter_mut());
         for name in operations.filter_map(|(_, value)| value.get_mut("program")) {

@@ -1,7 +1,7 @@
 //! Decides which properties judge a stored find.
 //!
-//! The *stored* properties come from the find, and the *present* or *given* ones from the current
-//! scenario and command line.
+//! A property is of the kind `invariant`, `progress` or `eventually`. The *stored* properties come
+//! from the find, and the *present* or *given* ones from the current scenario and command line.
 //!
 //! The present properties always run. The stored property that has failed runs too, unless a
 //! present property of its kind is a [version](command) of it, or its script is gone and a new
@@ -44,14 +44,18 @@ pub fn merged_properties(
     (stored.merge(given, &mut remarks), remarks)
 }
 
+/// The properties of a find, with the facts that decide which of them still run.
 struct StoredProperties<'a> {
     properties: &'a Properties,
     /// The commands that may have caused the stored failure.
     essential: &'a [String],
+    /// The working directory of the search that has made the find.
     directory: Option<&'a Path>,
 }
 
 impl StoredProperties<'_> {
+    /// Returns the `given` properties and the stored properties that must still run. Adds `remarks`
+    /// on which were replaced or kept.
     fn merge(&self, given: &Properties, remarks: &mut Vec<Remark>) -> Properties {
         let stored = self.properties;
         let mut merge = |kind, stored, given| self.merge_kind(kind, stored, given, remarks);
@@ -63,6 +67,7 @@ impl StoredProperties<'_> {
         }
     }
 
+    /// Like `merge`, for one `kind`, such as `invariant`.
     fn merge_kind(
         &self,
         kind: &'static str,

@@ -98,7 +98,7 @@ impl Merge<'_> {
     }
 
     /// Replaces the `[[fault]]` tables if the present scenario has any. A stored fault stays if a
-    /// step switches it and no present fault has its name.
+    /// step switches it on or off, and no present fault has its name.
     pub(super) fn faults(&mut self) {
         let mut faults = list(&self.given.keys, "fault");
         if !self.given.keys.contains_key("fault") {
@@ -146,6 +146,7 @@ fn check(step: &Table) -> Option<&str> {
     step.get("check")?.as_str()
 }
 
+/// Returns the distinct commands of the key `check` in these steps.
 fn checks(steps: &[Table]) -> Vec<String> {
     let commands = BTreeSet::from_iter(steps.iter().filter_map(check));
     commands.into_iter().map(str::to_owned).collect()

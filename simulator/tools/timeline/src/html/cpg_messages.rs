@@ -105,8 +105,8 @@ impl MessageTracker {
             .is_some_and(|message| message.later_ring.is_some() || message.receivers.is_empty())
     }
 
-    /// Returns the text to append to a line such as `sends message 2#17`, or `None` if the message
-    /// has been forgotten.
+    /// Returns the text to append to a line such as `sends message 2#17`: the message's ring, and
+    /// the nodes that it has reached. Returns `None` if the message has been forgotten.
     pub(super) fn describe_delivery(&self, id: MessageId) -> Option<String> {
         let Message {
             ring,

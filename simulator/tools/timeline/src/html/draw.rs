@@ -102,8 +102,9 @@ impl Page {
         )
     }
 
-    /// Returns the HTML for one line. Its `data-` attributes name the node and any cpg message, so
-    /// that the page's script can find the line.
+    /// Returns the HTML for one line: its time, the nodes' states, a label and the text. Its
+    /// `data-` attributes name the node and any cpg message, so that the page's script can find the
+    /// line.
     fn line(&self, line: &PageLine) -> String {
         let class = match line.kind {
             _ if line.step.is_some() => "step",

@@ -7,6 +7,7 @@ use crate::xml::escape_xml as escape;
 /// The introduction above the timeline on the page of a find.
 #[derive(Clone, Copy, Debug)]
 pub struct Lead<'a> {
+    /// The find's steps, which are also marked in the timeline, and the programs' last output.
     pub synopsis: &'a Synopsis,
     /// The text that explains the failure, such as the output of a property's command.
     pub cause: &'a str,
