@@ -5,31 +5,35 @@
 
 use crate::corotypes::{CsError, cs_error_t};
 
-/// The C enum `cs_error_t`.
+/// An error code that a program passes in: the C enum `cs_error_t`.
 pub type ErrorNumber = u32;
-/// The C enum `cs_dispatch_flags_t`.
+/// How many events a `*_dispatch` function delivers, and whether it waits: the C enum
+/// `cs_dispatch_flags_t`.
 pub type DispatchFlags = u32;
-/// The C enum `votequorum_model_t`.
+/// The version of libvotequorum's callbacks: the C enum `votequorum_model_t`.
 pub type ModelNumber = u32;
-/// The C enum `quorum_model_t`.
+/// The version of libquorum's callbacks: the C enum `quorum_model_t`.
 pub type QuorumModelNumber = u32;
-/// The C enum `cmap_value_types_t`.
+/// The type of a cmap key's value: the C enum `cmap_value_types_t`.
 pub type ValueType = u32;
-/// The C enum `cmap_map_t`.
+/// Selects cmap's configuration or its statistics: the C enum `cmap_map_t`.
 pub type MapNumber = u32;
-/// The C enum `corosync_cfg_shutdown_flags_t`.
+/// Whether programs are told of a shutdown, and may veto it: the C enum
+/// `corosync_cfg_shutdown_flags_t`.
 pub type ShutdownFlags = u32;
-/// The C enum `corosync_cfg_shutdown_reply_flags_t`.
+/// A program's yes or no to a shutdown: the C enum `corosync_cfg_shutdown_reply_flags_t`.
 pub type ShutdownReplyFlags = u32;
-/// The C enum `corosync_cfg_node_status_version_t`.
+/// The version of the structure for a node's links: the C enum
+/// `corosync_cfg_node_status_version_t`.
 pub type NodeStatusVersion = u32;
-/// The C enum `cpg_model_t`.
+/// The version of libcpg's callbacks: the C enum `cpg_model_t`.
 pub type CpgModelNumber = u32;
-/// The C enum `cpg_guarantee_t`.
+/// The delivery order of a multicast: the C enum `cpg_guarantee_t`.
 pub type Guarantee = u32;
-/// The C enum `cpg_iteration_type_t`.
+/// Whether an iteration lists groups, one group's members or all members: the C enum
+/// `cpg_iteration_type_t`.
 pub type IterationType = u32;
-/// The C enum `cpg_flow_control_state_t`.
+/// Whether multicasts are being throttled: the C enum `cpg_flow_control_state_t`.
 pub type FlowControlState = u32;
 
 /// Does the work of a C function whose one output argument is `target`: runs `compute` and, if it

@@ -1,7 +1,8 @@
 //! Types and functions that all of corosync's client libraries share; the source of
 //! `corosync/corotypes.h`.
 //!
-//! cbindgen generates that header from the public items and their doc comments.
+//! cbindgen generates that header from the public items and their doc comments. The functions
+//! convert and name error codes, including those of libqb.
 
 use crate::arguments::ErrorNumber;
 use libc::{c_char, c_int, c_uchar};

@@ -28,6 +28,7 @@ static CACHED_OPTIONS: OnceRef<'static, Options> = OnceRef::new();
 /// test can switch to another node.
 pub(crate) fn options() -> Result<Cow<'static, Options>, Failure> {
     match CACHED_OPTIONS.get() {
+        // `RunDir` means that the first connection was to a simulated node.
         Some(old) if matches!(old.endpoint, Endpoint::RunDir(_)) => Ok(Cow::Owned(read()?)),
         Some(cached) => Ok(Cow::Borrowed(cached)),
         None => {

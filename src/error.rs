@@ -3,11 +3,13 @@
 use crate::corotypes::CsError;
 use quorate_client::{Error, IpcError, OptionsError};
 
+/// Why a function of the C API failed.
 #[derive(Debug)]
 pub(crate) enum Failure {
+    /// The handle was never issued, or is already finalized.
     BadHandle,
     NoMemory,
-    /// A variable such as `QUORATE_TIMEOUT_MS` has an invalid value.
+    /// An environment variable such as `QUORATE_TIMEOUT_MS` has an invalid value.
     Environment,
     /// An error of the connection or of a request, from `quorate-client`. This includes
     /// `IpcError::Pending`, which only means that the caller must wait and try again.
@@ -15,6 +17,8 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    /// Returns whether this is no real failure, but means that the step must be repeated after a
+    /// wait.
     pub(crate) fn is_pending(&self) -> bool {
         matches!(self, Self::Session(Error::Ipc(IpcError::Pending(_))))
     }

@@ -70,6 +70,7 @@ struct Slot<T> {
     is_idle: AtomicBool,
 }
 
+/// The state of a slot that is available for a new handle.
 const FREE: u64 = 0;
 /// The state of a slot to which one thread has exclusive access, to insert or drop a value.
 const RESERVED: u64 = 1 << 63;
@@ -106,6 +107,7 @@ impl<T> Handles<T> {
         Ok(u64::from(check) << 32 | u64::from(index))
     }
 
+    /// Returns a counted reference to a handle's value, or fails if the handle is not open.
     #[inline(always)]
     pub(crate) fn get(&'static self, handle: u64) -> Result<HandleRef<T>, Failure> {
         self.add_ref(handle, |word| word + 1)
@@ -122,10 +124,12 @@ impl<T> Handles<T> {
         self.read_slot(handle, |_| ()).is_some()
     }
 
+    /// Returns the program's pointer, or `None` if the handle is not open.
     pub(crate) fn context(&'static self, handle: u64) -> Option<*mut c_void> {
         self.read_slot(handle, |slot| slot.context.load(Acquire))
     }
 
+    /// Returns the packed descriptors to poll, or `None` if the handle is not open.
     pub(crate) fn event_fds(&'static self, handle: u64) -> Option<u64> {
         self.read_slot(handle, |slot| slot.event_fds.load(Acquire))
     }
@@ -190,6 +194,7 @@ impl<T> Handles<T> {
     fn add_ref(&'static self, handle: u64, next: fn(u64) -> u64) -> Result<HandleRef<T>, Failure> {
         let slot = self.find(handle).ok_or(Failure::BadHandle)?;
         let mut word = slot.word.load(Relaxed);
+        // Retry after a concurrent update, for as long as the slot has this handle's check.
         while word >> 32 == handle >> 32 {
             let new = next(word);
             match slot.word.compare_exchange_weak(word, new, Acquire, Relaxed) {

@@ -50,9 +50,10 @@ extern "C" fn quorate_library_loaded() {
     quorate_ffi::silence_panics();
 }
 
-/// Registers the handlers by which the library notices a `fork`. This happens at load time, which
-/// also works in the static libraries. The program's first call would be too late: a fork that
-/// another thread has already begun would skip handlers that are registered during the call.
+/// Runs `watch_forks`, which registers the handlers by which the library notices a `fork`. This
+/// happens at load time, which also works in the static libraries. The program's first call would
+/// be too late: a fork that another thread has already begun would skip handlers that are
+/// registered during the call.
 #[used]
 #[unsafe(link_section = ".init_array")]
 static WATCH_FORKS: extern "C" fn() = watch_forks;

@@ -23,6 +23,7 @@ pub(crate) struct PerProcess<T: 'static> {
     make: fn() -> T,
 }
 
+/// One process's value, labelled with its owner.
 struct Entry<T: 'static> {
     /// The [`process::generation`] of the owner, or 0 until the first use.
     generation: AtomicU32,

@@ -42,12 +42,14 @@ use std::time::Duration;
 
 /// Adapts the shared code for handles, requests and dispatching to one C library, such as libcpg.
 pub(crate) trait Service: Sized + 'static {
-    /// The type of `quorate-client` that sends this library's requests, such as `Cpg`.
+    /// The type of `quorate-client` that sends this library's requests, such as `Cpg`. `L` is its
+    /// link: the connection, and the way to wait on it.
     type Client<L: Link>: From<L>;
     /// The function pointers that the program has registered. A dispatch copies them, because the
     /// session may be freed while a callback runs.
     type Callbacks: Copy;
-    /// A decoded event. It may borrow from a [`Self::Buffer`], or from the [`Batch`].
+    /// A decoded event. It may borrow from a [`Self::Buffer`], or from the [`Batch`], the cache of
+    /// events that were decoded in advance.
     type Event<'a>;
     /// Storage for one event, on the stack of the dispatch. The buffer never moves. It must have no
     /// destructor, because the thread may never return from the callback.
@@ -107,7 +109,7 @@ pub(crate) struct Batched<S: Service> {
     pub(crate) is_simulated: bool,
 }
 
-/// The global state of one C library.
+/// The global state of one C library: its table of open handles, and its batch.
 pub(crate) struct Sessions<S: Service> {
     handles: Handles<Session<S>>,
     pub(crate) batch: Batch<Batched<S>>,
@@ -149,6 +151,7 @@ impl Opening {
         callbacks: &S::Callbacks,
         send_request: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
     ) -> Result<(Connection, T), Failure> {
+        // The first step starts to connect.
         if opening.get().is_none() {
             process::run_in_children(reset_ref_counts::<S>, &S::sessions().has_fork_handler);
             opening.insert(Self {
@@ -160,6 +163,7 @@ impl Opening {
         }
         // The box is still empty if `insert` could not allocate.
         let opening = opening.get().ok_or(Failure::NoMemory)?;
+        // Continue the handshake, unless an earlier step has completed it.
         let connection = match opening.connection.take() {
             Some(connection) => connection,
             None => opening.connecting.advance()?,
@@ -243,8 +247,9 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// Does the work of a `*_finalize` function. Closing the connections makes other threads' calls
-    /// on the handle return. The session is freed when its last [`HandleRef`] is dropped.
+    /// Does the work of a `*_finalize` function: invalidates the handle and closes its connections,
+    /// which makes other threads' calls on the handle return. The session is freed when its last
+    /// [`HandleRef`] is dropped.
     #[inline(always)]
     pub(crate) fn finalize(handle: u64) -> CsError {
         status(|| {
@@ -327,6 +332,7 @@ impl<S: Service> Session<S> {
         context.ok_or(CsError::CS_ERR_BAD_HANDLE)
     }
 
+    /// Does the work of functions such as `cpg_context_set`.
     #[inline(always)]
     pub(crate) fn set_context(handle: u64, context: *mut c_void) -> CsError {
         status(|| {

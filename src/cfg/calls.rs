@@ -1,9 +1,11 @@
-//! libcfg's C functions. Their doc comments become `corosync/cfg.h`.
+//! libcfg's C functions, by which a program inspects the links between nodes, reloads the
+//! configuration, and shuts corosync down. Their doc comments become `corosync/cfg.h`.
 //!
-//! Each function checks the program's pointers, and leaves the rest to `Session`. The closure that
-//! `Session::request` or `Session::status` takes runs again after each wait, but its request is
-//! sent once. A method such as `with_link_status` lends the daemon's reply to a closure, which
-//! copies it to the program's memory.
+//! Each function checks the program's pointers, and leaves the rest to `Session`, the connection
+//! that a handle stands for. The closure that `Session::request` or `Session::status` takes runs
+//! again after each wait, but its request is sent once. `store` writes a result to an output
+//! pointer, and refuses NULL. A method such as `with_link_status` lends the daemon's reply to a
+//! closure, which copies it to the program's memory.
 
 use super::service::{LibCfg, Session};
 use super::types::{
@@ -289,7 +291,7 @@ pub unsafe extern "C-unwind" fn corosync_cfg_get_node_addrs(
 }
 
 /// Converts a link's address to a `struct sockaddr_in` or `sockaddr_in6`. `family` is `AF_INET` or
-/// `AF_INET6`.
+/// `AF_INET6`. The result's family is 0 if the node has no such link.
 fn socket_address(family: u32, address: &NodeAddress) -> corosync_cfg_node_address {
     let is_ipv6 = family == libc::AF_INET6 as u32;
     // An address of only zeros stands for a link that the node does not have.

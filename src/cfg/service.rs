@@ -1,7 +1,8 @@
 //! Decodes libcfg's only event, the shutdown request, and passes it to the program's callback.
 //!
 //! The shared loop in `dispatch.rs` does the work of `corosync_cfg_dispatch`, and calls this file's
-//! `Service` for each event.
+//! `Service` for each event. `take_event` copies and decodes the event inside the guard, and
+//! `call_back` then calls the program.
 
 use super::types::corosync_cfg_shutdown_callback_t;
 use crate::session::{self, Service, Sessions};
@@ -23,8 +24,8 @@ impl Service for LibCfg {
     type State = ();
 
     const SERVICE: DaemonService = DaemonService::Cfg;
-    /// libcfg decodes no batches. They would gain nothing, because corosync sends one event at a
-    /// time.
+    /// libcfg decodes no batches of queued events in advance. They would gain nothing, because
+    /// corosync sends one event at a time.
     const HAS_BATCHES: bool = false;
 
     fn sessions() -> &'static Sessions<Self> {

@@ -1,7 +1,10 @@
 //! Types and constants of libcfg's C API.
 //!
+//! A *link* is one of up to eight network paths between two nodes, and *knet* is the transport that
+//! provides them.
+//!
 //! cbindgen turns the public items and their doc comments into `corosync/cfg.h`, so they have the C
-//! API's names and layouts.
+//! API's names and layouts. A callback's type is an `Option`, whose `None` is C's NULL.
 
 use crate::arguments::{NodeStatusVersion, ShutdownFlags};
 use libc::{c_char, c_int, c_uint};

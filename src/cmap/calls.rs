@@ -1,9 +1,10 @@
 //! libcmap's C functions that connect, and that get, set and list keys. Their doc comments become
 //! `corosync/cmap.h`.
 //!
-//! Each function checks the program's pointers, and leaves the rest to `Session`. The closure that
-//! `Session::request` or `Session::status` takes runs again after each wait, but its request is
-//! sent once.
+//! Each function checks the program's pointers, and leaves the rest to `Session`, the connection
+//! that a handle stands for. The closure that `Session::request` or `Session::status` takes runs
+//! again after each wait, but its request is sent once. `store` writes a result to an output
+//! pointer, and refuses NULL.
 //!
 //! `with_value` asks the daemon for a key's value of at most a given length, and lends the reply to
 //! a closure. With the length 0, it fetches only the value's type and length. In
@@ -156,7 +157,8 @@ pub unsafe extern "C-unwind" fn cmap_context_get(
     unsafe { store(context, || Ok(Session::context(handle)?.cast_const())) }
 }
 
-/// Whether NULL in place of a key is an error, or stands for the empty string.
+/// Whether NULL in place of a key's name or prefix is an error (`Required`), or stands for the
+/// empty string (`Optional`).
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum KeyArg {
     Required,
@@ -385,8 +387,8 @@ unsafe fn copy(value: &[u8], target: *mut c_void) {
     unsafe { ptr::copy_nonoverlapping(value.as_ptr(), target.cast(), value.len()) };
 }
 
-/// Does the work of `cmap_get_uint32` and its siblings. The value must have exactly the type `T`,
-/// and is never converted.
+/// Reads a key's number into `target`, for `cmap_get_uint32` and its siblings. The value must have
+/// exactly the type `T`, and is never converted.
 ///
 /// # Safety
 ///

@@ -5,7 +5,8 @@
 //!
 //! * `calls` has the C functions that connect, and that get, set and list keys.
 //! * `numbers` has a getter and a setter for each numeric type, such as `cmap_get_uint32`.
-//! * `trackers` has the C functions that add and delete trackers.
+//! * `trackers` has the C functions that add and delete trackers, which subscribe to changes of
+//!   keys.
 //! * `types` has the C structures, constants and callback types.
 //! * `service` decodes the daemon's events and runs the trackers' callbacks.
 

@@ -1,8 +1,8 @@
 //! libcmap's C functions that get and set a key of one numeric type, such as `cmap_get_uint32`.
 //!
 //! All getters call `get_number` and all setters `set_number`, which take cmap's type code from the
-//! trait `Number`. The functions are written out, because cbindgen generates `corosync/cmap.h` from
-//! this file without expanding macros.
+//! value's Rust type, through the trait `Number`. The functions are written out, because cbindgen
+//! generates `corosync/cmap.h` from this file without expanding macros.
 
 use super::calls::{cmap_set, get_number};
 use super::types::cmap_handle_t;
@@ -17,6 +17,8 @@ pub(super) trait Number {
     const TYPE: u8;
 }
 
+/// Implements `Number` for each pair of a Rust type and its cmap type code. For example, `u32: U32`
+/// gives `u32` the code `value_type::U32`.
 macro_rules! numbers {
     ($($number:ty: $name:ident),+) => {
         $(impl Number for $number {
@@ -26,7 +28,7 @@ macro_rules! numbers {
 }
 numbers!(i8: I8, u8: U8, i16: I16, u16: U16, i32: I32, u32: U32, i64: I64, u64: U64, f32: F32, f64: F64);
 
-/// Does the work of `cmap_set_uint32` and its siblings.
+/// Stores a number under a key, for `cmap_set_uint32` and its siblings.
 ///
 /// # Safety
 ///

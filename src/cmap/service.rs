@@ -1,7 +1,8 @@
 //! Decodes libcmap's events, and passes each event to the callback of its tracker.
 //!
 //! The shared loop in `dispatch.rs` does the work of `cmap_dispatch`, and calls this file's
-//! `Service` for each event.
+//! `Service` for each event. `take_event` copies and decodes the event inside the guard, and
+//! `call_back` then calls the program.
 //!
 //! An event's *cookie* is its tracker's handle in `TRACKERS`: see `trackers.rs`.
 
@@ -20,7 +21,8 @@ pub(super) type Session = session::Session<LibCmap>;
 
 impl Service for LibCmap {
     type Client<L: Link> = Cmap<L>;
-    /// libcmap has callbacks per tracker, not per handle.
+    /// Empty, because libcmap has no callbacks per handle: the program passes one to each
+    /// `cmap_track_add`.
     type Callbacks = ();
     /// A change of a key, and its tracker's callback. The callback is `None` if the program has
     /// deleted the tracker meanwhile.
@@ -29,8 +31,8 @@ impl Service for LibCmap {
     type State = ();
 
     const SERVICE: DaemonService = DaemonService::Cmap;
-    /// libcmap decodes no batches, because an earlier event's callback may delete the tracker that
-    /// a later event belongs to.
+    /// libcmap decodes no batches of queued events in advance, because an earlier event's callback
+    /// may delete the tracker that a later event belongs to.
     const HAS_BATCHES: bool = false;
 
     fn sessions() -> &'static Sessions<Self> {

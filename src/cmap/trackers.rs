@@ -1,4 +1,5 @@
-//! The C functions that add and delete trackers.
+//! The C functions that add and delete a tracker: a subscription to changes of a key, with its own
+//! callback.
 //!
 //! A tracker has two ids. The daemon assigns a *number*, which the request to delete it must state.
 //! The library chooses a *cookie*, which corosync returns with each event so that `service.rs` can
@@ -27,7 +28,8 @@ pub(super) struct Tracker {
     number: AtomicU64,
 }
 
-/// What the program has passed to `cmap_track_add`.
+/// The function and the `user_data` that the program has passed to `cmap_track_add`, with the
+/// connection's handle.
 #[derive(Clone, Copy)]
 pub(super) struct Callback {
     pub(super) session: cmap_handle_t,

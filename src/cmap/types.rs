@@ -1,7 +1,9 @@
 //! Types and constants of libcmap's C API.
 //!
+//! A *tracker* is a program's subscription to changes of a key, or of all keys with a prefix.
+//!
 //! cbindgen turns the public items and their doc comments into `corosync/cmap.h`, so they have the
-//! C API's names and layouts.
+//! C API's names and layouts. A callback's type is an `Option`, whose `None` is C's NULL.
 
 use crate::arguments::ValueType;
 use libc::{c_char, c_void};

@@ -1,12 +1,14 @@
 //! libcpg's C functions that connect, join and leave a group, query it, and run callbacks. Their
 //! doc comments become `corosync/cpg.h`.
 //!
-//! Each function checks the program's pointers, and leaves the rest to `Session`. The closure that
-//! `Session::request`, `Session::status` or `status` takes runs again after each wait, but its
-//! request is sent once.
+//! Each function checks the program's pointers, and leaves the rest to `Session`, the connection
+//! that a handle stands for. The closure that `Session::request`, `Session::status` or `status`
+//! takes runs again after each wait, but its request is sent once. `store` writes a result to an
+//! output pointer, and refuses NULL.
 //!
-//! Joining, leaving and finalizing use a `GroupCall` in place of `Session::request`, because a
-//! handle can have a second connection after a fork: see `replacement.rs`.
+//! Joining, leaving and finalizing use a `GroupCall` in place of `Session::request`. It records the
+//! request's progress and picks the connection, because a handle can have a second connection after
+//! a fork: see `replacement.rs`.
 
 use super::iterations::free_iterations;
 use super::replacement::{GroupCall, replace_if_retired};
@@ -26,6 +28,7 @@ use quorate_ffi::cancellation_point;
 use std::ptr;
 use std::slice;
 
+/// The callbacks of a program that passes none. `cpg_initialize` also starts from them.
 const NO_CALLBACKS: cpg_model_v1_data = cpg_model_v1_data {
     model: 1,
     cpg_deliver_fn: None,

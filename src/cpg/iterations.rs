@@ -22,6 +22,7 @@ const ONE_GROUP: IterationType = 2;
 /// C's `CPG_ITERATION_ALL`, which asks for a list of all groups' members.
 const ALL_GROUPS: IterationType = 3;
 
+/// Maps the handles that `cpg_iteration_initialize` has returned to the daemon's lists.
 static ITERATIONS: Handles<Iteration> = Handles::new();
 
 #[derive(Clone, Copy)]
@@ -82,6 +83,7 @@ pub unsafe extern "C-unwind" fn cpg_iteration_initialize(
     } else {
         &[]
     };
+    // Let the daemon make the list, and then give the daemon's id a handle for the program.
     let started = Session::request(handle, |cpg| cpg.iteration_start(iteration_type, group));
     let inserted = started.and_then(|number| {
         guarded(|| {

@@ -31,9 +31,11 @@ use quorate_ffi::Mutex;
 use crate::handles::try_box;
 use crate::per_process::PerProcess;
 
+/// The buffers that this process has lent, and has not freed yet.
 static LOANS: PerProcess<Mutex<Vec<Loan>>> =
     PerProcess::new(Mutex::new(Vec::new()), || Mutex::new(Vec::new()));
 
+/// Identifies a dispatch by its handle and the address of its small buffer.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Borrower {
     handle: u64,

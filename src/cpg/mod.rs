@@ -1,5 +1,8 @@
 //! libcpg, for closed process groups; the source of `corosync/cpg.h`.
 //!
+//! Processes on any node join a named group, and all members receive the group's messages and its
+//! changes of membership in the same order.
+//!
 //! * `calls` has the C functions that connect, join, leave and dispatch, `multicast` those that
 //!   send, and `iterations` those that list groups and members.
 //! * `types` has the C structures, constants and callback types.

@@ -4,8 +4,9 @@
 //! message is sent in fragments, which the receivers' libraries put together again. Only one thread
 //! at a time may send fragments on a handle.
 //!
-//! `status` runs its closure again after each wait for the daemon. Progress that must survive a
-//! wait is therefore kept outside of the closure, in a `GroupCall` and a `Sending`.
+//! `status` runs its closure inside the guard, and again after each wait for the daemon. Progress
+//! that must survive a wait is therefore kept outside of the closure, in a `GroupCall` and a
+//! `Sending`.
 //!
 //! The `cpg_zcb_*` functions are corosync's "zero-copy buffer" interface. Here they use plain
 //! `malloc` memory and send it like any other message.
@@ -69,6 +70,7 @@ pub unsafe extern "C-unwind" fn cpg_mcast_joined(
     // out.
     let bytes = |part: &iovec| unsafe { slice::from_raw_parts(part.iov_base.cast(), part.iov_len) };
     let parts = parts.map(bytes);
+    // A message that fits into one request needs neither fragments nor the sender's lock.
     if total <= CPG_ATOMIC_MAX {
         cancellation_point();
         let call = GroupCall::default();

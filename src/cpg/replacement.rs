@@ -34,6 +34,7 @@ pub(super) struct Replacement {
 }
 
 impl Replacement {
+    /// Returns the second connection, or `None` if the handle has only its first.
     #[inline(always)]
     pub(super) fn get(&self) -> Option<&Connection> {
         self.connection.get().map(Box::as_ref)
@@ -60,7 +61,8 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
     let callbacks = guarded(|| Ok(Session::of(handle)?.callbacks))?;
     // Connect without a first request. The last closure installs the new connection unless another
     // thread has set `is_final` meanwhile. A dispatch must then poll the new descriptors, and
-    // deliver no more of the first connection's batch, which `withdraw_offer` invalidates.
+    // deliver no more of the events that were copied in advance from the first connection:
+    // `withdraw_offer` invalidates that batch.
     Session::connect(
         &callbacks,
         |_| Ok(()),
@@ -90,8 +92,8 @@ pub(super) struct GroupCall {
 }
 
 impl GroupCall {
-    /// Returns the link for the request's next step: the replacement if that existed at the first
-    /// step, and otherwise the first connection.
+    /// Returns the non-blocking connection for the request's next step: the replacement if that
+    /// existed at the first step, and otherwise the first connection.
     #[inline(always)]
     pub(super) fn link<'a>(&'a self, session: &'a Session) -> Resumable<'a> {
         let replacement = session.state.replacement.get();

@@ -1,7 +1,8 @@
 //! Decodes libcpg's events, reassembles large messages, and runs the program's callbacks.
 //!
 //! The shared loop in `dispatch.rs` does the work of `cpg_dispatch`, and calls this file's
-//! `Service` for each event.
+//! `Service` for each event. `take_event` copies and decodes the event inside the guard, and
+//! `call_back` then calls the program.
 //!
 //! An event of up to about 8 KiB fits into the *small buffer* on the stack. A larger one goes into
 //! a heap buffer that `loans.rs` lends to the dispatch (the *borrower*) until the callback has
@@ -22,7 +23,8 @@ use quorate_ffi::catch_panic;
 use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicU64, Ordering::*};
 
-/// The most processes in each of the three lists of a confchg event.
+/// The most processes in each of the three lists of a confchg event: the members, those that left,
+/// and those that joined.
 const MEMBERS_MAX: usize = 384;
 
 const ZERO_ADDRESS: cpg_address = cpg_address {
@@ -66,7 +68,7 @@ impl SenderLock {
     }
 
     /// Returns the calling thread's owner id: its address in the low bits, and its process's
-    /// generation above them.
+    /// generation (normally its depth in the tree of forks) above them.
     fn this_thread() -> u64 {
         process::this_thread() as u64 | u64::from(process::generation()) << THREAD_BITS
     }
@@ -149,6 +151,7 @@ impl Service for LibCpg {
     }
 }
 
+/// Converts an event to C arguments, and calls its callback unless that is NULL.
 #[inline(always)]
 fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>) {
     match event {
@@ -229,6 +232,7 @@ pub(super) fn name(bytes: &[u8]) -> cpg_name {
     }
 }
 
+/// Converts a group member, as the daemon sends it, to the C type.
 pub(super) fn address(member: &CpgAddress) -> cpg_address {
     cpg_address {
         nodeid: member.nodeid.get(),

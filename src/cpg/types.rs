@@ -1,9 +1,10 @@
 //! Types and constants of libcpg's C API.
 //!
-//! A *model* is a version of the set of callbacks.
+//! A *model* is a version of the set of callbacks. A "totem confchg" reports a change of the
+//! cluster's nodes, and a plain "confchg" a change of the group's processes.
 //!
 //! cbindgen turns the public items and their doc comments into `corosync/cpg.h`, so they have the C
-//! API's names and layouts.
+//! API's names and layouts. A callback's type is an `Option`, whose `None` is C's NULL.
 
 use crate::arguments::CpgModelNumber;
 use libc::{c_char, c_uint, c_void};

@@ -1,4 +1,5 @@
-//! The thread of libncssdk that runs the program's epoch callbacks.
+//! The thread of libncssdk that runs the program's epoch callbacks, which report changes of the
+//! membership.
 //!
 //! A callback may end its thread: by `pthread_exit`, by cancellation, or as Python's callbacks do
 //! while the interpreter shuts down. So the thread's functions have no destructors, and a new
@@ -52,8 +53,8 @@ pub(super) fn start() -> Option<Thread> {
     unsafe { Thread::start_raw(STACK_SIZE, Signals::Blocked, main, ptr::null_mut()) }.ok()
 }
 
-/// Runs one callback after another, until the last handle is deregistered. The thread switches
-/// between these signal masks:
+/// Runs one callback after another, until the last handle is deregistered. A signal mask has one
+/// bit for each blocked signal, and the thread switches between these masks:
 ///
 /// | while the thread | it blocks |
 /// |---|---|
@@ -75,6 +76,7 @@ extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
     let all_signals = signal_mask::current();
     // The signals that belong to the program's own threads. While one of them lives, that is all.
     let mut reserved = u64::MAX;
+    // `guarded` waits for the next task.
     while let Ok(task) = guarded(|sdk| next_task(sdk, reserved)) {
         let callback = match task {
             Task::Run(callback) => callback,
@@ -121,7 +123,8 @@ fn next_task(sdk: &'static Sdk<EpochChange>, reserved: u64) -> Result<Step<Task,
     })
 }
 
-/// Tells the SDK that the callback thread has ended, so that a new thread can take over.
+/// Tells the SDK that the callback thread has ended, so that a new thread can take over. This is
+/// the destructor of a pthread key, so it runs whatever has ended the thread.
 extern "C" fn on_thread_exit(mark: *mut c_void) {
     let _ = catch_panic(|| {
         if ThreadMark::is_of_this_process(mark) {

@@ -1,8 +1,9 @@
 //! The C functions of Novell's cluster SDK that register, query the epoch, and lock. Their doc
-//! comments become `ncssdk.h`.
+//! comments become `ncssdk.h`, where `[DOC]` marks what follows Novell's guide, and `[OURS]` what
+//! the guide leaves open. The functions for event loops are in `dispatch.rs`.
 //!
-//! A set of nodes is a bit mask, in which bit 0 stands for node 1. The *group* consists of all
-//! processes of the cluster that use the SDK.
+//! An *epoch* is a numbered membership of the cluster. A set of nodes is a bit mask, in which bit 0
+//! stands for node 1. The *group* consists of all processes of the cluster that use the SDK.
 //!
 //! Each function checks its arguments, and passes a closure to `guarded` or `status`. The closure
 //! calls the process's `Sdk` without blocking, and returns `Step::Done` with a result, or

@@ -1,7 +1,8 @@
 //! The return codes of the C functions of Novell's cluster SDK.
 //!
-//! The doc comments of the exported items become `ncssdk.h`. "`[OURS]` The value" means that the
-//! guide names the code, but not its number.
+//! The doc comments of the exported items become `ncssdk.h`. In them, `[DOC]` marks what follows
+//! Novell's guide, and `[OURS]` what Quorate has decided because the guide leaves it open.
+//! "`[OURS]` The value" means that the guide names the code, but not its number.
 
 use super::scalars::NCS_RETURN;
 use quorate_ncs::Code;
@@ -30,6 +31,7 @@ pub const NCS_BAD_HANDLE: NCS_RETURN = 9;
 /// [OURS] The limit of ncs_timed_lock() has passed.
 pub const NCS_TIMED_OUT: NCS_RETURN = 10;
 
+/// Converts a result of `quorate-ncs` to the number that a C function of the SDK returns.
 pub(super) fn return_code(code: Code) -> NCS_RETURN {
     match code {
         Code::Success => NCS_SUCCESS,

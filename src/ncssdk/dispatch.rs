@@ -1,10 +1,12 @@
-//! Lets a program run the SDK's epoch callbacks in its own event loop.
+//! Lets a program run the SDK's epoch callbacks, which report changes of the membership, in its own
+//! event loop.
 //!
 //! By default, a thread of the library runs them. A program that calls `ncs_fd_get` takes that
 //! over: it polls the returned descriptor, and calls `ncs_dispatch` when a callback is *due*, that
 //! is, queued and not yet run.
 //!
-//! The doc comments of the exported items become `ncssdk.h`.
+//! `guarded` repeats its closure after each `Step::Wait`. The doc comments of the exported items
+//! become `ncssdk.h`, where `[OURS]` marks what Novell's guide does not define.
 
 use super::codes::{NCS_BAD_HANDLE, NCS_BAD_PARAMETER, NCS_SUCCESS, return_code};
 use super::scalars::{NCS_HANDLE, NCS_RETURN};

@@ -65,6 +65,8 @@ pub(super) fn reserved_signals() -> u64 {
     }
 }
 
+/// Removes an ending thread from the count, and records its signal mask. `mark` is the thread's
+/// value of the pthread key.
 extern "C" fn on_thread_exit(mark: *mut c_void) {
     // `catch_panic` blocks signals, so the mask is read outside of it.
     let mask = signal_mask::current();

@@ -3,7 +3,9 @@
 //! cbindgen generates most of `ncssdk.h`, but can't generate these definitions. They are written by
 //! hand in `src/headers/ncssdk.h`, and the two files must agree.
 //!
-//! A *resource* is a service that Novell's cluster runs: see `types.rs`.
+//! A *registration* is the result of one `NCS_Register` call. Its *epoch callback* is called for
+//! each numbered membership of the cluster (epoch), with bit masks of the members, the failed nodes
+//! and the master node. A *resource* is a service that Novell's cluster runs: see `types.rs`.
 
 use libc::c_void;
 

@@ -1,5 +1,8 @@
-//! Holds this process's state of libncssdk, and runs the C functions' work on it in steps, inside
-//! the guard. `src/guard.rs` explains both terms.
+//! Holds this process's state of libncssdk, and runs the C functions' work on it.
+//!
+//! A signal handler or a cancellation could make a thread leave a C function halfway, with a lock
+//! held. So the work runs inside the guard, in steps that never block. The waits and the program's
+//! callbacks happen outside of the guard.
 
 use super::codes::{NCS_SUCCESS, return_code};
 use super::scalars::{NCS_HANDLE, NCS_RETURN, UINT32};
@@ -8,13 +11,13 @@ use quorate_client::process;
 use quorate_ffi::{Panicked, Step, catch_panic, complete};
 use quorate_ncs::{Callback, Code, Sdk, Wait};
 
-/// The program's callback. Its arguments are the handle, the epoch, and the bit masks of the
-/// members, the failed nodes and the master.
+/// The program's callback for each new epoch (a numbered membership). Its arguments are the handle,
+/// the epoch, and the bit masks of the members, the failed nodes and the master.
 pub(super) type EpochChange =
     unsafe extern "C-unwind" fn(NCS_HANDLE, UINT32, UINT32, UINT32, UINT32);
 
 /// The state of libncssdk in this process, including the program's registrations and its queued
-/// callbacks.
+/// callbacks. A forked child starts with an empty state.
 static SDK: PerProcess<Sdk<EpochChange>> = PerProcess::new(Sdk::new(), Sdk::new);
 
 /// The result of one step: the value `T`, something to wait for before the next step, or the error

@@ -11,7 +11,8 @@ use std::ptr;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
 /// A pthread key whose destructor is `on_thread_exit`. A thread's mark is its process's
-/// [generation](process::generation), so that a forked child can recognize an inherited mark.
+/// [generation](process::generation), normally its depth in the tree of forks, so that a forked
+/// child can recognize an inherited mark.
 pub(super) struct ThreadMark {
     /// The pthread key plus 1, or 0 until the key is created. A forked child inherits the key.
     key: AtomicU32,

@@ -5,7 +5,8 @@
 //! that an administrator must answer. No function of this library uses resources, but programs that
 //! mention these names still compile.
 //!
-//! The doc comments of the exported items become `ncssdk.h`.
+//! The doc comments of the exported items become `ncssdk.h`. In them, `[DOC]` marks what follows
+//! Novell's guide, and `[OURS]` what Quorate has decided because the guide leaves it open.
 
 use super::scalars::{BYTE, NCS_ALERT, NCS_STATE, UINT8, UINT32};
 use std::mem::offset_of;

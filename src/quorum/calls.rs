@@ -1,8 +1,10 @@
-//! libquorum's C functions. Their doc comments become `corosync/quorum.h`.
+//! libquorum's C functions, by which a program asks whether its node has quorum, and subscribes to
+//! changes. Their doc comments become `corosync/quorum.h`.
 //!
-//! Each function checks the program's pointers, and leaves the rest to `Session`. The closure that
-//! `Session::request` or `Session::status` takes runs again after each wait, but its request is
-//! sent once.
+//! Each function checks the program's pointers, and leaves the rest to `Session`, the connection
+//! that a handle stands for. The closure that `Session::request` or `Session::status` takes runs
+//! again after each wait, but its request is sent once. `store` writes a result to an output
+//! pointer, and refuses NULL.
 //!
 //! A *model* is a version of the set of callbacks: 0 is `QUORUM_MODEL_V0`, and 1 is
 //! `QUORUM_MODEL_V1`.
@@ -100,7 +102,8 @@ pub unsafe extern "C-unwind" fn quorum_model_initialize(
 }
 
 /// Connects to the quorum service, and selects `model`. On success, stores the new handle in
-/// `*handle`, and in `*quorum_type` whether a quorum provider is configured.
+/// `*handle`, and in `*quorum_type` whether a quorum provider is configured (`QUORUM_SET`) or not
+/// (`QUORUM_FREE`).
 ///
 /// # Safety
 ///

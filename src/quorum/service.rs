@@ -1,7 +1,10 @@
 //! Decodes libquorum's events, and passes them to the program's callbacks.
 //!
 //! The shared loop in `dispatch.rs` does the work of `quorum_dispatch`, and calls this file's
-//! `Service` for each event.
+//! `Service` for each event. `take_event` copies and decodes the event inside the guard, and
+//! `call_back` then calls the program.
+//!
+//! `decode_ahead` takes the place of `take_event` for a backlog of events: see `batch.rs`.
 
 use super::types::{
     quorum_notification_fn_t, quorum_ring_id, quorum_v1_nodelist_notification_fn_t,
@@ -18,8 +21,9 @@ pub(super) struct LibQuorum;
 
 pub(super) type Session = session::Session<LibQuorum>;
 
-/// The program's callbacks: `notification` for model 0, and the other two for model 1. The daemon
-/// sends only the events of the model that the session has selected.
+/// The program's callbacks, for both versions (models) of the interface: `notification` for model
+/// 0, and the other two for model 1. The daemon sends only the events of the model that the session
+/// has selected.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Callbacks {
     pub(super) notification: quorum_notification_fn_t,
@@ -63,6 +67,7 @@ impl Service for LibQuorum {
 
     fn call_back(handle: u64, callbacks: &Callbacks, event: QuorumEvent<'_>) {
         match event {
+            // The only event of model 0. The other two events belong to model 1.
             QuorumEvent::Notification {
                 quorate,
                 ring_seq,
@@ -93,6 +98,7 @@ impl Service for LibQuorum {
                 left,
             } => {
                 if let Some(notify) = callbacks.nodelist {
+                    // Each list becomes a pair of its length (`.0`) and its pointer (`.1`).
                     let members = list(members);
                     let joined = list(joined);
                     let left = list(left);

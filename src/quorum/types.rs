@@ -4,7 +4,7 @@
 //! one, which lists the nodes that have joined and left.
 //!
 //! cbindgen turns the public items and their doc comments into `corosync/quorum.h`, so they have
-//! the C API's names and layouts.
+//! the C API's names and layouts. A callback's type is an `Option`, whose `None` is C's NULL.
 
 use crate::arguments::QuorumModelNumber;
 use std::mem::offset_of;

@@ -1,9 +1,10 @@
 //! libvotequorum's C functions that connect, read and change votes, and run callbacks. Their doc
-//! comments become `corosync/votequorum.h`.
+//! comments become `corosync/votequorum.h`. The functions for quorum devices are in `qdevice.rs`.
 //!
-//! Each function checks the program's pointers, and leaves the rest to `Session`. The closure that
-//! `Session::request` or `Session::status` takes runs again after each wait, but its request is
-//! sent once.
+//! Each function checks the program's pointers, and leaves the rest to `Session`, the connection
+//! that a handle stands for. The closure that `Session::request` or `Session::status` takes runs
+//! again after each wait, but its request is sent once. `store` writes a result to an output
+//! pointer, and refuses NULL.
 
 use super::service::{LibVoteQuorum, NO_CALLBACKS, Session};
 use super::types::{
@@ -257,7 +258,7 @@ pub extern "C-unwind" fn votequorum_dispatch(
     dispatch::<LibVoteQuorum>(handle, dispatch_types)
 }
 
-/// Copies the reply into `target`, which may be uninitialized.
+/// Copies the daemon's reply about a node's votes into `target`, which may be uninitialized.
 ///
 /// # Safety
 ///

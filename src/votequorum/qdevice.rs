@@ -4,6 +4,8 @@
 //! A program on each node, such as corosync-qdevice, speaks for the device: the program registers
 //! the device under a name, and then reports the device's vote at intervals, which the API calls
 //! *polling*.
+//!
+//! Most functions only check the name and send one request to the daemon, both through `request`.
 
 use super::service::Session;
 use super::types::{

@@ -10,7 +10,8 @@
 //!   pointers refer to the copy, so they stay valid if the callback finalizes the handle. An event
 //!   whose callback is NULL is discarded.
 //!
-//! An event's `context` is the number that the program has passed to `votequorum_trackstart`.
+//! The batch is a cache of events that were decoded in advance. An event's `context` is the number
+//! that the program has passed to `votequorum_trackstart`.
 
 use super::types::{
     VOTEQUORUM_MODEL_V1, votequorum_callbacks, votequorum_model_v1_data, votequorum_node,
@@ -130,6 +131,7 @@ impl Service for LibVoteQuorum {
     }
 }
 
+/// The callbacks of a program that passes NULL when it initializes a handle.
 pub(super) const NO_CALLBACKS: votequorum_model_v1_data = votequorum_model_v1_data {
     model: VOTEQUORUM_MODEL_V1,
     votequorum_quorum_notify_fn: None,

@@ -3,7 +3,7 @@
 //! A *model* is a version of the set of callbacks. "Since 8.1.0" refers to the library's version.
 //!
 //! cbindgen turns the public items and their doc comments into `corosync/votequorum.h`, so they
-//! have the C API's names and layouts.
+//! have the C API's names and layouts. A callback's type is an `Option`, whose `None` is C's NULL.
 
 use crate::arguments::ModelNumber;
 use libc::{c_char, c_uint, c_void};

@@ -32,6 +32,7 @@ fn has_digit(text: &str) -> bool {
     text.contains(|letter: char| letter.is_ascii_digit())
 }
 
+/// Returns the identifiers in a text: long words that contain a digit.
 fn identifiers(text: &str) -> impl Iterator<Item = &str> {
     let words = text.split(|letter: char| !letter.is_alphanumeric());
     words.filter(|word| word.len() >= SHORTEST_IDENTIFIER && has_digit(word))

@@ -50,6 +50,7 @@ struct NodeRow {
     first: Position,
     kind: RowKind,
     text: String,
+    /// How often the row's event has happened.
     times: usize,
     /// The time of the last repetition.
     last: Duration,
@@ -68,6 +69,7 @@ impl NodeRow {
         }
     }
 
+    /// Counts a repetition of the row's event at the time `at`.
     fn repeat(&mut self, at: Duration) {
         self.times += 1;
         self.last = at;
@@ -153,7 +155,7 @@ struct MessageCounts {
 /// What the programs of one node have done since the last change of the cluster.
 #[derive(Debug, Default)]
 struct NodeActivity {
-    /// The burst that is still growing.
+    /// The burst that is still growing, until there is a pause or it is full.
     burst: Option<Burst>,
     messages: MessageCounts,
     calls: HeadAndTail<CALL_ROWS>,
@@ -296,6 +298,7 @@ impl Activity {
                 same.repeat(self.now.at);
                 return;
             }
+            // Otherwise a repetition gets a new row.
             Some(_) => {}
             None => {
                 // Move this line to the front of `recent`, and keep the latest different line
@@ -313,8 +316,9 @@ impl Activity {
         });
     }
 
-    /// Records an event that concerns a program's use of corosync on node `id`. The result is an
-    /// `Option` only so that `?` can skip events of unknown connections.
+    /// Records an event that concerns a program's use of corosync on node `id`, such as a call,
+    /// reply or notification. The result is an `Option` only so that `?` can skip events of unknown
+    /// connections.
     fn record_client(&mut self, id: u32, event: &LogEvent) -> Option<()> {
         let (now, clients) = (self.now, &mut self.clients);
         // Word the event as a verb and an object. Events that need no such words return early.
@@ -427,7 +431,7 @@ impl Activity {
     }
 
     /// Removes and returns the collected rows, because a row of the kind `change` follows. The
-    /// caller fills in their cells.
+    /// caller fills in their cells, the nodes' states.
     ///
     /// Before a change of quorum, the events that programs have just received are held back. They
     /// result from that change, and so belong below its row.

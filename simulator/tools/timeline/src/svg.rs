@@ -12,6 +12,7 @@ use crate::xml::escape_xml as escape;
 
 /// The width of a picture without programs.
 const WIDTH: f64 = 1000.0;
+/// The width of a picture that also shows programs and their output.
 const WIDTH_WITH_PROGRAMS: f64 = 1200.0;
 /// The x coordinate at which the first column of nodes begins.
 const LEFT: f64 = 84.0;
@@ -24,6 +25,7 @@ const MARGIN: f64 = 14.0;
 /// The width that all columns of nodes may take together.
 const MAX_TOTAL_WIDTH: f64 = 528.0;
 const MAX_COLUMN_WIDTH: f64 = 116.0;
+/// The room beside a column for its lifeline.
 const LIFELINE_WIDTH: f64 = 14.0;
 /// The estimated width of a character, by which text is wrapped.
 const CHAR_WIDTH: f64 = 6.7;
@@ -161,6 +163,8 @@ fn draw_rows(body: &mut Canvas, timeline: &Timeline, text_left: f64, right: f64)
     edges
 }
 
+/// Draws a column's lifeline at `x`: dotted while a program is stopped, and with a cross where the
+/// programs end.
 fn draw_lifeline(body: &mut Canvas, x: f64, cells: &[(Cell, &Edges)]) {
     let mut was_alive = false;
     for period in cells.chunk_by(|(one, _), (next, _)| one.programs == next.programs) {

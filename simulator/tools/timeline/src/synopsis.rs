@@ -53,6 +53,7 @@ impl ListedStep {
         listed
     }
 
+    /// Describes a repair that the run has made by itself after the last step.
     #[must_use]
     pub fn of_repair(at: Duration, repair: &Operation) -> Self {
         Self {
@@ -65,6 +66,7 @@ impl ListedStep {
 /// Returns the words that say when a step runs, such as `after 2s, `. They are empty for a step
 /// that just waits for an idle cluster.
 fn trigger_text(when: &When) -> String {
+    // Helpers for the optional parts: the nodes whose calls or events count, and the time limit.
     let on = |ids: &[NodeId]| match ids {
         [] => String::new(),
         ids => format!(" on {}", nodes(ids)),

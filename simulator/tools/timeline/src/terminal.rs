@@ -18,12 +18,15 @@ use crate::timeline::{NodeState, ProgramState, Row, RowKind, Timeline, time};
 /// What the terminal can display.
 #[derive(Clone, Copy, Debug)]
 pub struct Style {
+    /// The width of the terminal, in characters.
     pub width: usize,
+    /// Whether the drawing may use only ASCII characters.
     pub ascii: bool,
+    /// Whether the drawing may use colors.
     pub color: bool,
 }
 
-/// The width of the column of times.
+/// The width of the column of times, in characters.
 const TIME: usize = 9;
 /// The possible widths of a node's column, each with the gap that follows the column. The first
 /// layout that fits is used. The layouts have room for the state and the votes, for the votes only,
@@ -47,6 +50,7 @@ const RED: &str = "31";
 
 const LEGEND: &str = "program: ┃ runs, ┊ stopped, × ended";
 
+/// The ASCII replacement for each special character of the drawing.
 const ASCII: [(char, &str); 10] = [
     ('┃', "!"),
     ('┊', ":"),
@@ -60,6 +64,7 @@ const ASCII: [(char, &str); 10] = [
     ('…', "~"),
 ];
 
+/// Draws the timeline as lines of text that fit the terminal's width.
 pub fn draw(timeline: &Timeline, style: Style) -> Text {
     let count = timeline.columns.len();
     let (cell, gap) = choose_layout(timeline, style.width);
@@ -76,6 +81,7 @@ pub fn draw(timeline: &Timeline, style: Style) -> Text {
     for line in draw_header(&headings, cell, gap, style.width - TIME - 2) {
         let line = format!("{title:>TIME$}  {line}");
         add(vec![("", line.trim_end().to_owned())]);
+        // Only the first line of the header has a caption.
         title = "";
     }
     // Draw the rows. A row shows its time only if that differs from the previous row's.
@@ -152,9 +158,11 @@ fn draw_cells(
         let label = cell.label(if is_old { 0 } else { width }, 1).concat();
         let (symbol, label_color, color) = symbol(cell.state());
         let rest = symbol.to_string().repeat(width - label.len());
+        // A double line between two columns marks a network partition.
         let next = row.cells.get(column + 1);
         let is_separated = next.is_some_and(|next| next.is_separated(cell));
         let separator = if is_separated { "║" } else { " " };
+        // Draw a line while the programs exist, and a cross in the row in which they end.
         let was = before.map_or(ProgramState::NotStarted, |before| {
             before.cells[column].programs
         });

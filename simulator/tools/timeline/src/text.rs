@@ -16,6 +16,7 @@ impl Text {
         self.0.push('\n');
     }
 
+    /// Adds text that may have several lines.
     pub fn lines(&mut self, text: impl Display) {
         text.to_string().lines().for_each(|line| self.line(line));
     }

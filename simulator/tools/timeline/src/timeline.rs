@@ -81,7 +81,7 @@ pub(crate) enum RowKind {
     Messages,
     /// A line that a program or a check printed.
     Output,
-    /// A line of output that a failed check names.
+    /// A line of output that a failed check names, by a quotation or an identifier.
     NamedOutput,
     /// A program started or ended, or got a signal.
     Process,
@@ -94,8 +94,8 @@ pub(crate) enum RowKind {
 }
 
 impl RowKind {
-    /// Returns whether rows of this kind are drawn indented below the preceding change of the
-    /// cluster.
+    /// Returns whether rows of this kind are details, such as a program's calls or output, which
+    /// are drawn indented below the preceding change of the cluster.
     pub(crate) fn is_detail(self) -> bool {
         matches!(
             self,
@@ -139,6 +139,7 @@ pub(crate) enum ProgramState {
     Stopped,
 }
 
+/// The state of corosync on a node, as the timeline shows it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) enum NodeState {
     #[default]
@@ -182,6 +183,7 @@ impl Cell {
         (self.quorum, self.paused, self.votes) = (NodeState::Down, false, None);
     }
 
+    /// Returns the state as it is drawn: `Paused` while corosync is paused, and otherwise `quorum`.
     pub(crate) fn state(&self) -> NodeState {
         if self.paused {
             NodeState::Paused
@@ -206,8 +208,8 @@ impl Cell {
         labels.into_iter().find(fits).unwrap_or_default()
     }
 
-    /// Returns whether the bars of two cells look alike. Partitions and programs are drawn
-    /// separately.
+    /// Returns whether two cells are drawn alike, with the same state and votes. Partitions and
+    /// programs are drawn separately.
     pub(crate) fn looks_like(&self, other: &Cell) -> bool {
         (self.state(), self.votes) == (other.state(), other.votes)
     }
@@ -229,6 +231,7 @@ impl Row {
         }
     }
 
+    /// Adds nodes to the row, and keeps the list sorted and free of duplicates.
     pub(crate) fn add_nodes(&mut self, nodes: &[u32]) {
         for node in nodes {
             if let Err(place) = self.nodes.binary_search(node) {

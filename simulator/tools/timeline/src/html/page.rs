@@ -33,7 +33,8 @@ const MAX_BEFORE_FAILURE: usize = 20_000;
 /// follows it. Later lines are left out.
 const MAX_AFTER_FAILURE: usize = 2000;
 
-/// The number of dropped lines of output that are remembered, in case a failed check names them.
+/// The number of dropped lines of output that are remembered, in case a failed check names them:
+/// quotes them, or mentions one of their identifiers.
 const MAX_EARLIER_OUTPUT: usize = 50_000;
 
 /// The highest number of lanes. In a larger cluster, the nodes that the log mentions first get
@@ -84,12 +85,14 @@ pub struct Page {
     /// The number of lines that have been dropped because the page is full.
     pub(super) left_out: usize,
     has_failed: bool,
-    /// The current state of each node that has a lane, by node id.
+    /// The current state, such as quorate or down, of each node that has a lane, by node id.
     pub(super) lanes: BTreeMap<u32, Cell>,
     pub(super) messages: MessageTracker,
-    /// Decides which lines of output are routine. It starts anew at each change of the cluster.
+    /// Decides which lines of output are routine, because they only repeat earlier lines with other
+    /// numbers. The detector starts anew at each change of the cluster.
     novelty: NoveltyDetector,
-    /// The lines of steps that are not on the page yet.
+    /// The lines of steps that are not on the page yet. Each is inserted once the log reaches the
+    /// time of its step.
     steps: VecDeque<PageLine>,
 }
 
@@ -202,6 +205,7 @@ impl Page {
         self.push(line);
     }
 
+    /// Updates the lane of the record's node. A new node gets a lane if one is free.
     fn update_lane(&mut self, record: &Record) {
         let Some(node) = record.node.map(|node| node.0) else {
             return;
@@ -231,6 +235,7 @@ impl Page {
     fn line_of(&mut self, record: &Record) -> Option<PageLine> {
         let node = record.node.map_or(0, |node| node.0);
         let kind = event_text::kind_of(&record.event);
+        // Begin with the event's general text. Calls, notifications and quorum reports are routine.
         let mut line = PageLine {
             at: record.at,
             node: record.node.map(|node| node.0),

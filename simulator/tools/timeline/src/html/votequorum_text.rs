@@ -49,8 +49,8 @@ const TRACK_FLAGS: [&str; 3] = [
     "CS_TRACK_CHANGES_ONLY",
 ];
 
-/// Returns the page's text for any event. Events of neither votequorum nor the quorum service keep
-/// their logged text.
+/// Returns the page's text for any event, with short forms such as `getinfo 2` written out. Events
+/// of neither votequorum nor the quorum service keep their logged text.
 pub(super) fn describe(event: &LogEvent) -> String {
     let sentence = match event {
         LogEvent::Notification {
@@ -160,8 +160,8 @@ fn node_info(reply: &str) -> Option<String> {
     ))
 }
 
-/// Spells out a message between nodes, such as `nodeinfo votes 1 expected 3 flags 0` or
-/// `qdevice votes 2`.
+/// Spells out a message in which a node tells its ring its own votes or its quorum device's, such
+/// as `nodeinfo votes 1 expected 3 flags 0` or `qdevice votes 2`.
 fn multicast(message: &str) -> Option<String> {
     Some(match words(message)[..] {
         [
