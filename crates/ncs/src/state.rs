@@ -14,7 +14,7 @@ use crate::wire::{Incarnation, JoinAnnounce, StateRequest};
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct State {
     pub(crate) incarnation: Incarnation,
-    /// The branch that won the last merge.
+    /// The branch that won the last merge by the 0.1.0 rules.
     pub(crate) branch: Branch,
     /// The last ring that was applied.
     pub(crate) ring: u64,

@@ -281,9 +281,8 @@ impl Cluster {
         self.apply(Operation::Qdevice(Device { node, action }))
     }
 
-    /// Sends an operation, such as killing a node, to the cluster, and waits until the cluster has
-    /// run it. Operations with a file, such as a reload, need another request that carries the
-    /// file's content.
+    /// Sends an operation to the cluster, and waits until the cluster has run it. Operations with a
+    /// file, such as a reload, cannot use this method, because their request carries the file.
     fn apply(&self, operation: Operation) -> Result {
         self.connection.ask(&(&operation).into()).map(drop)
     }

@@ -38,7 +38,7 @@ impl Timeline {
             ascii: true,
             color: false,
         };
-        // The cluster's thread may add more events. Leave it a builder that shows no period.
+        // The cluster's thread may add more events. Leave it a builder for an empty range of time.
         let finished = Builder::new(Duration::ZERO..=Duration::ZERO);
         match std::mem::replace(&mut *lock(&self.0), Ok(finished)) {
             Ok(builder) => draw(&builder.finish(title), style).as_str().to_owned(),

@@ -39,8 +39,8 @@ pub(crate) fn agenda(testbed: &Testbed<'_>, requested: Agenda) -> Agenda {
             .state
             .settling
             .is_over(agenda.now, has_traffic, wake_up);
-    // In a stable cluster, a step waits for the programs to settle only so long that no later step
-    // with `at` becomes late.
+    // In a stable cluster, a step waits for the programs to settle before it runs. That wait ends
+    // early if a later step with `at` would otherwise be late.
     agenda.step = match due {
         Due::At(at) if testbed.state.is_step_due_at_program_start() => {
             StepDue::At(testbed.scheduler().after_turns(at))

@@ -223,7 +223,7 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// If [`up`](Self::up) fails for the node.
+    /// If [`up`](Self::up) fails for the node. The log still says that the node was powered on.
     pub fn power_on(&mut self, node: NodeId) -> Result<(), OperationError> {
         self.record_on(node, LogEvent::PoweredOn);
         self.up(node)?;

@@ -12,9 +12,11 @@
 //! 6.900 s  cpg_mcast_joined   nth 3, rank 2, round 1
 //! ```
 //!
-//! `nth` counts since the last step, exactly as a step's [trigger](super::trigger) does. A seeded
-//! run repeats up to the inserted step, so that step runs at exactly the recorded point. `rank`
-//! counts since the last change, and tells the search how early in a reaction the point is.
+//! `nth` counts since the last step, as a step's [trigger](super::trigger) does. A seeded run
+//! repeats up to the inserted step, so that step runs at exactly the recorded point. It can run
+//! later if the last step awaits the idle cluster, because a trigger then ignores calls until the
+//! cluster is stable. `rank` counts since the last change, and tells the search how early in a
+//! reaction the point is.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -41,7 +41,7 @@ impl Totem {
         if !has_bind_address || address.is_some() {
             let addresses = self.local.map(|local| bind_addresses(keys, local));
             for (key, value) in addresses.unwrap_or_default() {
-                // The name is valid.
+                // This cannot fail, because the name is valid.
                 let _ = keys.set(&key, value);
             }
         }
@@ -303,7 +303,7 @@ impl Totem {
             (Transport::Udp | Transport::Udpu, Some(ring0)) if id == 0 => {
                 let generated = generated_id(keys, machine, ring0);
                 id = generated.ok_or_else(|| rejection(Problem::IdIpv6, &id_key, [text, ring0]))?;
-                // The name is valid.
+                // This cannot fail, because the name is valid.
                 let _ = keys.set(&id_key, Value::U32(id));
             }
             _ => {}

@@ -1,8 +1,8 @@
 //! Interposes `execve`, `posix_spawn`, `system` and the other functions that start a program.
 //!
 //! The new program gets the cluster's [`environment`], and is recorded if this library cannot be
-//! loaded into it. The C library calls its own `execve` directly, so every variant has to be
-//! interposed.
+//! loaded into it. A program that is given by a descriptor alone, as to `fexecve`, is not recorded.
+//! The C library calls its own `execve` directly, so every variant has to be interposed.
 
 use libc::{FILE, c_char, c_int, c_void, pid_t};
 use quorate_preload_protocol::waits::WaitKind;

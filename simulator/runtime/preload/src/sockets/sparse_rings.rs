@@ -37,6 +37,8 @@ interpose! {
 
     /// Calls the original with `MCL_ONFAULT` added, so that each page is locked only at its first
     /// use. The kernel would otherwise allocate all pages of every mapped ring buffer.
+    ///
+    /// Unlike the other functions, this one changes the call outside a cluster too.
     fn mlockall(flags: c_int) -> c_int {
         let original = mlockall::original()?;
         // SAFETY: `mlockall` takes no pointers.

@@ -50,7 +50,7 @@ impl ScenarioPlayer<'_> {
     pub fn check_events(&mut self, at: Duration, received: &ClientTrace) {
         let unchecked = std::mem::take(&mut self.events.unchecked);
         self.compare(unchecked, at, received, self.events.window);
-        // Advance the window, so that the same events cannot also satisfy a later step.
+        // A received event cannot also satisfy a later step, but a callback of this step can.
         for expected in unchecked {
             match expected.key {
                 EventKey::Callbacks => self.events.window.step = self.next,

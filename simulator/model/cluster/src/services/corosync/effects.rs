@@ -1,6 +1,6 @@
 //! Calls a node's cpg and votequorum, and carries out what they ask for.
 //!
-//! Both services are state machines that know nothing of rings, clocks or clients' sockets. They
+//! Both services are state machines without access to the network, clocks or sockets. They
 //! return their *effects*: messages to multicast, replies and events for clients, timers and log
 //! lines. This module passes each effect on to the outbox, the event queue or the log.
 
