@@ -1,7 +1,7 @@
 //! Runs random histories in parallel, and passes their failures on in the order of the runs, so
 //! that the number of jobs does not change the result.
 //!
-//! Worker threads ask the `Explorer` for the next history, run it, and put the result into a
+//! Worker threads ask the `Planner` for the next history, run it, and put the result into a
 //! `ReorderBuffer`. The calling thread receives the failures from that buffer one at a time, and
 //! may shrink each while the workers continue.
 
@@ -15,7 +15,7 @@ use quorate_scenario::{Timeliness, Verdict};
 use crate::context::Context;
 use crate::error::SearchError;
 use crate::failed_run::FailedRun;
-use crate::histories::{Explorer, Generator, Planned};
+use crate::histories::{Generator, Planned, Planner};
 use crate::observer::{Activity, Event, Progress};
 use crate::statistics::Explored;
 use crate::time_limit::TimeLimit;
@@ -27,7 +27,7 @@ const MAX_SLOW: usize = 10;
 /// The state that the workers share: what to run next, when to stop, and the statistics. Runs are
 /// numbered from 0 within this process's share (`--shard`) of the search.
 struct Exploration<'a> {
-    explorer: Explorer<'a>,
+    planner: Planner<'a>,
     /// Runs with this or a higher number do not start, or are cancelled. An error, or a failure
     /// that ends the search, lowers the number.
     end: u64,
@@ -75,7 +75,7 @@ pub(crate) fn explore(
         deadline: cx.options.time.map(TimeLimit::end_of_exploring),
         progress: cx.observer.begin(limit),
         shared: Mutex::new(Exploration {
-            explorer: Explorer::new(generator),
+            planner: Planner::new(generator),
             end: limit.unwrap_or(u64::MAX),
             explored: Explored::default(),
         }),
@@ -115,9 +115,9 @@ pub(crate) fn explore(
         }
     });
     let Exploration {
-        explorer, explored, ..
+        planner, explored, ..
     } = workers.shared.into_inner();
-    let mut novelty = explorer.finish();
+    let mut novelty = planner.finish();
     novelty.last = novelty.last.map(|run| cx.options.shard.number(run));
     Explored {
         rate: explored.runs as f64 / began.elapsed().as_secs_f64(),
@@ -166,12 +166,12 @@ impl Workers<'_> {
     fn next(&self) -> Option<Planned> {
         let mut shared = self.shared.lock();
         loop {
-            let run = shared.explorer.next_run();
+            let run = shared.planner.next_run();
             let is_late = self.deadline.is_some_and(|end| Instant::now() >= end);
             if run >= shared.end || (is_late && run > 0) {
                 return None;
             }
-            match shared.explorer.plan(self.seed(run)) {
+            match shared.planner.plan(self.seed(run)) {
                 Some(planned) => return Some(planned),
                 None => self.has_changed.wait(&mut shared),
             }
@@ -189,7 +189,7 @@ impl Workers<'_> {
     /// Adds a run to the search's statistics, and returns the run if it has failed.
     fn count(&self, planned: Planned, verdict: Verdict) -> Option<FailedRun> {
         let Exploration {
-            explorer,
+            planner,
             end,
             explored,
         } = &mut *self.shared.lock();
@@ -226,7 +226,7 @@ impl Workers<'_> {
             // Cancel the later runs, because the search reports only its earliest failure.
             *end = run.min(*end);
         }
-        explorer.end(planned, found.is_none().then_some(verdict.observations));
+        planner.end(planned, found.is_none().then_some(verdict.observations));
         self.has_changed.notify_all();
         found
     }

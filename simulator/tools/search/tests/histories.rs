@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_scenario::{
     Coverage, DaemonState, Nodes, Observations, Operation, Point, PointKind, Scenario,
 };
-use quorate_search::histories::{BaseScenario, Explorer, Generator, History, StepKind, shrink};
+use quorate_search::histories::{BaseScenario, Generator, History, Planner, StepKind, shrink};
 use quorate_testkit::random::{is_long, rounds};
 
 fn parse(text: &str) -> Result<Scenario, quorate_scenario::ScenarioError> {
@@ -282,10 +282,10 @@ const PROGRAM: &str = "[cluster]\nnodes = 3\n[[program]]\ncommand = 'a'\n";
 /// Imitates a search with up to `jobs` parallel runs, of which the newest always ends first.
 /// Returns each history's parent run, if any, and TOML text.
 fn explored(generator: &Generator, jobs: usize) -> Vec<(Option<u64>, String)> {
-    let (mut explorer, mut running, mut all) = (Explorer::new(generator), Vec::new(), Vec::new());
+    let (mut planner, mut running, mut all) = (Planner::new(generator), Vec::new(), Vec::new());
     while all.len() < 200 {
         let next = (running.len() < jobs)
-            .then(|| explorer.plan(500 + explorer.next_run()))
+            .then(|| planner.plan(500 + planner.next_run()))
             .flatten();
         if let Some(planned) = next {
             all.push((planned.parent, planned.history.to_toml()));
@@ -315,7 +315,7 @@ fn explored(generator: &Generator, jobs: usize) -> Vec<(Option<u64>, String)> {
                 ..point
             },
         ];
-        explorer.end(
+        planner.end(
             planned,
             Some(Observations {
                 waits: Vec::new(),

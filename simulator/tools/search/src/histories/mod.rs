@@ -12,11 +12,11 @@
 //! | module | job |
 //! |---|---|
 //! | `base`, `history`, `stored` | parse the user's scenario, and write and load histories |
-//! | `generator`, `generate`, `episodes` | build a history from a seed |
+//! | `generator`, `fresh`, `episodes` | build a history from a seed |
 //! | `kind`, `random_steps`, `administration`, `faults` | draw what a step does |
 //! | `timing` | draws when a step runs |
 //! | `state`, `votes` | predict which steps are possible |
-//! | `explorer`, `derive` | choose the next history, or derive it from a run that has passed |
+//! | `planner`, `derive` | choose the next history, or derive it from a run that has passed |
 //! | `shrink`, `simplify` | propose shorter and simpler histories |
 //! | `variants` | changes the seed and timing of a stored history |
 //!
@@ -42,12 +42,12 @@ mod administration;
 mod base;
 mod derive;
 mod episodes;
-mod explorer;
 mod faults;
-mod generate;
+mod fresh;
 mod generator;
 mod history;
 mod kind;
+mod planner;
 mod random_steps;
 mod shrink;
 mod simplify;
@@ -59,9 +59,9 @@ mod votes;
 
 pub(crate) use base::{ADDED_NODE, RunSettings};
 pub use base::{BaseScenario, HistoryCheck};
-pub use explorer::{Explorer, Novelty, Planned};
 pub use generator::Generator;
 pub use history::History;
 pub use kind::StepKind;
+pub use planner::{Novelty, Planned, Planner};
 pub use shrink::{FirstFailing, shrink, shrink_losses, without_triggers};
 pub(crate) use variants::Stalls;

@@ -1,4 +1,5 @@
-//! Generates a history from a seed, by adding random failures and repairs to the user's scenario.
+//! Generates a fresh history, which follows from its seed alone, by adding random failures and
+//! repairs to the user's scenario.
 
 use quorate_random::Rng;
 use quorate_scenario::{Losses, Operation, Step};

@@ -55,7 +55,7 @@ pub struct Novelty {
 
 /// Chooses the history for each run of a search, using earlier results.
 #[derive(Debug)]
-pub struct Explorer<'a> {
+pub struct Planner<'a> {
     generator: &'a Generator,
     /// The number of the next run to plan.
     planned: u64,
@@ -70,7 +70,7 @@ pub struct Explorer<'a> {
     novelty: Novelty,
 }
 
-impl<'a> Explorer<'a> {
+impl<'a> Planner<'a> {
     #[must_use]
     pub fn new(generator: &'a Generator) -> Self {
         Self {
