@@ -15,7 +15,7 @@ use crate::error::SearchError;
 use crate::failed_run::FailedRun;
 use crate::histories::RunSettings;
 use crate::observer::{Activity, Event};
-use crate::reduce::SLOW_REPLAYS;
+use crate::shrink_and_replay::SLOW_REPLAYS;
 
 /// The least time that a run on real daemons gets before it counts as hanging. A longer `--timeout`
 /// takes precedence.

@@ -17,13 +17,13 @@
 //! | [`runner`] | runs one history, and returns its verdict |
 //! | `failed_run` | pairs a history with a failed verdict |
 //! | `explore` | runs many histories in parallel |
-//! | `reduce` | shrinks and replays a failure |
+//! | `shrink_and_replay` | shrinks and replays a failure |
 //! | `confirm` | tries a find on real daemons |
 //! | `shortcuts` | makes the runs of shrinking cheaper |
 //! | [`stored`] | decides what a stored find and the present command each contribute to a run |
 //! | `retry` | runs a stored history with other seeds and timings |
 //! | `time_limit` | divides `--duration` |
-//! | `parallel` | runs the histories of `reduce` and `retry` on all jobs |
+//! | `parallel` | runs the histories of `shrink_and_replay` and `retry` on all jobs |
 //! | `identity`, `signature` | decide when two finds are the same |
 //! | `campaign` | retries, adds and shrinks the finds of `--finds` |
 //! | `find`, [`find_text`] | read and write the files of a find |
@@ -45,11 +45,11 @@ mod identity;
 mod observer;
 mod options;
 mod parallel;
-mod reduce;
 mod retry;
 pub mod runner;
 mod search;
 mod shortcuts;
+mod shrink_and_replay;
 mod signature;
 mod statistics;
 pub mod stored;

@@ -16,7 +16,8 @@ use crate::error::SearchError;
 use crate::failed_run::FailedRun;
 use crate::histories::{History, Stalls};
 use crate::observer::Activity;
-use crate::{parallel, reduce};
+use crate::parallel;
+use crate::shrink_and_replay::run_and_rule_out_load;
 
 /// The number of variants that must pass if the find has stalls. Races that only appear with stalls
 /// are the rarest.
@@ -123,7 +124,7 @@ impl Series<'_> {
             let seed = first_seed.wrapping_add(index as u64);
             let history = self.history.variant(seed, stalls);
             let origin = format!("the variant with seed {seed}");
-            let verdict = reduce::run_and_rule_out_load(self.cx, &history, &origin, is_obsolete)?;
+            let verdict = run_and_rule_out_load(self.cx, &history, &origin, is_obsolete)?;
             progress.advance(Activity::Retrying(count));
             let Some(failed) = FailedRun::of(&history, &verdict, &origin) else {
                 passed.fetch_add(1, Relaxed);

@@ -11,9 +11,11 @@ use crate::find::Find;
 use crate::histories::{Generator, History};
 use crate::observer::{Event, Observer};
 use crate::options::Options;
-use crate::reduce::{self, Likeness};
 use crate::retry::{self, Passed};
 use crate::runner::{HistoryRunner, LongRuns};
+use crate::shrink_and_replay::{
+    Likeness, is_explained_by_load, replay, run_and_rule_out_load, shrink_and_replay,
+};
 use crate::statistics::Explored;
 use crate::time_limit::TimeLimit;
 
@@ -101,7 +103,7 @@ impl<'a> Search<'a> {
             }
             let found = self.found.insert(found);
             if !found.hangs() {
-                reduce::replay(cx, found)?;
+                replay(cx, found)?;
             }
             return save_node_files(cx, found);
         }
@@ -123,7 +125,7 @@ impl<'a> Search<'a> {
     /// goes into `found` or `passed`.
     pub fn retry(&mut self, history: &History, count: Option<usize>) -> Result<(), SearchError> {
         let cx = self.cx;
-        let own = reduce::run_and_rule_out_load(cx, history, retry::OWN_SEED, &|| false)?;
+        let own = run_and_rule_out_load(cx, history, retry::OWN_SEED, &|| false)?;
         let found = if let Some(failed) = FailedRun::of(history, &own, retry::OWN_SEED) {
             if let Some(error) = failed.usage_error() {
                 return Err(SearchError::Usage(error));
@@ -164,7 +166,7 @@ impl<'a> Search<'a> {
         if scenario.main.is_none() && scenario.programs.is_empty() {
             return Ok(None);
         }
-        let verdict = reduce::run_and_rule_out_load(self.cx, &history, ORIGIN, &|| false)?;
+        let verdict = run_and_rule_out_load(self.cx, &history, ORIGIN, &|| false)?;
         let Some(found) = FailedRun::of(&history, &verdict, ORIGIN) else {
             generator.learn(&verdict.coverage);
             return Ok(None);
@@ -185,8 +187,8 @@ impl<'a> Search<'a> {
             let Some(found) = &mut self.found else {
                 return Ok(());
             };
-            let replays = reduce::shrink_and_replay(self.cx, found, Likeness::Failure)?;
-            if !reduce::is_explained_by_load(found, replays) {
+            let replays = shrink_and_replay(self.cx, found, Likeness::Failure)?;
+            if !is_explained_by_load(found, replays) {
                 return Ok(());
             }
             self.cx.observer.notify(Event::Slow {

@@ -37,7 +37,7 @@ use crate::find_text;
 use crate::histories::Generator;
 use crate::identity::Identity;
 use crate::observer::Event;
-use crate::reduce::{self, Likeness};
+use crate::shrink_and_replay::{Likeness, is_explained_by_load, replay, shrink_and_replay};
 use crate::statistics::Replays;
 use crate::stored::Given;
 
@@ -166,7 +166,7 @@ impl Campaign {
     ) -> Result<(), SearchError> {
         let mut description = Description::of(found);
         if self.finds[index].is_shrunk() {
-            description.replays = Some(match self.spend(cx, |cx| reduce::replay(cx, found)) {
+            description.replays = Some(match self.spend(cx, |cx| replay(cx, found)) {
                 Ok(Some(replays)) => replays.to_string(),
                 Ok(None) | Err(SearchError::Interrupted) => {
                     "not replayed, for lack of time".to_owned()
@@ -256,13 +256,13 @@ impl Campaign {
     ) -> Result<(), SearchError> {
         let steps = found.history.len();
         let result = self.spend(cx, |cx| {
-            reduce::shrink_and_replay(cx, &mut found, Likeness::Symptom)
+            shrink_and_replay(cx, &mut found, Likeness::Symptom)
         });
         // `replays` is `None` if an error or the time limit has cut the shrinking short.
         let replays = result.as_ref().ok().copied().flatten();
         let longer = self.finds[index].directory.clone();
         // Withdraw a find that was only a timeout on a busy machine.
-        if replays.is_some_and(|it| reduce::is_explained_by_load(&found, it)) {
+        if replays.is_some_and(|it| is_explained_by_load(&found, it)) {
             cx.observer.notify(Event::Slow {
                 origin: &found.origin,
                 history: &found.history,

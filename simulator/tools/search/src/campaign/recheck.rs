@@ -20,9 +20,10 @@ use crate::find::overview::PassRecord;
 use crate::find::{Find, FindStatus, Passes};
 use crate::histories::History;
 use crate::observer::Event;
+use crate::retry;
+use crate::shrink_and_replay::run_and_rule_out_load;
 use crate::stored::{Given, Remark};
 use crate::time_limit::TimeLimit;
-use crate::{reduce, retry};
 
 /// The number of new variants that each search still runs after a find counts as fixed.
 const FRESH_VARIANTS: usize = 3;
@@ -88,7 +89,7 @@ fn run_own_seed<'a>(
         .description
         .with_present_commands(&find.stored.scenario, &find.remarks);
     let record = PassRecord::of(&find.directory, &history, cx.options.is_real);
-    let verdict = reduce::run_and_rule_out_load(cx, &history, retry::OWN_SEED, &|| false)?;
+    let verdict = run_and_rule_out_load(cx, &history, retry::OWN_SEED, &|| false)?;
     let Some(found) = FailedRun::of(&history, &verdict, retry::OWN_SEED) else {
         if matches!(find.remarks.last(), Some(Remark::Unused(_))) {
             let reason = "only its stored programs have passed".to_owned();

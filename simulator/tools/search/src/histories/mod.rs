@@ -17,8 +17,8 @@
 //! | `timing` | draws when a step runs |
 //! | `state`, `votes` | predict which steps are possible |
 //! | `planner`, `derive` | choose the next history, or derive it from a run that has passed |
-//! | `shrink`, `simplify` | propose shorter and simpler histories |
-//! | `variants` | changes the seed and timing of a stored history |
+//! | `shrink` | proposes shorter and simpler histories |
+//! | `retry_variants` | changes the seed and timing of a stored history |
 //!
 //! ```
 //! use quorate_search::histories::{BaseScenario, Generator, StepKind, shrink};
@@ -49,12 +49,11 @@ mod history;
 mod kind;
 mod planner;
 mod random_steps;
+mod retry_variants;
 mod shrink;
-mod simplify;
 mod state;
 mod stored;
 mod timing;
-mod variants;
 mod votes;
 
 pub(crate) use base::{ADDED_NODE, RunSettings};
@@ -63,5 +62,5 @@ pub use generator::Generator;
 pub use history::History;
 pub use kind::StepKind;
 pub use planner::{Novelty, Planned, Planner};
+pub(crate) use retry_variants::Stalls;
 pub use shrink::{FirstFailing, shrink, shrink_losses, without_triggers};
-pub(crate) use variants::Stalls;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorate_scenario::{EventTrigger, Operation, Step, Trigger, Votes, When};
 
-use super::faults;
-use super::state::victims;
+use crate::histories::faults;
+use crate::histories::state::victims;
 
 /// Returns simpler replacements for a step: first with a simpler timing, then with a simpler
 /// operation. With `may_kill`, a clean stop, pause or restart of corosync may become `kill`.

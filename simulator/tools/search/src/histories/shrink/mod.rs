@@ -7,13 +7,15 @@
 //! `without_one`. A *sweep* applies a pass to all steps in order, and adopts each candidate that
 //! still fails.
 
+mod simpler_steps;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_scenario::{Losses, Step, When};
 
 use super::history::History;
-use super::simplify::{merged, simpler};
+use simpler_steps::{merged, simpler};
 
 /// A history with at most this number of steps is too short to be worth extra runs, such as those
 /// with other seeds.
