@@ -15,7 +15,7 @@
 //! | a step is late or impossible, or its trigger does not come | `player/steps/mod.rs` |
 //! | `invariant`, `progress` or `eventually` does not hold | `run/properties.rs` |
 //! | `--timeout` expires | `run/mod.rs` |
-//! | the main program exits with 0 before the steps are over | `run/exits.rs` |
+//! | the main program exits with 0 before the steps are over | `run/supervised_exits.rs` |
 //! | a program does not connect, reconnect, or read its events | `supervisor/usage.rs` |
 //! | two threads multicast on one handle at once | `event-loop/src/program_state.rs` |
 //! | `--replay` or `--check-determinism` shows a difference | `cli/src/run/mod.rs` |

@@ -6,10 +6,10 @@
 //!
 //! The programs of a run, and the `[[program]]`s of a served cluster, have a supervisor, which adds
 //! their exits to the verdict. All other processes are *unsupervised*. For them, `observations`
-//! collects the facts, and `exits` and `usage` apply the rules.
+//! collects the facts, and `unsupervised_exits` and `usage` apply the rules.
 
-mod exits;
 mod observations;
+mod unsupervised_exits;
 mod usage;
 
 use quorate_control_protocol::Summary;
@@ -32,7 +32,7 @@ pub fn conclude(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Opt
     let now = testbed.now();
     let trace = testbed.backend.daemons().map(SimDaemons::client_trace);
     let player = testbed.player().clone();
-    exits::add_new(verdict, testbed);
+    unsupervised_exits::add_new(verdict, testbed);
     verdict.tolerated.append(&mut testbed.observed.tolerated);
     let checks = &mut verdict.checks;
     checks.extend(player.finish(testbed.nodes(), &trace.unwrap_or_default(), exit_code));
@@ -62,7 +62,7 @@ pub fn conclude(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Opt
 /// pytest plugin asks for them after each test, because one cluster may serve many tests.
 pub(crate) fn take_new_failures(testbed: &mut Testbed<'_>) -> Summary {
     let mut verdict = Verdict::default();
-    exits::add_new(&mut verdict, testbed);
+    unsupervised_exits::add_new(&mut verdict, testbed);
     Summary {
         failures: verdict.messages,
         evidence: verdict.evidence,

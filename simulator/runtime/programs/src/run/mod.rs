@@ -1,8 +1,8 @@
 //! Takes the programs through a scenario, and puts the [`Verdict`] together.
 //!
 //! [`run()`] is a whole run. It runs the event loop once for each of the three phases in
-//! [`lifecycle`]. [`exits`] decides which programs have failed. The command's `exit.rs` turns the
-//! verdict into the exit status.
+//! [`lifecycle`]. [`supervised_exits`] decides which programs have failed. The command's `exit.rs`
+//! turns the verdict into the exit status.
 //!
 //! The other modules serve the run while the loop turns:
 //!
@@ -17,13 +17,13 @@
 mod check_delay;
 mod command;
 mod controller;
-mod exits;
 mod interrupt;
 mod invariant_times;
 mod lifecycle;
 mod options;
 mod properties;
 mod repairs;
+mod supervised_exits;
 mod termination;
 mod timeout;
 
@@ -40,8 +40,8 @@ use crate::debugger::{Debugger, Debugging};
 use crate::supervisor::Supervisor;
 pub(crate) use command::is_check;
 use controller::Run;
-use exits::RunEnd;
 pub use options::RunOptions;
+use supervised_exits::RunEnd;
 
 /// Runs the programs and the scenario to their ends, and returns the verdict. `signals` must
 /// receive SIGCHLD and the signals that terminate the command.
@@ -72,7 +72,7 @@ pub fn run<'a>(
     run.judge_usage(&mut event_loop.testbed, has_stopped_programs);
     // Take the main program's exit now, because a remaining step may start the program again.
     let main_exit = match run.programs.main() {
-        Some(main) if !is_cut_short => exits::exit_of_main(main, has_stopped_programs),
+        Some(main) if !is_cut_short => supervised_exits::exit_of_main(main, has_stopped_programs),
         _ => None,
     };
 
