@@ -161,7 +161,7 @@ fn fill_batch<S: Service>(handle: u64, session: &Session<S>) {
         Some(Batched {
             event: S::decode_ahead(bytes)?,
             callbacks: session.callbacks,
-            is_simulated: connection.is_simulated(),
+            may_be_simulated: connection.may_be_simulated(),
         })
     };
     // SAFETY: `decode_ahead` is generic over the lifetime of the bytes, so the compiler ensures
@@ -173,7 +173,7 @@ fn fill_batch<S: Service>(handle: u64, session: &Session<S>) {
 #[inline(always)]
 fn deliver_from_batch<S: Service>(handle: u64) -> Option<Attempt> {
     let call_back = |batched: Batched<S>| {
-        if batched.is_simulated {
+        if batched.may_be_simulated {
             acknowledge::<S>(handle);
         }
         S::call_back(handle, &batched.callbacks, batched.event);

@@ -104,9 +104,9 @@ pub(crate) trait Service: Sized + 'static {
 pub(crate) struct Batched<S: Service> {
     pub(crate) event: S::Event<'static>,
     pub(crate) callbacks: S::Callbacks,
-    /// Whether the event comes from a simulated node. Such a node counts callbacks by the events
+    /// Whether the event may come from a simulated node. Such a node counts callbacks by the events
     /// that have left the connection's queue, so the event must be removed from there at once.
-    pub(crate) is_simulated: bool,
+    pub(crate) may_be_simulated: bool,
 }
 
 /// The global state of one C library: its table of open handles, and its batch.

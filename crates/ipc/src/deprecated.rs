@@ -26,6 +26,14 @@ impl Connection {
 }
 
 #[doc(hidden)]
+impl Connection {
+    #[deprecated(note = "use `may_be_simulated`")]
+    pub fn is_simulated(&self) -> bool {
+        self.may_be_simulated()
+    }
+}
+
+#[doc(hidden)]
 impl Signals {
     #[deprecated(note = "use `Inherited`")]
     #[expect(non_upper_case_globals, reason = "it was a variant")]

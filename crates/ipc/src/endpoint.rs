@@ -62,7 +62,7 @@ pub(crate) enum Daemon {
     System,
     /// A daemon that the client treats as a node of a simulated cluster. It runs as the program's
     /// own user, or as root with its sockets in `QUORATE_RUN_DIR`.
-    Simulated,
+    MaybeSimulated,
     /// A daemon whose user the client cannot determine, and whose files it does not map. This
     /// happens in a rootless container, where the kernel reports the same id for the machine's root
     /// and for all other users. It also happens if a sandbox refuses to set `SO_PASSCRED` on a
@@ -119,7 +119,7 @@ impl Endpoint {
             (false, None) => Ok(Daemon::UnknownUser),
             // This comes first, because the program itself can have the id of all unmapped users.
             (_, Some(uid @ 1..)) if may_be_root(uid) => Ok(Daemon::UnknownUser),
-            (_, Some(uid)) if is_trusted_owner(uid) => Ok(Daemon::Simulated),
+            (_, Some(uid)) if is_trusted_owner(uid) => Ok(Daemon::MaybeSimulated),
             _ => Err(Error::Untrusted("the socket is served by another user")),
         }
     }
@@ -254,7 +254,7 @@ mod tests {
             daemons.map(Result::ok)
         };
         let [system, simulated, unknown] =
-            [Daemon::System, Daemon::Simulated, Daemon::UnknownUser].map(Some);
+            [Daemon::System, Daemon::MaybeSimulated, Daemon::UnknownUser].map(Some);
         assert_eq!(by(Some(0)), [system, system, simulated]);
         assert_eq!(by(None), [system, system, unknown]);
         assert_eq!(by(Some(sys::effective_uid() + 1)), [None; 3]);

@@ -48,7 +48,9 @@ impl ControlFile {
                 sys::preallocate(&file, LEN)?;
                 FixedMapping::new(&file).map(Self::Mapped)
             }
-            Daemon::Simulated | Daemon::UnknownUser => Header::new(file, LEN).map(Self::Unmapped),
+            Daemon::MaybeSimulated | Daemon::UnknownUser => {
+                Header::new(file, LEN).map(Self::Unmapped)
+            }
         }
     }
 

@@ -91,8 +91,8 @@ impl Connection {
     /// until it is removed from the ring, so the caller must call [`Self::remove_claimed_events`]
     /// after each claim.
     #[doc(hidden)]
-    pub fn is_simulated(&self) -> bool {
-        self.daemon == Daemon::Simulated
+    pub fn may_be_simulated(&self) -> bool {
+        self.daemon == Daemon::MaybeSimulated
     }
 
     /// Removes the claimed events from the ring, so that the daemon sees that they were read. The
