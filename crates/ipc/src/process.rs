@@ -42,24 +42,32 @@ static FORKING_THREADS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 /// Whether `watch_forks` has succeeded in registering the fork handlers. It is unset before the
 /// first call.
 static HAS_HANDLERS: OnceBool = OnceBool::new();
+/// Set before each fork, and cleared in the child. Two threads can register the handlers at once,
+/// and the child must still count as one generation, or it would be its own ancestor.
+static IS_FORK_UNCOUNTED: AtomicBool = AtomicBool::new(false);
+
+/// Runs in the parent, just before it forks.
+extern "C" fn prepare() {
+    FORKS.fetch_add(1, Ordering::Relaxed);
+    IS_FORK_UNCOUNTED.store(true, Ordering::Relaxed);
+    let at = GENERATION.load(Ordering::Relaxed) as usize % ANCESTORS.len();
+    FORKING_THREADS[at].store(thread::kernel_id(), Ordering::Relaxed);
+}
+
+extern "C" fn in_child() {
+    if !IS_FORK_UNCOUNTED.swap(false, Ordering::Relaxed) {
+        return;
+    }
+    let generation = GENERATION.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
+    // A process's id equals its first thread's id. A seccomp filter may forbid `getpid`.
+    ancestor(generation).store(thread::kernel_id(), Ordering::Relaxed);
+    close_on_fork::close_in_child();
+}
 
 /// Registers the fork handlers with `pthread_atfork`, unless an earlier call has done so. Returns
 /// false if memory is out. `_Fork` and the raw system call run no handlers. Internal to Quorate.
 #[doc(hidden)]
 pub fn watch_forks() -> bool {
-    // Runs in the parent, just before it forks.
-    extern "C" fn prepare() {
-        FORKS.fetch_add(1, Ordering::Relaxed);
-        let at = GENERATION.load(Ordering::Relaxed) as usize % ANCESTORS.len();
-        FORKING_THREADS[at].store(thread::kernel_id(), Ordering::Relaxed);
-    }
-    extern "C" fn in_child() {
-        let generation = GENERATION.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
-        // A process's id equals its first thread's id. A seccomp filter may forbid `getpid`.
-        ancestor(generation).store(thread::kernel_id(), Ordering::Relaxed);
-        close_on_fork::close_in_child();
-    }
-    // If two threads register at once, each fork counts twice, which is harmless.
     HAS_HANDLERS.get_or_init(|| {
         // This stands in for the process id where `/proc` is missing. The two are equal in the main
         // thread, which normally loads the library.
@@ -259,6 +267,17 @@ mod tests {
             sys::tests::in_child(|| i32::from(recorded() != std::process::id())),
             0
         );
+    }
+
+    #[test]
+    fn child_is_not_its_own_ancestor_if_handlers_are_registered_twice() {
+        assert!(watch_forks());
+        let ancestors = sys::tests::in_child(|| {
+            sys::at_fork(Some(prepare), Some(in_child));
+            let parent = Forks::now();
+            sys::tests::in_child(|| parent.ancestors().map_or(0, |all| all.count() as i32))
+        });
+        assert_eq!(ancestors, 1);
     }
 
     #[test]
