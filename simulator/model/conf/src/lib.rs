@@ -406,7 +406,7 @@ impl ClusterConfig {
     /// running corosync, and returns the new values of `runtime.config.totem.*`. corosync does this
     /// when a client sets a key, and does not validate the values then.
     pub fn set_totem_parameters(&mut self, keys: &Keys) -> Vec<(String, Value)> {
-        self.totem.parameters = timeouts::Parameters::read(keys, self.nodes.len());
+        self.totem.update_parameters(keys);
         self.totem.parameters.runtime_keys()
     }
 

@@ -110,6 +110,16 @@ fn token_timeout_grows_with_number_of_nodes() {
     assert_eq!(config.timing().consensus, Duration::from_millis(5940));
 }
 
+#[test]
+fn token_timeout_counts_only_nodes_of_link_0_after_key_is_set() {
+    let node = |id| format!("node {{\nname: n{id}\nring1_addr: 10.0.1.{id}\nnodeid: {id}\n}}\n");
+    let text = file("", &String::from_iter((1..=3).map(node)), "");
+    let mut config = ClusterConfig::parse("corosync.conf", &text).unwrap();
+    assert_eq!(config.timing().token, Duration::from_secs(3));
+    config.set_totem_parameters(&config.keys().clone());
+    assert_eq!(config.timing().token, Duration::from_secs(3));
+}
+
 /// A valid file with these lines in `totem`, `nodelist` and `quorum`.
 fn file(totem: &str, nodes: &str, quorum: &str) -> String {
     format!("totem {{\nversion: 2\n{totem}}}\nnodelist {{\n{nodes}}}\nquorum {{\n{quorum}}}\n")

@@ -325,8 +325,12 @@ impl Totem {
     /// Reads the timeouts. This must follow `read_members`, because the token timeout grows with
     /// the number of nodes.
     fn read_parameters(&mut self, keys: &mut Keys, _: &Machine) -> Result<(), Rejection> {
-        self.parameters = Parameters::read(keys, self.links[0].members.len());
+        self.update_parameters(keys);
         self.token_of_pings = self.parameters.get("token");
         Ok(())
+    }
+
+    pub(super) fn update_parameters(&mut self, keys: &Keys) {
+        self.parameters = Parameters::read(keys, self.links[0].members.len());
     }
 }
