@@ -197,9 +197,9 @@ pub(super) struct Link {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Device {
-    /// Votes for its node; starts if necessary
+    /// The device votes for its node, and is started if it does not run
     Vote,
-    /// Does not vote; starts if necessary
+    /// The device does not vote, and is started if it does not run
     Abstain,
     /// Its process is frozen (SIGSTOP)
     Hang,
