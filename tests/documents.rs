@@ -1,4 +1,5 @@
-//! The files and headings that the documents name exist, and the index has every page.
+//! The files, headings, messages and figures that the documents quote exist, and the index has
+//! every page.
 
 use std::collections::HashSet;
 use std::fs;
@@ -109,6 +110,26 @@ fn index_of_examples_links_every_entry() {
     let mut names = Vec::from_iter(entries.map(|entry| entry.file_name()));
     names.retain(|name| !linked.contains(&*name.to_string_lossy()));
     assert_eq!(names, ["README.md"]);
+}
+
+#[test]
+fn readme_quotes_ratios_of_page_on_performance() {
+    let words = Vec::from_iter(include_str!("../README.md").split_whitespace());
+    let readme = words.join(" ");
+    for (claim, row) in [
+        ("connects to votequorum", "connecting and disconnecting"),
+        ("receives 2,500 events", "receiving a burst of 2,500 events"),
+        ("10,000 events of 32 nodes", "a burst of 10,000 events"),
+        ("messages arrive", "until they are delivered"),
+        ("the call that sends one is", "until they are queued"),
+        ("simulated nodes start", "starting three nodes"),
+    ] {
+        let mut lines = include_str!("../docs/performance.md").lines();
+        let line = lines.find(|line| line.contains(row)).expect(row);
+        let last_cell = line.rsplit('|').nth(1).expect(row);
+        let sentence = format!("{claim} {}", last_cell.trim_matches([' ', '*']));
+        assert!(readme.contains(&sentence), "README.md lacks {sentence:?}");
+    }
 }
 
 #[test]

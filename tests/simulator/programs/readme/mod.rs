@@ -29,24 +29,45 @@ fn readme_commands_print_what_it_shows() {
         let blocks = text.split("```").skip(1).step_by(2);
         Vec::from_iter(blocks.filter_map(|block| block.strip_prefix(language)))
     };
-    let [link, pkg_config, preload, daemon] = blocks("sh\n")[..] else {
+    let [link, pkg_config, preload] = blocks("sh\n")[..] else {
         panic!("README.md has other blocks");
     };
     let shell = Shell::new("readme");
-    symlink(source_root().join("examples"), shell.path("examples"))
-        .expect("the directory is writable");
     fs::create_dir_all(shell.path("target/debug")).expect("the directory is writable");
     symlink(executable(), shell.path("target/debug/quorate")).expect("the directory is writable");
     shell.write("watch.c", blocks("c\n").concat());
     shell.write("failover.toml", blocks("toml\n").concat());
 
     // Both builds of the program go through the test.
-    let script =
-        format!("exec 2>&1; cargo() {{ :; }}\n{link}{pkg_config}{preload}{daemon}{link}{preload}");
+    let script = format!("exec 2>&1; cargo() {{ :; }}\n{link}{pkg_config}{preload}{link}{preload}");
     assert_eq!(
         without_corosync(&shell, &script),
         blocks("text\n").concat().repeat(2)
     );
+
+    let without_callback = format!("sed -i 's/&callbacks/NULL/' watch.c\n{pkg_config}{preload}");
+    shell.expect(&without_callback, 123, &["this callback was NULL"]);
+}
+
+/// Runs the daemon of README's picture, which the compiler builds with these flags.
+fn run_pictured_daemon(shell: &Shell, flags: &str, status: i32, printed: &[&str]) {
+    symlink(source_root().join("examples"), shell.path("examples"))
+        .expect("the directory is writable");
+    let script = format!(
+        "quorate export sdk; export PKG_CONFIG_PATH=$PWD/sdk/lib/pkgconfig
+        cc {flags} examples/quorumd/quorumd.c -o quorumd \
+            $(pkg-config --cflags --libs libvotequorum libcorosync_common)
+        quorate run -q --scenario examples/quorumd/restart.toml --stop-at-end --log run.jsonl \
+            -- ./quorumd state"
+    );
+    shell.expect(&script, status, printed);
+}
+
+#[quorate_testkit::test("cc pkg-config")]
+fn picture_shows_run_of_daemon() {
+    let shell = Shell::new("picture");
+    run_pictured_daemon(&shell, "", 0, &[]);
+    shell.expect("quorate timeline run.jsonl --svg timeline.svg", 0, &[]);
 
     let picture = source_root().join("docs/timeline.svg");
     if std::env::var_os("QUORATE_WRITE_PICTURE").is_some() {
@@ -58,9 +79,10 @@ fn readme_commands_print_what_it_shows() {
         shown,
         "QUORATE_WRITE_PICTURE=1 writes the picture"
     );
+}
 
-    let without_callback = format!("sed -i 's/&callbacks/NULL/' watch.c\n{pkg_config}{preload}");
-    shell.expect(&without_callback, 123, &["this callback was NULL"]);
-    let broken_daemon = format!("{pkg_config}{}", daemon.replace("cc ", "cc -DBUG "));
-    shell.expect(&broken_daemon, 123, &["grep stopped state"]);
+#[quorate_testkit::test("cc pkg-config")]
+fn pictured_scenario_fails_daemon_that_keeps_its_service() {
+    let shell = Shell::new("picture");
+    run_pictured_daemon(&shell, "-DBUG", 123, &["grep stopped state"]);
 }
