@@ -31,7 +31,7 @@ fn applies(service: &str, file: &str, test: &str) -> bool {
     }
 }
 
-/// `docs/novell-sdk.md` documents each exception.
+/// `docs/novell-reference.md` documents each exception.
 fn applies_to_ncssdk(file: &str, test: &str) -> bool {
     match (file, test) {
         // A child inherits no handle.
