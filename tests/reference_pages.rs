@@ -63,6 +63,8 @@ const NOT_LINKED: [&str; 7] = [
     "directory",
 ];
 
+const WIDTH: usize = 100;
+
 const ESCAPES: [(&str, &str); 6] = [
     ("\\-", "-"),
     ("\\(dq", "\""),
@@ -194,8 +196,7 @@ impl<'a> Writer<'a> {
                 }
                 ".IP" if !rest.is_empty() => {
                     let mark = arguments(rest)[0].replace("\\(bu", "*");
-                    let first = self.inline(lines.next().unwrap());
-                    self.text += &format!("\n{mark} {first}\n");
+                    self.text += &format!("\n{mark}\n");
                     indent = " ".repeat(mark.len() + 1);
                 }
                 ".IP" | ".br" => {
@@ -215,7 +216,30 @@ impl<'a> Writer<'a> {
                     }
                     self.text += "```\n";
                 }
-                _ => self.text += &format!("{indent}{}\n", self.inline(line)),
+                _ => self.fill(&indent, &self.inline(line)),
+            }
+        }
+    }
+
+    /// Appends running text to the present paragraph. Code and links stay on one line.
+    fn fill(&mut self, indent: &str, text: &str) {
+        let mut is_in_code = false;
+        let words = text.split(|c| {
+            is_in_code ^= c == '`';
+            c == ' ' && !is_in_code
+        });
+        for word in words.filter(|word| !word.is_empty()) {
+            let line = self.text.lines().next_back().unwrap_or_default();
+            let is_in_paragraph = !line.is_empty() && line != "```";
+            let fits = line.len() + " ".len() + word.len() <= WIDTH;
+            // At the start of a line, a word such as "2." or "-" would begin a list.
+            let is_mark = word.ends_with(['.', ')', '-', '+', '#', '>'])
+                && !word.contains(char::is_alphabetic);
+            if is_in_paragraph && (fits || is_mark) {
+                self.text.pop();
+                self.text += &format!(" {word}\n");
+            } else {
+                self.text += &format!("{indent}{word}\n");
             }
         }
     }

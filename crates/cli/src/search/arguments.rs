@@ -134,9 +134,8 @@ The same seed and options repeat a search, with any number of --jobs. Without --
 seed and prints it. Parallel runs share the working directory, so let your program keep its files in
 $QUORATE_NODE_DIR. A run that is slow but still advances gets more time than --timeout.
 
-With --retry and --finds, a stored find contributes its generated steps, its seed and its schedule. The
-programs, properties, expectations and cluster that you give replace the stored ones. Whatever you leave
-out comes from the find.
+With --retry and --finds, what you give replaces what a find has stored. The section STORED FINDS of
+quorate(1) has the rules.
 
 Exit status:
     0  no run failed
