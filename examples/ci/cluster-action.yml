@@ -6,7 +6,7 @@ jobs:
       - uses: actions/checkout@v5
       - run: sudo apt-get update && sudo apt-get install --yes libvotequorum-dev
       - run: make my_daemon
-      - uses: YOUR_ORGANIZATION/quorate@v0.1.4
+      - uses: YOUR_ORGANIZATION/quorate@v0.1.5
         with:
           program: ./my_daemon --foreground
           scenario: partition.toml
