@@ -5,8 +5,8 @@
 //! [`Machine`] implements the rules as a pure state machine that turns corosync's events into epoch
 //! callbacks, registrations and locks. The machine has no I/O, no clock and no threads. [`Sdk`]
 //! drives the machine with a corosync daemon. Items marked \[DOC\] follow Novell's guide, items
-//! marked \[OURS\] are decisions of this implementation. `docs/novell-sdk.md` says
-//! what the rules must achieve.
+//! marked \[OURS\] are decisions of this implementation. `docs/novell-sdk.md` and
+//! `docs/novell-reference.md` say what the rules must achieve.
 //!
 //! # Driving a machine
 //!

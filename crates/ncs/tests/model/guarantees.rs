@@ -1,4 +1,4 @@
-//! The promises of `docs/novell-sdk.md`.
+//! The promises of `docs/novell-sdk.md` and `docs/novell-reference.md`.
 //!
 //! The judge knows what the programs have observed, and which rings each node has really been in. It looks at no ring
 //! number, join count or message.

@@ -56,8 +56,8 @@
 //! never change by themselves. The map `stats` has all of corosync's keys; `docs/model.md` says
 //! which of its counters rise. `runtime.services.*.rx` and `tx` are always 0.
 //!
-//! **cfg.** `docs/model.md` says when links go up and down, and which MTU they have.
-//! `cfg.shutdown_timeout` counts virtual time. There are no log files to reopen.
+//! **cfg.** `docs/model.md` says when links go up and down, and `simulator/runtime/README.md` which
+//! MTU they have. `cfg.shutdown_timeout` counts virtual time. There are no log files to reopen.
 #![forbid(unsafe_code)]
 
 mod access_control;
