@@ -42,8 +42,7 @@ static FORKING_THREADS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 /// Whether `watch_forks` has succeeded in registering the fork handlers. It is unset before the
 /// first call.
 static HAS_HANDLERS: OnceBool = OnceBool::new();
-/// Set before each fork, and cleared in the child. Two threads can register the handlers at once,
-/// and the child must still count as one generation, or it would be its own ancestor.
+/// Set before each fork, and cleared in the child.
 static IS_FORK_UNCOUNTED: AtomicBool = AtomicBool::new(false);
 
 /// Runs in the parent, just before it forks.
@@ -54,13 +53,20 @@ extern "C" fn prepare() {
     FORKING_THREADS[at].store(thread::kernel_id(), Ordering::Relaxed);
 }
 
+/// Runs in the child. If two threads have registered the handlers at once, it runs twice, but the
+/// child must count as one generation, or it would be its own ancestor.
 extern "C" fn in_child() {
-    if !IS_FORK_UNCOUNTED.swap(false, Ordering::Relaxed) {
+    // A process's id equals its first thread's id. A seccomp filter may forbid `getpid`.
+    let own_id = thread::kernel_id();
+    // Neither test suffices alone. A child in a new pid namespace can have its parent's id, and a
+    // fork within another fork's handlers uses up the flag.
+    let is_uncounted = IS_FORK_UNCOUNTED.swap(false, Ordering::Relaxed);
+    let recorded_id = ancestor(GENERATION.load(Ordering::Relaxed)).load(Ordering::Relaxed);
+    if !is_uncounted && recorded_id == own_id {
         return;
     }
     let generation = GENERATION.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
-    // A process's id equals its first thread's id. A seccomp filter may forbid `getpid`.
-    ancestor(generation).store(thread::kernel_id(), Ordering::Relaxed);
+    ancestor(generation).store(own_id, Ordering::Relaxed);
     close_on_fork::close_in_child();
 }
 
@@ -278,6 +284,18 @@ mod tests {
             sys::tests::in_child(|| parent.ancestors().map_or(0, |all| all.count() as i32))
         });
         assert_eq!(ancestors, 1);
+    }
+
+    #[test]
+    fn child_counts_although_nested_fork_has_used_up_the_flag() {
+        let parent_id = std::process::id();
+        let first = generation();
+        let counted = sys::tests::in_child(|| {
+            record_own_id(parent_id);
+            in_child();
+            (generation() - first) as i32
+        });
+        assert_eq!(counted, 2);
     }
 
     #[test]
