@@ -2,8 +2,8 @@
 //!
 //! Most subcommands have a module of their own name; `ctl`, `exec` and `env` are in `control`.
 //! These modules read arguments and files, call the crates of the simulator, and print the results.
-//! The modules `*_arguments` contain the options that several subcommands share. All printing goes
-//! through `output`, and `exit` defines the exit statuses.
+//! The modules `*_arguments` contain the options that several subcommands share. All printing except
+//! clap's goes through `output`, and `exit` defines the exit statuses.
 //!
 //! Three subcommands are hidden, because only Quorate itself starts them: `launch` supervises one
 //! program of a run, `sweep` removes the directory of a cluster whose command was killed, and

@@ -159,7 +159,6 @@ impl Report {
             self.item("", " ", "none");
         }
         self.more(edit.changes.len());
-        // The warnings that must be read first precede the steps.
         let what = match edit.procedure {
             Procedure::Nothing => "nothing",
             Procedure::Reload => "reload",
@@ -170,6 +169,7 @@ impl Report {
             Procedure::Stop => "stop the whole cluster",
         };
         self.title(&format!("What to do: {what}"));
+        // The warnings that must be read first precede the steps.
         let (precautions, rest) = edit.precautions_and_rest();
         self.statements(&precautions);
         // Only the first line of a step shows its number. Further lines are aligned below it.

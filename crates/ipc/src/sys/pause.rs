@@ -205,7 +205,8 @@ impl EventWait {
 }
 
 /// Sleeps for `time` by [`poll_nothing`]. `hint` tells the preload library what the sleep is for.
-/// Continues after a signal, but not after another error.
+/// Continues after a signal, but not after another error. A thread can leave this function by exit,
+/// cancellation or `longjmp`.
 pub(crate) fn sleep(time: Duration, hint: usize) {
     let end = now().saturating_add(time);
     let mut left = time;

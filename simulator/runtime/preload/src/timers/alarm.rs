@@ -65,7 +65,8 @@ fn nanoseconds_of(time: timeval) -> Option<u64> {
     })
 }
 
-/// Writes the timer's state from `reply` to the program's `setting`, unless that is null. Returns 0.
+/// Writes the timer's state from `reply` to the program's `setting`, unless that is null.
+/// Returns 0.
 ///
 /// # Safety
 ///

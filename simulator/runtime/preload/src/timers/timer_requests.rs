@@ -161,7 +161,8 @@ impl Setting {
     }
 }
 
-/// Writes the timer's state from `reply` to the program's `setting`, unless that is null. Returns 0.
+/// Writes the timer's state from `reply` to the program's `setting`, unless that is null.
+/// Returns 0.
 ///
 /// # Safety
 ///

@@ -325,6 +325,7 @@ impl<'a> Properties<'a> {
         let Some(task) = self.due.pop_front().or(retry.copied()) else {
             return Ok(());
         };
+        // While a search shrinks a history, it may skip the invariants of the first steps.
         if task.goal.is_none() && testbed.player().position() < self.options.invariants_from {
             return Ok(());
         }

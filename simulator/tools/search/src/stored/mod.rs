@@ -10,8 +10,9 @@
 //! 3. What the command lacks comes from the find, and runs with the present programs.
 //! 4. A find of other programs runs as it was stored.
 //!
-//! [`StoredFind::adopt`] applies the rules for `--finds` and `--retry`. `quorate run` can give only
-//! a program and properties, and calls [`replaced_programs`] and [`merged_properties`].
+//! [`StoredFind::adopt`] applies the rules for `--retry`, and `adopt_or_keep` adds rule 4 for
+//! `--finds`. `quorate run` can give only a program and properties, and calls
+//! [`replaced_programs`] and [`merged_properties`].
 
 mod programs;
 mod properties;
