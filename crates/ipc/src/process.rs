@@ -299,6 +299,17 @@ mod tests {
     }
 
     #[test]
+    fn child_counts_although_it_has_the_id_of_its_parent() {
+        let first = generation();
+        let counted = sys::tests::in_child(|| {
+            prepare();
+            in_child();
+            (generation() - first) as i32
+        });
+        assert_eq!(counted, 2);
+    }
+
+    #[test]
     fn random_bytes_differ() {
         assert_ne!(random::<16>(), random::<16>());
     }
