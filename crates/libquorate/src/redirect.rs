@@ -39,8 +39,8 @@ pub(crate) unsafe fn use_node(run_dir: &Path) -> io::Result<()> {
     // The cluster's directory contains a symbolic link to the preload library.
     let library = match fs::read_link(run_dir.with_file_name(LIBRARY)) {
         Ok(library) => library,
-        // Older servers create no link. That is harmless on a machine without libqb, where only
-        // Quorate's libraries can connect.
+        // The link is missing if the server has found no directory for the library. That is
+        // harmless on a machine without libqb, where only Quorate's libraries can connect.
         Err(_) if !load_libqb() => return Ok(()),
         Err(error) => return Err(io::Error::other(format!("{LIBRARY}: {error}"))),
     };

@@ -1,9 +1,8 @@
 //! Reads the scenarios from which the `TestCluster` of `quorate-control` starts a simulated
 //! cluster.
 //!
-//! This crate only re-exports two types, so that programs that import them from
-//! `quorate_sim::scenario` keep compiling. The simulator itself is in the directory `simulator` of
-//! Quorate's repository.
+//! This crate only re-exports the two stable types. The simulator itself is in the directory
+//! `simulator` of Quorate's repository.
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]
 

@@ -66,7 +66,7 @@ fn program(library: Library, arguments: &[&str]) -> Command {
     command
 }
 
-/// Sets the library path. The original also gets libquorate_preload, as tests of earlier releases give it.
+/// Sets the library path. The original also gets libquorate_preload, and so virtual time.
 fn run_with(command: &mut Command, library: Library) {
     library.apply(command, Load::Path);
     if library == Library::Original {

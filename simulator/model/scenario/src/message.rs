@@ -238,7 +238,6 @@ pub struct NodeStatus {
     pub name: String,
     /// Whether the node is down because it has lost power, in which case its programs have ended
     /// too.
-    #[serde(default)]
     pub powered_off: bool,
     /// The state of the node's corosync: `up`, `down`, `leaving` or `paused`. If it is `down`, the
     /// fields about the ring, the votes and the quorum device are empty or 0.

@@ -27,7 +27,7 @@ pub const SOCKET: &str = "control";
 
 /// The prefix of the directory name of every simulated cluster, whether or not the cluster has a
 /// name.
-pub(crate) const PREFIX: &str = "quorate-";
+const PREFIX: &str = "quorate-";
 
 /// The character between the name and the process id in a directory name such as
 /// `quorate-served-1000-demo,4711`. A cluster's name cannot contain it.

@@ -138,8 +138,8 @@ pub fn begin_observations(testbed: &mut Testbed<'_>) {
     }
 }
 
-/// Writes the warnings about limits of the simulation to a file in the cluster's directory. Control
-/// clients of older releases read that file, because their reply to `stop` had no verdict.
+/// Writes the warnings about limits of the simulation to a file in the cluster's directory, which
+/// `Client::warnings` reads.
 pub(crate) fn publish_warnings(testbed: &mut Testbed<'_>) -> Result<()> {
     let lines = String::from_iter(
         unsimulated(testbed)

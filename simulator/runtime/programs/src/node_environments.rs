@@ -363,10 +363,6 @@ impl NodeEnvironments {
         let phase_file = self.phases.add(testbed, node)?;
         variables.extend(phase_file.map(|file| ("QUORATE_PHASE_FILE", file.into())));
         if self.has_host_names {
-            // For compatibility with earlier releases, a seeded schedule makes Python's output
-            // unbuffered even if it goes to a file.
-            variables.retain(|(name, _)| *name != "PYTHONUNBUFFERED");
-            variables.push(("PYTHONUNBUFFERED", "1".into()));
             variables.push((
                 "QUORATE_HOSTNAME",
                 host_name(testbed.nodes().config(), node).into(),

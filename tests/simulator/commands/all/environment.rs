@@ -116,6 +116,10 @@ fn full_disk_leaves_cluster_running() {
         "{status}"
     );
     assert!(status.contains("the event log is incomplete"), "{status}");
+    let json = printed(&cluster.ctl(&["status", "--json"]));
+    let json: serde_json::Value = serde_json::from_str(&json).unwrap();
+    let error = json["log_error"].as_str().unwrap_or_default();
+    assert!(error.contains("No space left on device"), "{json}");
     let run = quorate(&["run", "--log", "/dev/full", "--", "true"]);
     assert_eq!(run.status.code(), Some(125), "{}", errors(&run));
 }

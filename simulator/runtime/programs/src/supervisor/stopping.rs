@@ -2,8 +2,8 @@
 //! the program's *time to stop* is over.
 //!
 //! The time to stop is the program's `stop_timeout`, which is exact in virtual time. Without that
-//! key, a program is killed only when the default has passed in real time too, because scenarios
-//! for earlier releases may rely on that.
+//! key, a program is killed only when the default has passed in real time too, so that a busy
+//! machine does not shorten it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
