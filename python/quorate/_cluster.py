@@ -58,7 +58,7 @@ class Cluster(Operations):
         self._connection = self._server.connection
         self._processes: list[Process] = []
         self._is_stopped = False
-        self.seed: int = self.status()["seed"]
+        self.seed: int = self._server.seed
 
     def __repr__(self) -> str:
         return f"<cluster {self._server.name}>"

@@ -15,6 +15,9 @@ from ._errors import Error, InvalidError, StateError, WaitTimeoutError
 
 _REFUSALS = {"invalid": InvalidError, "state": StateError, "timeout": WaitTimeoutError}
 
+#: The version of the control protocol, as in the crate quorate-control-protocol.
+VERSION = 2
+
 DAY = 24 * 60 * 60
 
 
@@ -39,7 +42,7 @@ class Connection:
             finally:
                 os.close(handle)
         self._socket.settimeout(self.limit)
-        self._socket.sendall(json.dumps({"request": request, **fields}).encode() + b"\n")
+        self._socket.sendall(json.dumps({"version": VERSION, "request": request, **fields}).encode() + b"\n")
         return self._socket
 
     def ask(self, request: str, **fields: object) -> dict[str, Any]:
@@ -62,6 +65,12 @@ class Connection:
         if not line.endswith(b"\n"):
             raise Error("the cluster has ended")
         reply: dict[str, Any] = json.loads(line)
+        if (version := reply.get("version", 1)) != VERSION:
+            self.close()
+            raise Error(
+                f"the Python package has version {VERSION} of the control protocol, and the cluster has version "
+                f"{version}; take the package and the command quorate from one release"
+            )
         if reply["reply"] == "refused":
             raise _REFUSALS.get(reply["kind"], Error)(reply["text"])
         return reply

@@ -45,8 +45,6 @@ def redirect(preload: str) -> None:
     """Redirects the libraries that are loaded, and those that will use libqb. Raises unless all of them are."""
     try:
         library = _load(preload)
-        if not hasattr(library, "quorate_redirect_connect"):
-            raise OSError("the command quorate is older than this package")
         for name in ("libqb.so.100", "libqb.so.0"):
             with contextlib.suppress(OSError):
                 ctypes.CDLL(name)

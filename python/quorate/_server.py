@@ -24,7 +24,6 @@ from ._spawned import Spawned
 _USAGE = 64
 #: The real time after which a stopping server that does not answer is given up.
 _STOP_SECONDS = 60
-_TOO_OLD = "not examined: the end of this cluster: the command quorate is too old to judge it; use 0.1.4 or later"
 _HOW_TO_PASS_KEYS = (
     "To set a key of a scenario, write it into a TOML file that also has `cluster.nodes = 3` or `cluster.config`, "
     "and pass that file by `@pytest.mark.cluster(scenario=FILE)` or `Cluster(scenario=FILE)`."
@@ -85,7 +84,7 @@ def output_of(*words: str) -> str:
 
 def _failures(reply: dict[str, Any]) -> list[str]:
     """The failures in a verdict, followed by their backtraces."""
-    return list(filter(None, [*reply.get("failures", []), reply.get("evidence", "").rstrip()]))
+    return list(filter(None, [*reply["failures"], reply["evidence"].rstrip()]))
 
 
 class Server:
@@ -102,6 +101,7 @@ class Server:
         try:
             self._serve(options)
             self.connection = Connection(Path(output_of("env", "--directory", f"--name={self.name}")))
+            self.seed: int = self.connection.status()["seed"]
         except BaseException:
             self._end()
             shutil.rmtree(self.files)
@@ -140,7 +140,7 @@ class Server:
         try:
             reply = self.connection.ask("judge", programs=[spawned._note() for spawned in self.spawned])
         except Error:
-            # The cluster has ended or is too old, which `stop` will say.
+            # The cluster has ended, which `stop` will say.
             return []
         return _failures(reply)
 
@@ -148,18 +148,18 @@ class Server:
         """Stops the programs and the server. Returns what fails the test."""
         self.connection.limit = _STOP_SECONDS
         failures = self.take_failures()
-        reply: dict[str, Any] = {"warnings": []}
+        reply: dict[str, Any] = {"failures": [], "evidence": "", "warnings": []}
         with contextlib.suppress(Error), contextlib.closing(self.connection):
             reply = self.connection.ask("stop")
         status = self._end()
-        if reply.get("warnings"):
+        if reply["warnings"]:
             reply["warnings"].append(_HOW_TO_PASS_KEYS)
         if of_stop := _failures(reply):
             failures += [*of_stop, *reply["warnings"]]
         elif status != 0:
             failures.append(self.printed("stderr").strip() or f"quorate serve ended with {status}")
-        elif not failures and (found := reply.get("warnings", [_TOO_OLD])):
-            warnings.warn("\n".join(found), NotExaminedWarning, stacklevel=3)
+        elif not failures and reply["warnings"]:
+            warnings.warn("\n".join(reply["warnings"]), NotExaminedWarning, stacklevel=3)
         return failures
 
     def remove_files(self) -> None:

@@ -267,16 +267,14 @@ def test_options_apply_to_cluster_of_own_fixture(pytester):
     pytester.runpytest_subprocess("--quorate-seed=7", "--quorate-real").assert_outcomes(skipped=1)
 
 
-def test_reply_without_verdict_warns_of_old_command(monkeypatch):
-    cluster = quorate.Cluster()
-    ask = cluster._connection.ask
-
-    def ask_old_server(request, **fields):
-        return {key: value for key, value in ask(request, **fields).items() if key in ("reply", "time_us", "happened")}
-
-    monkeypatch.setattr(cluster._connection, "ask", ask_old_server)
-    with pytest.warns(quorate.NotExaminedWarning, match="too old to judge"):
-        cluster.stop()
+def test_command_of_other_version_is_refused_and_leaves_nothing(monkeypatch, tmp_path):
+    own = quorate._control.VERSION
+    monkeypatch.setattr(quorate._control, "VERSION", own + 1)
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "files"))
+    (tmp_path / "files").mkdir()
+    with pytest.raises(quorate.Error, match=f"package has version {own + 1} .* cluster has version {own}; take"):
+        quorate.Cluster()
+    assert not list((tmp_path / "files").iterdir())
 
 
 @pytest.mark.filterwarnings("error")

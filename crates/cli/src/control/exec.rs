@@ -145,6 +145,8 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
             "a running process cannot enter a real node; 'quorate exec' starts one there"
         )));
     }
+    // Fail now if the cluster is of another release, or else every program of the shell would.
+    arguments.cluster.connect()?.status(NO_EVENTS)?;
     // The shell outlives this command, so the path of the preload library must stay valid.
     let library = preload::lasting_library().map_err(anyhow::Error::from)?;
     let variables = environment::of_node(&run_dir, &library);

@@ -265,8 +265,7 @@ pub struct NodeStatus {
 }
 
 impl NodeStatus {
-    /// Returns the state of the node's corosync, parsed from [`Self::running`]. A state that this
-    /// release does not know counts as down.
+    /// Returns the state of the node's corosync, parsed from [`Self::running`].
     #[must_use]
     pub fn state(&self) -> DaemonState {
         DaemonState::named(&self.running).unwrap_or_default()

@@ -1,9 +1,8 @@
 //! The messages by which a test learns its cluster's verdict.
 //!
 //! The types `Request` and `Reply` are stable, and cannot get new variants or fields. So a
-//! [`Summary`] travels as additional JSON keys in the reply to `stop`, which older clients ignore.
-//! The request `judge`, which asks for the failures so far and carries [`Note`]s, is parsed apart
-//! from `Request`.
+//! [`Summary`] travels as additional JSON keys in the reply to `stop`. The request `judge`, which
+//! asks for the failures so far and carries [`Note`]s, is parsed apart from `Request`.
 
 use std::path::PathBuf;
 
@@ -21,18 +20,6 @@ pub struct Summary {
     /// Whether a failure makes `quorate ctl stop` fail: a crash, a sanitizer's report, or an
     /// expectation that the user has written. A script may provoke other failures on purpose.
     pub is_decisive: bool,
-}
-
-impl Summary {
-    /// Returns the summary to use if the server is too old to send one.
-    pub(crate) fn of_old_server() -> Self {
-        let warning = "not examined: the end of this cluster: the command quorate is too old to \
-            judge it; use release 0.1.4 or later";
-        Self {
-            warnings: vec![warning.to_owned()],
-            ..Self::default()
-        }
-    }
 }
 
 /// The facts about a test's child process that the server cannot observe itself. A test sends them

@@ -9,6 +9,8 @@
 
 use zerocopy::{IntoBytes, TryFromBytes, transmute};
 
+use crate::version::{STAMP, Stamp};
+
 /// A file's device and inode numbers.
 pub type FileId = (u64, u64);
 
@@ -130,16 +132,13 @@ enum Opcode {
     FindsEmpty = 15,
 }
 
-/// The layout of an encoded [`DiskRequest`]. On every CPU, `node` is the upper half of the first
-/// 64-bit word. Unused words are sent as 0, and ignored by the receiver.
+/// The layout of an encoded [`DiskRequest`]. Unused words are 0.
 #[derive(IntoBytes, TryFromBytes)]
 #[repr(C)]
 struct WireRequest {
-    #[cfg(target_endian = "big")]
+    stamp: Stamp,
     node: u32,
     opcode: Opcode,
-    #[cfg(target_endian = "little")]
-    node: u32,
     /// What the action applies to: a [`FileId`], or the [`AddressRange`] of a memory mapping.
     subject: [u64; 2],
     /// The action's arguments, depending on the opcode: the start and end offset, the old and new
@@ -169,6 +168,7 @@ impl DiskRequest {
             FindsEmpty(file) => (Opcode::FindsEmpty, file, [0, 0]),
         };
         transmute!(WireRequest {
+            stamp: STAMP,
             node: self.node,
             opcode,
             subject: subject.into(),
@@ -212,62 +212,42 @@ impl DiskRequest {
 #[cfg(test)]
 mod tests {
     use super::{Change::*, DiskAction::*, FileUse::*, HiddenSyncs::*};
-    use super::{DiskRequest, transmute};
-
-    /// Returns a message of node 7 in the released format, which is five native 64-bit words.
-    fn message(opcode: u64, [a, b, c, d]: [u64; 4]) -> [u8; 40] {
-        transmute!([7 << 32 | opcode, a, b, c, d])
-    }
+    use super::{DiskRequest, WireRequest};
 
     #[test]
-    fn each_action_has_released_bytes() {
+    fn each_action_is_decoded_unchanged() {
         let file = (21, 22);
         let range = (31, 32);
         let (start, end) = (41, 42);
         let until = 51;
-        for (opcode, words, action) in [
-            (1, [21, 22, 41, 42], Changed(file, Overwrote { start, end })),
-            (2, [21, 22, 41, 42], Changed(file, Extended { start, end })),
-            (3, [21, 22, 8, 9], Changed(file, Resized { from: 8, to: 9 })),
-            (4, [21, 22, 0, 0], Changed(file, Other)),
-            (5, [21, 22, 41, 42], WillReplace { file, start, end }),
-            (6, [21, 22, 51, 0], Syncs { file, until }),
-            (7, [31, 32, 51, 0], SyncsMapping { range, until }),
-            (8, [0, 0, 51, 0], SyncsAll { until }),
-            (9, [21, 22, 0, 0], HidesSyncs(file, OfUnreportedWrites)),
-            (10, [21, 22, 0, 0], HidesSyncs(file, OfAll)),
-            (11, [21, 22, 41, 42], WillUse(file, Write { start, end })),
-            (
-                12,
-                [21, 22, 41, 42],
-                WillUse(file, WholeWrite { start, end }),
-            ),
-            (13, [21, 22, 0, 0], WillUse(file, Sync)),
-            (14, [31, 32, 0, 0], WillSyncMapping(range)),
-            (15, [21, 22, 0, 0], FindsEmpty(file)),
+        for action in [
+            Changed(file, Overwrote { start, end }),
+            Changed(file, Extended { start, end }),
+            Changed(file, Resized { from: 8, to: 9 }),
+            Changed(file, Other),
+            WillReplace { file, start, end },
+            Syncs { file, until },
+            SyncsMapping { range, until },
+            SyncsAll { until },
+            HidesSyncs(file, OfUnreportedWrites),
+            HidesSyncs(file, OfAll),
+            WillUse(file, Write { start, end }),
+            WillUse(file, WholeWrite { start, end }),
+            WillUse(file, Sync),
+            WillSyncMapping(range),
+            FindsEmpty(file),
         ] {
             let request = DiskRequest { node: 7, action };
-            assert_eq!(request.to_bytes(), message(opcode, words), "{action:?}");
-            assert_eq!(
-                DiskRequest::from_bytes(&message(opcode, words)),
-                Some(request)
-            );
-            let unused_set = words.map(|word| if word == 0 { u64::MAX } else { word });
-            assert_eq!(
-                DiskRequest::from_bytes(&message(opcode, unused_set)),
-                Some(request)
-            );
+            assert_eq!(DiskRequest::from_bytes(&request.to_bytes()), Some(request));
         }
     }
 
     #[test]
     fn unknown_opcode_or_wrong_size_is_rejected() {
-        for opcode in [0, 16, 0x101, 0x1_0001] {
-            assert_eq!(DiskRequest::from_bytes(&message(opcode, [0; 4])), None);
-        }
-        let mut longer = [0; 41];
-        longer[..40].copy_from_slice(&message(1, [0; 4]));
-        assert_eq!(DiskRequest::from_bytes(&longer), None);
-        assert_eq!(DiskRequest::from_bytes(&longer[..39]), None);
+        let action = SyncsAll { until: 1 };
+        let mut bytes = DiskRequest { node: 7, action }.to_bytes();
+        assert_eq!(DiskRequest::from_bytes(&bytes[1..]), None);
+        bytes[core::mem::offset_of!(WireRequest, opcode)] = u8::MAX;
+        assert_eq!(DiskRequest::from_bytes(&bytes), None);
     }
 }

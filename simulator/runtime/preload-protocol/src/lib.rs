@@ -1,8 +1,7 @@
 //! The protocol between the preload library in each program and the simulator of a test cluster.
 //!
-//! Internal to Quorate: any release may change the Rust interface of this crate. The bytes of the
-//! messages must stay as they are, because the library of one release may meet the command of
-//! another.
+//! Internal to Quorate: any release may change this crate. The library of one release may meet the
+//! cluster of another, so raise the [version] whenever a message or a shared file changes.
 //!
 //! The clocks and timeouts of a program have to follow the simulator's virtual time, and with a
 //! seeded schedule its threads have to take turns. That must keep working through fork, exec,
@@ -23,6 +22,7 @@ pub mod disks;
 pub mod programs;
 pub mod reports;
 pub mod timers;
+pub mod version;
 pub mod waits;
 
 use core::sync::atomic::{
@@ -35,13 +35,14 @@ pub const PAGE: &str = "clock";
 /// The `SOCK_SEQPACKET` socket at which programs connect to the simulator.
 pub const SOCKET: &str = "timers";
 
-/// As the first message on a connection to [`SOCKET`], this makes it a *broker connection*, through
-/// which a program can later connect without access to the socket file.
+/// A request that consists of the stamp alone. As the first message on a connection to [`SOCKET`],
+/// it makes that a *broker connection*, through which a program can later connect without access to
+/// the socket file.
 ///
 /// A program opens such a connection before it loses access to the cluster's directory, for example
 /// by `chroot`. Each further message carries one end of a socket pair as `SCM_RIGHTS`, which the
 /// simulator treats as a new connection.
-pub const BROKER: &[u8] = b"broker";
+pub const BROKER: &[u8] = &version::STAMP;
 
 /// The deadline of a wait without a timeout, and of a timer that is not running.
 pub const NEVER: u64 = u64::MAX;

@@ -16,7 +16,8 @@
 use core::fmt;
 use core::net::{IpAddr, SocketAddr};
 
-/// The file in the cluster's directory to which the preload library appends each [`Report`].
+/// The file in the cluster's directory to which the preload library appends each [`Report`]. It
+/// begins with the cluster's [stamp](crate::version).
 pub const REPORTS: &str = "reports";
 
 /// The file in the cluster's directory that says which addresses programs must not reach. Both the
@@ -296,7 +297,7 @@ mod tests {
     use std::string::ToString as _;
 
     #[test]
-    fn each_report_has_released_line() {
+    fn each_report_is_parsed_unchanged() {
         let socket = |protocol| Socket {
             protocol,
             address: ([10, 0, 0, 1], 80).into(),
@@ -313,56 +314,31 @@ mod tests {
                 cause,
             })
         };
-        for (line, fact) in [
-            (
-                "3 listens tcp 10.0.0.1:80 9",
-                Fact::Listens(socket(Protocol::Tcp)),
-            ),
-            (
-                "3 sends udp 10.0.0.1:80 9",
-                Fact::Sends(socket(Protocol::Udp)),
-            ),
-            (
-                "3 port-in-use tcp 10.0.0.1:80 9",
-                Fact::PortInUse(socket(Protocol::Tcp)),
-            ),
-            ("3 unreachable alice", Fact::Unreachable("alice")),
-            ("3 no-address 10.0.0.1", Fact::NoAddress("10.0.0.1")),
-            ("3 forbidden reboot", Fact::Forbidden("reboot")),
-            ("3 no-daemon cpg", Fact::NoDaemon("cpg")),
-            ("3 multicast-refused", Fact::MulticastRefused),
-            (
-                "3 crash 4 11 a 5",
-                Fact::Crash {
-                    process: 4,
-                    signal: 11,
-                    name: "a",
-                    parent: 5,
-                },
-            ),
-            (
-                "3 sent 4 6",
-                Fact::Sent {
-                    process: 4,
-                    signal: 6,
-                },
-            ),
-            (
-                "3 ends 4 5 6 First true a exit 1",
-                ends(ProcessRole::First, Cause::Exit(1)),
-            ),
-            (
-                "3 ends 4 5 6 Detached true a crash 11",
-                ends(ProcessRole::Detached, Cause::Crash(11)),
-            ),
-            (
-                "3 ends 4 5 6 Child true a sanitizer b c",
-                ends(ProcessRole::Child, Cause::Sanitizer("b c")),
-            ),
+        for fact in [
+            Fact::Listens(socket(Protocol::Tcp)),
+            Fact::Sends(socket(Protocol::Udp)),
+            Fact::PortInUse(socket(Protocol::Tcp)),
+            Fact::Unreachable("alice"),
+            Fact::NoAddress("10.0.0.1"),
+            Fact::Forbidden("reboot"),
+            Fact::NoDaemon("cpg"),
+            Fact::MulticastRefused,
+            Fact::Crash {
+                process: 4,
+                signal: 11,
+                name: "a",
+                parent: 5,
+            },
+            Fact::Sent {
+                process: 4,
+                signal: 6,
+            },
+            ends(ProcessRole::First, Cause::Exit(1)),
+            ends(ProcessRole::Detached, Cause::Crash(11)),
+            ends(ProcessRole::Child, Cause::Sanitizer("b c")),
         ] {
             let report = Report { node: 3, fact };
-            assert_eq!(report.to_string(), line);
-            assert_eq!(Report::parse(line), Some(report));
+            assert_eq!(Report::parse(&report.to_string()), Some(report));
         }
     }
 }

@@ -9,7 +9,9 @@
 
 use zerocopy::{FromBytes, IntoBytes, TryFromBytes, transmute};
 
-/// The size of an encoded [`TimerRequest`] in bytes, and also of an encoded [`TimerReply`].
+use crate::version::{STAMP, Stamp};
+
+/// The size of an encoded [`TimerRequest`] in bytes.
 pub const LEN: usize = size_of::<WireRequest>();
 
 /// Identifies a timer among the timers of the process that sends a request.
@@ -38,8 +40,7 @@ pub struct Notification {
 /// nanoseconds.
 ///
 /// The preload library does not remember the clock of a timer, so it sends a deadline for each kind
-/// of clock. This struct is also the layout in a message, where `cancel_on_set` is the upper half
-/// of the last 64-bit word on every CPU.
+/// of clock. This struct is also the layout in a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, FromBytes)]
 #[repr(C)]
 pub struct Expiry {
@@ -50,14 +51,10 @@ pub struct Expiry {
     pub date_deadline: u64,
     /// The period of the timer, or 0 if the timer expires only once.
     pub interval: u64,
-    /// Nonzero if a jump of the node's date cancels the timer (`TFD_TIMER_CANCEL_ON_SET`).
-    #[cfg(target_endian = "big")]
-    pub cancel_on_set: u32,
     /// The id of the program's node if the deadline is absolute, so that the timer can follow
     /// changes of that node's `CLOCK_REALTIME`. It is 0 for a relative deadline.
     pub node: u32,
     /// Nonzero if a jump of the node's date cancels the timer (`TFD_TIMER_CANCEL_ON_SET`).
-    #[cfg(target_endian = "little")]
     pub cancel_on_set: u32,
 }
 
@@ -127,16 +124,13 @@ enum Opcode {
     Exec = 6,
 }
 
-/// The layout of an encoded [`TimerRequest`]. On every CPU, `kind` is the upper half of the first
-/// 64-bit word. Unused fields are sent as 0, and ignored by the receiver.
+/// The layout of an encoded [`TimerRequest`]. Unused fields are 0.
 #[derive(IntoBytes, TryFromBytes)]
 #[repr(C)]
 struct WireRequest {
-    #[cfg(target_endian = "big")]
+    stamp: Stamp,
     kind: TimerKind,
     id: u32,
-    #[cfg(target_endian = "little")]
-    kind: TimerKind,
     opcode: Opcode,
     /// The arguments of the request: a [`WireCreate`] for creating a timer, or an [`Expiry`] for
     /// setting one.
@@ -181,6 +175,7 @@ impl TimerRequest {
             TimerAction::Exec => (Opcode::Exec, [0; 4]),
         };
         transmute!(WireRequest {
+            stamp: STAMP,
             kind,
             id,
             opcode,
@@ -219,8 +214,11 @@ impl TimerRequest {
 }
 
 impl TimerReply {
+    /// The size of an encoded reply in bytes.
+    pub const LEN: usize = size_of::<Self>();
+
     #[must_use]
-    pub fn to_bytes(self) -> [u8; LEN] {
+    pub fn to_bytes(self) -> [u8; Self::LEN] {
         transmute!(self)
     }
 
@@ -233,6 +231,7 @@ impl TimerReply {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use core::mem::offset_of;
 
     const CREATE: TimerAction = TimerAction::Create {
         is_date: true,
@@ -243,13 +242,8 @@ mod tests {
         },
     };
 
-    /// Returns a message in the released format, which is six native 64-bit words.
-    fn message(words: [u64; 6]) -> [u8; 48] {
-        transmute!(words)
-    }
-
     #[test]
-    fn each_request_has_released_bytes() {
+    fn each_request_is_decoded_unchanged() {
         let set = TimerAction::Set(Expiry {
             deadline: 11,
             date_deadline: 12,
@@ -257,62 +251,30 @@ mod tests {
             node: 14,
             cancel_on_set: 1,
         });
-        for (timer, first_word) in [
-            (TimerId::Alarm, 0),
-            (TimerId::Posix(u32::MAX), 0x1_ffff_ffff),
-            (TimerId::Descriptor(5), 0x2_0000_0005),
+        for timer in [
+            TimerId::Alarm,
+            TimerId::Posix(u32::MAX),
+            TimerId::Descriptor(5),
         ] {
-            for (action, opcode, [a, b, c, d]) in [
-                (CREATE, 1, [1, 34, 7, u64::MAX]),
-                (set, 2, [11, 12, 13, 1 << 32 | 14]),
-                (TimerAction::Get, 3, [0; 4]),
-                (TimerAction::Received, 4, [0; 4]),
-                (TimerAction::Delete, 5, [0; 4]),
-                (TimerAction::Exec, 6, [0; 4]),
-            ] {
+            use TimerAction::{Delete, Exec, Get, Received};
+            for action in [CREATE, set, Get, Received, Delete, Exec] {
                 let request = TimerRequest(timer, action);
-                let bytes = message([first_word, opcode, a, b, c, d]);
-                assert_eq!(request.to_bytes(), bytes, "{request:?}");
+                let bytes = request.to_bytes();
                 assert_eq!(TimerRequest::from_bytes(&bytes), Some(request));
-                assert_eq!(TimerRequest::from_bytes(&bytes[..47]), None);
+                assert_eq!(TimerRequest::from_bytes(&bytes[1..]), None);
             }
         }
     }
 
     #[test]
-    fn request_with_unused_bits_set_is_accepted() {
-        for (words, action) in [
-            ([9, 1, 1 << 40, 1 << 32 | 34, 1 << 32 | 7, u64::MAX], CREATE),
-            ([9, 3, 1, 2, 3, 4], TimerAction::Get),
-        ] {
-            let expected = TimerRequest(TimerId::Alarm, action);
-            assert_eq!(TimerRequest::from_bytes(&message(words)), Some(expected));
-        }
-    }
-
-    #[test]
     fn request_with_unknown_timer_or_opcode_is_rejected() {
-        for (timer, opcode) in [(0, 0), (0, 7), (0, 1 << 32 | 3), (3 << 32, 3), (1 << 40, 3)] {
-            let bytes = message([timer, opcode, 0, 0, 0, 0]);
+        for field in [
+            offset_of!(WireRequest, kind),
+            offset_of!(WireRequest, opcode),
+        ] {
+            let mut bytes = TimerRequest(TimerId::Alarm, TimerAction::Get).to_bytes();
+            bytes[field] = u8::MAX;
             assert_eq!(TimerRequest::from_bytes(&bytes), None);
-        }
-    }
-
-    #[test]
-    fn reply_has_released_bytes() {
-        for (queued, cancelled) in [(1, 0), (0, 1)] {
-            let reply = TimerReply {
-                remaining: 11,
-                interval: 12,
-                overrun: 13,
-                signal: 14,
-                queued,
-                cancelled,
-            };
-            let bytes = message([11, 12, 13, 14, queued, cancelled]);
-            assert_eq!(reply.to_bytes(), bytes);
-            assert_eq!(TimerReply::from_bytes(&bytes), Some(reply));
-            assert_eq!(TimerReply::from_bytes(&bytes[..47]), None);
         }
     }
 }

@@ -19,6 +19,8 @@
 
 use zerocopy::{FromBytes, IntoBytes, TryFromBytes};
 
+use crate::version::Stamp;
+
 /// The type of a [`WaitRequest`]. With the kinds up to [`Self::Stall`], the thread says that it is
 /// about to block, and what can wake it. The later kinds only report an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
@@ -106,6 +108,7 @@ impl FunctionName {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
 #[repr(C)]
 pub struct WaitRequest {
+    pub stamp: Stamp,
     pub kind: WaitKind,
     /// Whether the thread is blocking again in the same call, after a wake-up at which it found no
     /// result and changed nothing. The simulator does not take that for progress of the program.
@@ -170,11 +173,10 @@ impl WaitReply {
         zerocopy::transmute!(*self)
     }
 
-    /// Decodes a message, and ignores any bytes after it. Returns `None` if it is too short.
+    /// Decodes a message. Returns `None` if it has the wrong size.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let (reply, _) = Self::read_from_prefix(bytes).ok()?;
-        Some(reply)
+        Self::read_from_bytes(bytes).ok()
     }
 }
 
@@ -224,80 +226,24 @@ pub mod hint {
 mod tests {
     use super::*;
 
-    /// Returns a request in the released format.
-    fn request_bytes(kind: u8, is_repeated: u8) -> [u8; 56] {
-        let mut bytes = [0; 56];
-        bytes[0] = kind;
-        bytes[1] = is_repeated;
-        bytes[2..28].copy_from_slice(b"pthread_rwlock_timedrdlock");
-        bytes[32..36].copy_from_slice(&6_u32.to_ne_bytes());
-        bytes[36..40].copy_from_slice(&7_u32.to_ne_bytes());
-        bytes[40..48].copy_from_slice(&8_u64.to_ne_bytes());
-        bytes[48..].copy_from_slice(&(u64::MAX - 1).to_ne_bytes());
-        bytes
-    }
-
     #[test]
-    fn each_request_has_released_bytes() {
-        use WaitKind::*;
-        let kinds = [
-            Parked,
-            Polling,
-            Sliced,
-            Retrying,
-            Busy,
-            Turn,
-            Yield,
-            Stall,
-            Woken,
-            Left,
-            Wake,
-            SendsConcurrently,
-            Watches,
-            Signals,
-            RanOutOfTurn,
-        ];
-        for (kind, opcode) in kinds.into_iter().zip(0..) {
-            let request = WaitRequest {
-                kind,
-                is_repeated: true,
-                call: FunctionName::new("pthread_rwlock_timedrdlock"),
-                date_of: 6,
-                thread: 7,
-                number: 8,
-                deadline: u64::MAX - 1,
-            };
-            let bytes = request_bytes(opcode, 1);
-            assert_eq!(request.to_bytes(), bytes, "{kind:?}");
-            assert_eq!(WaitRequest::from_bytes(&bytes), Some(request));
-        }
-    }
-
-    #[test]
-    fn malformed_request_is_rejected() {
-        assert_eq!(WaitRequest::from_bytes(&request_bytes(15, 0)), None);
-        assert_eq!(WaitRequest::from_bytes(&request_bytes(0, 2)), None);
-        assert_eq!(WaitRequest::from_bytes(&request_bytes(0, 0)[..55]), None);
-        assert_eq!(WaitRequest::from_bytes(&[0; 57]), None);
-    }
-
-    #[test]
-    fn reply_has_released_bytes_and_may_be_followed_by_more() {
-        let reply = WaitReply {
-            number: 1,
-            turn: 2,
-            stall_point: 3,
-            cpu_time: 4,
+    fn request_is_decoded_unless_malformed() {
+        let request = WaitRequest {
+            stamp: crate::version::STAMP,
+            kind: WaitKind::RanOutOfTurn,
+            is_repeated: true,
+            call: FunctionName::new("pthread_rwlock_timedrdlock"),
+            date_of: 6,
+            thread: 7,
+            number: 8,
+            deadline: 9,
         };
-        let mut bytes = [0xff; 25];
-        bytes[..8].copy_from_slice(&1_u64.to_ne_bytes());
-        bytes[8..16].copy_from_slice(&2_u64.to_ne_bytes());
-        bytes[16..20].copy_from_slice(&3_u32.to_ne_bytes());
-        bytes[20..24].copy_from_slice(&4_u32.to_ne_bytes());
-        assert_eq!(reply.to_bytes(), bytes[..24]);
-        assert_eq!(WaitReply::from_bytes(&bytes[..24]), Some(reply));
-        assert_eq!(WaitReply::from_bytes(&bytes), Some(reply));
-        assert_eq!(WaitReply::from_bytes(&bytes[..23]), None);
+        let bytes = request.to_bytes();
+        assert_eq!(WaitRequest::from_bytes(&bytes), Some(request));
+        assert_eq!(WaitRequest::from_bytes(&bytes[1..]), None);
+        let mut unknown_kind = bytes;
+        unknown_kind[core::mem::offset_of!(WaitRequest, kind)] = u8::MAX;
+        assert_eq!(WaitRequest::from_bytes(&unknown_kind), None);
     }
 
     #[test]

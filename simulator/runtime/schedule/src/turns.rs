@@ -347,6 +347,7 @@ mod tests {
 
     fn wait(kind: WaitKind, number: u64) -> WaitRequest {
         WaitRequest {
+            stamp: quorate_preload_protocol::version::STAMP,
             kind,
             is_repeated: false,
             call: FunctionName::new("poll"),

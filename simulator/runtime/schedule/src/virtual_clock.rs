@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
-use std::io;
+use std::io::{self, Write as _};
 use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd, OwnedFd};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -17,6 +17,7 @@ use std::time::SystemTime;
 
 use quorate_preload_protocol::disks::DiskRequest;
 use quorate_preload_protocol::timers::{self, TimerRequest};
+use quorate_preload_protocol::version::{self, Mismatch, STAMP};
 use quorate_preload_protocol::waits::{WaitKind, WaitRequest};
 use quorate_preload_protocol::{BROKER, SOCKET};
 use quorate_random::Rng;
@@ -26,6 +27,9 @@ use rustix::net::sockopt::{set_socket_passcred, socket_peercred};
 use rustix::net::{
     AddressFamily, SendFlags, SocketAddrUnix, SocketFlags, SocketType, accept_with, bind, listen,
     send, socket_with,
+};
+use rustix::process::{
+    Pid, PidfdFlags, PidfdGetfdFlags, Signal, pidfd_getfd, pidfd_open, pidfd_send_signal,
 };
 
 use crate::Pace;
@@ -216,7 +220,16 @@ impl VirtualClock {
             // Any other error yields an empty message, which ends the connection.
             received => received.unwrap_or_default(),
         };
-        match Decoded::from_bytes(&bytes[..message.size]) {
+        let bytes = &bytes[..message.size];
+        if let (Some(new), [_, ..]) = (self.new.get(&id), bytes) {
+            if let Err(mismatch) = version::compare(bytes, &STAMP) {
+                // The connection ends with the process. If the process is out of reach, the
+                // cluster ends instead.
+                let process = message.sender.unwrap_or(new.process);
+                return refuse(process, mismatch).map_err(|_| io::Error::other(mismatch));
+            }
+        }
+        match Decoded::from_bytes(bytes) {
             Decoded::Disk(request) => {
                 let peer = self
                     .waits
@@ -324,6 +337,16 @@ impl VirtualClock {
             .expire_next(self.page.shown(), self.rng.as_mut())?;
         Some(ThreadId::main_of(process))
     }
+}
+
+/// Kills a process whose preload library has another version, and would understand no reply. Says
+/// why on that process's standard error, because a served cluster may have none.
+fn refuse(process: u32, mismatch: Mismatch) -> io::Result<()> {
+    let pid = Pid::from_raw(process as i32).ok_or(Errno::SRCH)?;
+    let handle = pidfd_open(pid, PidfdFlags::empty())?;
+    let errors = pidfd_getfd(&handle, libc::STDERR_FILENO, PidfdGetfdFlags::empty())?;
+    File::from(errors).write_all(format!("quorate: {mismatch}\n").as_bytes())?;
+    Ok(pidfd_send_signal(&handle, Signal::KILL)?)
 }
 
 #[cfg(test)]

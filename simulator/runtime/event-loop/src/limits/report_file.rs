@@ -1,11 +1,12 @@
 //! Reads the file to which the preload library appends its reports, one on each line.
 
 use std::fs::{File, Permissions};
-use std::io::{self, Read as _};
+use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use quorate_preload_protocol::reports::REPORTS;
+use quorate_preload_protocol::version::STAMP;
 use rustix::fs::{FallocateFlags, fallocate};
 
 #[derive(Debug)]
@@ -19,8 +20,11 @@ pub(super) struct ReportFile {
 
 impl ReportFile {
     pub(super) fn create(cluster: &Path) -> io::Result<Self> {
+        let mut file = create_shared(&cluster.join(REPORTS))?;
+        // Reading continues after the stamp.
+        file.write_all(&STAMP)?;
         Ok(Self {
-            file: create_shared(&cluster.join(REPORTS))?,
+            file,
             position: 0,
             unfinished: Vec::new(),
         })
@@ -40,7 +44,7 @@ impl ReportFile {
             let _ = fallocate(
                 &self.file,
                 FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE,
-                0,
+                STAMP.len() as u64,
                 self.position,
             );
         }

@@ -88,6 +88,15 @@ impl ClusterFile {
         self.with_writable(|file| write_line(file, line)) == Some(true)
     }
 
+    /// Returns the first `N` bytes of the file, with zeros after its end. Returns `None` if the file
+    /// cannot be read.
+    pub(crate) fn head<const N: usize>(&self) -> Option<[u8; N]> {
+        let mut bytes = [0; N];
+        // SAFETY: the read is limited to the length of the local array.
+        let read = |file| unsafe { direct!(SYS_pread64(file, bytes.as_mut_ptr(), N, 0)) };
+        (self.with(read).ok()? >= 0).then_some(bytes)
+    }
+
     /// Returns whether the file contains one of the `wanted` lines, ignoring case, or an error
     /// number.
     pub(super) fn has_any(&self, wanted: &[Text]) -> Result<bool, c_int> {

@@ -9,6 +9,7 @@
 //! * `broker` keeps the simulator reachable after `setuid` or `chroot`.
 //! * `hostname` returns the node's name as the host name.
 //! * `own_cluster` starts a cluster for a program that is run with `QUORATE_SCENARIO`.
+//! * `other_release` refuses a cluster with another version of the protocol.
 //! * `first_process` and `linkage` say whether Quorate has started this very process, and which
 //!   libraries it was linked with.
 
@@ -19,6 +20,7 @@ pub(crate) mod first_process;
 pub(crate) mod hostname;
 pub(crate) mod linkage;
 pub(crate) mod not_preloaded;
+mod other_release;
 pub(crate) mod own_cluster;
 pub(crate) mod signals;
 pub(crate) mod threads;

@@ -10,6 +10,7 @@ use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, AtomicU64, AtomicUsize};
 
 use libc::c_int;
+use quorate_preload_protocol::version::STAMP;
 use quorate_preload_protocol::waits::{FunctionName, WaitKind, WaitReply, WaitRequest};
 use quorate_preload_protocol::{NEVER, SOCKET};
 
@@ -275,6 +276,7 @@ impl Connection {
 /// in the deadline and the function's name.
 pub(crate) fn request(kind: WaitKind, number: u64) -> WaitRequest {
     WaitRequest {
+        stamp: STAMP,
         kind,
         is_repeated: false,
         call: FunctionName::new(""),

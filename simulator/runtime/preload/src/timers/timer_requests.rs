@@ -5,9 +5,7 @@ use std::mem::MaybeUninit;
 
 use libc::{c_int, itimerspec};
 use quorate_preload_protocol::NEVER;
-use quorate_preload_protocol::timers::{
-    Expiry, LEN, TimerAction, TimerId, TimerReply, TimerRequest,
-};
+use quorate_preload_protocol::timers::{Expiry, TimerAction, TimerId, TimerReply, TimerRequest};
 
 use crate::processes::environment;
 use crate::scheduling::{connection, turns};
@@ -50,7 +48,7 @@ pub(crate) fn open(
     request: impl FnOnce(c_int) -> TimerRequest,
 ) -> Option<(c_int, TimerReply)> {
     let socket = connection::open(clock)?;
-    let reply = exchange::<LEN>(socket, &request(socket).to_bytes());
+    let reply = exchange::<{ TimerReply::LEN }>(socket, &request(socket).to_bytes());
     if reply.is_none() {
         close(socket);
     }
