@@ -48,7 +48,7 @@ mod headers {
         for header in &HEADERS {
             write(header.name, text_of(header));
         }
-        let root = Path::new("crates/libquorate");
+        let root = Path::new("simulator/runtime/libquorate");
         write(
             "quorate.h",
             generate(config_in(root), root, &LIBQUORATE_SOURCES),

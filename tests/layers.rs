@@ -26,8 +26,7 @@ fn layer(directory: &Path) -> Layer {
     match Vec::from_iter(parts.map(|part| part.to_str().unwrap()))[..] {
         [] | ["crates", "client" | "ffi" | "ipc" | "ncs" | "proto"] => Layer::DropIn,
         ["simulator", "model", _] => Layer::Model,
-        // The runtime hands libquorate to programs, along with the other C libraries.
-        ["simulator", "runtime", _] | ["crates", "libquorate"] => Layer::Runtime,
+        ["simulator", "runtime", _] => Layer::Runtime,
         ["simulator", "tools", _] => Layer::Tools,
         _ => Layer::Users,
     }

@@ -97,7 +97,7 @@ pub(crate) const HEADERS: [Header; 7] = [
     },
 ];
 
-/// The sources of `quorate.h`, relative to `crates/libquorate`.
+/// The sources of `quorate.h`, relative to `simulator/runtime/libquorate`.
 pub(crate) const LIBQUORATE_SOURCES: [&str; 4] = [
     "src/types.rs",
     "src/start.rs",

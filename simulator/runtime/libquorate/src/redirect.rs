@@ -6,14 +6,15 @@
 //! prevents this by replacing `connect`, but `LD_PRELOAD` has no effect on a process that already
 //! runs.
 //!
-//! So this module loads the preload library with `dlopen`, and points the entry for `connect` in
+//! So this module loads the preload library with `dlopen`, which points the entry for `connect` in
 //! the global offset table of every loaded object at the preload library's `connect`. Children of
 //! the test get the library through `LD_PRELOAD`. The test and its children keep the real clocks,
 //! as they do with Quorate's libraries.
 
-use std::ffi::{CStr, CString, OsStr};
+use std::ffi::{CStr, CString, OsStr, c_char, c_int, c_void};
 use std::fs;
 use std::io;
+use std::mem::transmute;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
@@ -59,12 +60,7 @@ pub(crate) unsafe fn use_node(run_dir: &Path) -> io::Result<()> {
     // Load libqb before the tables are patched, so that a client library that the test opens later
     // with dlopen() finds libqb redirected.
     load_libqb();
-    let connect = load_connect(&CString::new(library)?)?;
-    // SAFETY: `connect` is the address of the preload library's `connect`, which stays loaded.
-    let redirected = unsafe { quorate_got::redirect_connect(b"", connect) };
-    redirected
-        .map(drop)
-        .map_err(|error| io::Error::other(format!("/proc/self/mem: {error}")))
+    redirect_connect(&CString::new(library)?)
 }
 
 /// Sets an environment variable with setenv(3), and replaces an existing value.
@@ -96,17 +92,28 @@ fn load_libqb() -> bool {
     LIBQB.map(load).iter().any(|handle| !handle.is_null())
 }
 
-/// Loads the preload library, and returns the address of its `connect`. The library's symbols do
-/// not become global, so it replaces no other function.
-fn load_connect(library: &CStr) -> io::Result<u64> {
-    // SAFETY: the names are C strings, and dlerror returns a C string after dlopen has failed. The
-    // library is never unloaded.
-    unsafe {
+/// Loads the preload library, and lets it point every loaded object at its `connect`. The library's
+/// symbols do not become global, so it replaces no other function.
+fn redirect_connect(library: &CStr) -> io::Result<()> {
+    type Redirect = unsafe extern "C" fn(*const c_char, u64) -> c_int;
+    // SAFETY: the names are C strings, and dlerror returns a C string after dlopen or dlsym has
+    // failed. `Redirect` is the type of the library's function. The library is never unloaded.
+    let result = unsafe {
+        let failure = || io::Error::other(CStr::from_ptr(libc::dlerror()).to_string_lossy());
         let handle = libc::dlopen(library.as_ptr(), libc::RTLD_NOW | libc::RTLD_LOCAL);
         if handle.is_null() {
-            let reason = CStr::from_ptr(libc::dlerror());
-            return Err(io::Error::other(reason.to_string_lossy()));
+            return Err(failure());
         }
-        Ok(libc::dlsym(handle, c"connect".as_ptr()) as u64)
+        let redirect = libc::dlsym(handle, c"quorate_redirect_connect".as_ptr());
+        let redirect = transmute::<*mut c_void, Option<Redirect>>(redirect).ok_or_else(failure)?;
+        redirect(
+            c"".as_ptr(),
+            libc::dlsym(handle, c"connect".as_ptr()) as u64,
+        )
+    };
+    if result < 0 {
+        let error = io::Error::from_raw_os_error(-result);
+        return Err(io::Error::other(format!("/proc/self/mem: {error}")));
     }
+    Ok(())
 }
