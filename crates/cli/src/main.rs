@@ -24,7 +24,6 @@ mod export;
 mod fence;
 mod files;
 mod find_overrides;
-mod help;
 mod json;
 mod locks;
 mod output;
@@ -52,19 +51,26 @@ use std::process::ExitCode;
 
 use exit::{CommandError, Exit};
 
+// clap wraps each line of a help text by itself. So in all subcommands a paragraph is one line, and
+// tables and examples have at most 72 columns.
 const HELP: &str = "\
 Examples:
   quorate run --nodes 3 -- quorate status
   quorate search --nodes 3 -- ./my_daemon
   quorate check --other-machine corosync.conf
-  # Write the libraries to sdk, and take a compiled program through a scenario:
+  # Write the libraries to sdk, and take a compiled program through a
+  # scenario:
   quorate export sdk
-  LD_PRELOAD=$PWD/sdk/lib/libquorate_preload.so QUORATE_SCENARIO=failover.toml \
-QUORATE_OPTIONS=--stop-at-end ./my_daemon";
+  LD_PRELOAD=$PWD/sdk/lib/libquorate_preload.so \\
+      QUORATE_SCENARIO=failover.toml QUORATE_OPTIONS=--stop-at-end \\
+      ./my_daemon";
+
+/// Ends the short help of `run` and `search`, which lists only the options that the guides use.
+const MORE_HELP: &str = "--help lists all options, the exit statuses and examples.";
 
 /// Test programs in simulated corosync clusters, and observe real ones.
 #[derive(Debug, Parser)]
-#[command(name = "quorate", version, after_help = HELP)]
+#[command(name = "quorate", version, after_help = HELP, max_term_width = 100)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -139,11 +145,7 @@ fn run_launch(arguments: &launch::Launch) -> Result<Exit, CommandError> {
 }
 
 /// Prints the help, the version or the usage error with which clap has ended the parsing.
-fn print_help_or_error(error: clap::Error) -> Exit {
-    // Parse again, with help texts that fit the terminal. Fitting them takes time, so the first
-    // attempt does without.
-    let again = help::fitted(Arguments::command()).try_get_matches();
-    let error = again.err().unwrap_or(error);
+fn print_help_or_error(error: &clap::Error) -> Exit {
     if !error.use_stderr() {
         // The "error" is the text of `--help` or `--version`.
         let _ = error.print();
@@ -172,7 +174,7 @@ fn run_command() -> Result<Exit, CommandError> {
     preloaded::consume_variables()?;
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
-        Err(error) => return Ok(print_help_or_error(error)),
+        Err(error) => return Ok(print_help_or_error(&error)),
     };
     match arguments.command {
         Command::Run(arguments) => run::run(arguments),

@@ -38,12 +38,12 @@ pub(crate) struct Arguments {
 }
 
 const HELP: &str = "\
-The recording has the notifications of votequorum and quorum, the cmap keys totem.*, quorum.* and
-nodelist.* (except the secret totem.key), and the result of votequorum_getinfo for every node, whenever
-it changes. Times are microseconds since the start, which is in the first line.
+The recording has the notifications of votequorum and quorum, the cmap keys totem.*, quorum.* and \
+nodelist.* (except the secret totem.key), and the result of votequorum_getinfo for every node, \
+whenever it changes. Times are microseconds since the start, which is in the first line.
 
-Clients see rings, votes and states, not the network: a recording does not tell whether a lost node has
-failed or was partitioned.
+Clients see rings, votes and states, not the network: a recording does not tell whether a lost \
+node has failed or was partitioned.
 
 Examples:
   quorate record --log incident.jsonl

@@ -50,7 +50,8 @@ pub(crate) struct Arguments {
 
 const HELP: &str = "\
 Examples:
-  quorate run --scenario split-brain.toml --pace idle --log run.jsonl -- ./my_program
+  quorate run --scenario split-brain.toml --pace idle --log run.jsonl \\
+      -- ./my_program
   quorate timeline run.jsonl
   quorate timeline run.jsonl --svg run.svg
   quorate timeline run.jsonl --html run.html";

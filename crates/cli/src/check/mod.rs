@@ -60,9 +60,11 @@ pub(crate) struct Arguments {
 const HELP: &str = "\
 Exit status:
    0  corosync starts with the file
-   1  with --strict: there is advice, or the edit is not known to be safe
+   1  with --strict: there is advice, or the edit is not known to be
+      safe
    2  corosync 3 refuses the file
-  64  invalid arguments, a file can't be read, or corosync refuses the old file of --from
+  64  invalid arguments, a file can't be read, or corosync refuses the
+      old file of --from
 
 Examples:
   quorate check /etc/corosync/corosync.conf
@@ -70,7 +72,8 @@ Examples:
   quorate check new.conf --from /etc/corosync/corosync.conf
   quorate check --down node3 corosync.conf
   quorate check --watchdog 30s --scenarios rows corosync.conf
-  quorate check --json corosync.conf | jq '.failures.cases[] | select(.quorate | length > 1)'";
+  quorate check --json corosync.conf | jq \\
+      '.failures.cases[] | select(.quorate | length > 1)'";
 
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let question = Question {

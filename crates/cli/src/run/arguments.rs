@@ -31,7 +31,7 @@ use crate::value_parsers;
 /// library connects it to its simulated node. The program starts once all nodes have formed a cluster, unless
 /// your scenario says otherwise.
 #[derive(Debug, clap::Args)]
-#[command(after_help = crate::help::MORE, after_long_help = HELP)]
+#[command(after_help = crate::MORE_HELP, after_long_help = HELP)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) cluster: ClusterArguments,
@@ -105,40 +105,50 @@ pub(crate) struct Arguments {
 const HELP: &str = "\
 Pace:
   real  Virtual time passes with real time.
-  idle  Programs run in virtual time: their clocks show it, and their timeouts expire by it. It stops
-        while a program runs, and skips to the next event, step or timeout once every program is
+  idle  Programs run in virtual time: their clocks show it, and their
+        timeouts expire by it. It stops while a program runs, and skips
+        to the next event, step or timeout once every program is
         blocked: a minute of the cluster takes milliseconds.
-  With either pace, a step waits by default until the cluster is idle and the programs have reacted to the
-  previous step. See 'settle' in quorate-scenario(5).
+  With either pace, a step waits by default until the cluster is idle
+  and the programs have reacted to the previous step. See 'settle' in
+  quorate-scenario(5).
 
 Exit status:
-  If a program fails, you get that program's exit status, or 128 + N if signal N killed it. A program has not
-  failed if a step or the end of the run terminated it, or if the scenario expects its exit status.
+  If a program fails, you get that program's exit status, or 128 + N if
+  signal N killed it. A program has not failed if a step or the end of
+  the run terminated it, or if the scenario expects its exit status.
     0  all programs and expectations succeeded
    64  invalid arguments
-  123  an expectation or a property did not hold, a quorum invariant was violated, two runs
-       differed, or the simulation cannot reproduce the recording
-  125  quorate itself failed, the machine lacks memory, descriptors or disk, or the event log is incomplete
+  123  an expectation or a property did not hold, a quorum invariant was
+       violated, two runs differed, or the simulation cannot reproduce
+       the recording
+  125  quorate itself failed, the machine lacks memory, descriptors or
+       disk, or the event log is incomplete
   126  a program cannot be executed
   127  a program was not found
-  If signal N interrupts the run before it has checked all expectations, you get 128 + N. Any other check that
-  could not be made causes a warning, and appears as skipped in the reports.
-  When the run ends, Quorate terminates all its processes, including daemons in the background.
+  If signal N interrupts the run before it has checked all expectations,
+  you get 128 + N. Any other check that could not be made causes a
+  warning, and appears as skipped in the reports. When the run ends,
+  Quorate terminates all its processes, including daemons in the
+  background.
 
 Replay:
-  A recording shows what the programs of one node saw. It does not tell whether a lost node was
-  partitioned or restarted; quorate chooses what reproduces the recorded events. Recordings of
-  corosync 3.1 often need --compat corosync-3.1.
+  A recording shows what the programs of one node saw. It does not tell
+  whether a lost node was partitioned or restarted; quorate chooses what
+  reproduces the recorded events. Recordings of corosync 3.1 often need
+  --compat corosync-3.1.
 
-Programs linked with libvotequorum of corosync 3.1 or older fail with CS_ERR_LIBRARY when a quorum
+Programs linked with libvotequorum of corosync 3.1 or older fail with CS_ERR_LIBRARY when a quorum \
 device unregisters, as with a newer corosync. --compat no-extra-info avoids that.
 
 Examples:
   quorate run -- corosync-quorumtool -s
   quorate run --config corosync.conf --node 2 -- ./my_program
-  quorate run --scenario split-brain.toml --pace idle --junit report.xml -- ./my_program
+  quorate run --scenario split-brain.toml --pace idle --junit \\
+      report.xml -- ./my_program
   quorate run --on 2 -- ./other --on 3 -- ./other -- ./my_program
-  quorate run --scenario split-brain.toml --node all --invariant ./one-leader -- ./my_daemon
+  quorate run --scenario split-brain.toml --node all --invariant \\
+      ./one-leader -- ./my_daemon
   quorate run --scenario split-brain.toml --check-determinism
   quorate run --scenario split-brain.toml --real -- ./my_program
   quorate run --scenario found.toml --debug 2@13.5s

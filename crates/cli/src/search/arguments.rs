@@ -24,7 +24,7 @@ use crate::value_parsers;
 /// are quorate at once. The search then removes every step that the failure does not need. The result, called
 /// a find, is a scenario that you can replay with 'quorate run'.
 #[derive(Debug, clap::Args)]
-#[command(after_help = crate::help::MORE, after_long_help = HELP)]
+#[command(after_help = crate::MORE_HELP, after_long_help = HELP)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) cluster: ClusterArguments,
@@ -111,46 +111,68 @@ pub(crate) struct Arguments {
 }
 
 const HELP: &str = "\
-With --scenario, the random steps follow the scenario's own steps, and the scenario's expectations apply
-to every run. Your program runs in virtual time, with empty standard input. After the last step it
-receives SIGTERM, and must either die of that signal or exit with 0.
+With --scenario, the random steps follow the scenario's own steps, and the scenario's expectations \
+apply to every run. Your program runs in virtual time, with empty standard input. After the last \
+step it receives SIGTERM, and must either die of that signal or exit with 0.
 
-If you run programs on several nodes, the seed also decides the order of their threads. The search then
-aims failures at the programs' calls and events, and repairs the cluster at the end of each history.
+If you run programs on several nodes, the seed also decides the order of their threads. The search \
+then aims failures at the programs' calls and events, and repairs the cluster at the end of each \
+history.
 
 Operations:
-  up, kill, leave, restart, pause, partition  failures of corosync and the network; always a default
-  power_off, sigkill, sigterm, sigstop        failures of your programs; a default with [[program]] or --node all
-  flow_control, late_reader, ring_seq         CS_ERR_TRY_AGAIN, late events, ring numbers near 2^32; a default with a seeded schedule
-  cut                                         a node loses packets in one direction; a default with --real
-  lose_writes, disk_error, clock_step         a power cut loses unsynced data; ENOSPC and EIO; the date jumps
-  set_votes, set_expected                     an administrator changes votes; if you name these, two quorate partitions are no failure
-  reload, qdevice                             a node is added; corosync-qnetd or a node's quorum device fails
-  fault                                       a busy daemon refuses a call or answers late; a default with --faults
-  default, all                                the default operations, or all that are possible
-  -KIND                                       leaves an operation out, as in 'all,-pause'
+  up, kill, leave, restart, pause, partition
+      failures of corosync and the network; always a default
+  power_off, sigkill, sigterm, sigstop
+      failures of your programs; a default with [[program]] or
+      --node all
+  flow_control, late_reader, ring_seq
+      CS_ERR_TRY_AGAIN, late events, ring numbers near 2^32; a default
+      with a seeded schedule
+  cut
+      a node loses packets in one direction; a default with --real
+  lose_writes, disk_error, clock_step
+      a power cut loses unsynced data; ENOSPC and EIO; the date jumps
+  set_votes, set_expected
+      an administrator changes votes; if you name these, two quorate
+      partitions are no failure
+  reload, qdevice
+      a node is added; corosync-qnetd or a node's quorum device fails
+  fault
+      a busy daemon refuses a call or answers late; a default with
+      --faults
+  default, all
+      the default operations, or all that are possible
+  -KIND
+      leaves an operation out, as in 'all,-pause'
 
-The same seed and options repeat a search, with any number of --jobs. Without --seed, the search chooses a
-seed and prints it. Parallel runs share the working directory, so let your program keep its files in
-$QUORATE_NODE_DIR. A run that is slow but still advances gets more time than --timeout.
+The same seed and options repeat a search, with any number of --jobs. Without --seed, the search \
+chooses a seed and prints it. Parallel runs share the working directory, so let your program keep \
+its files in $QUORATE_NODE_DIR. A run that is slow but still advances gets more time than \
+--timeout.
 
-With --retry and --finds, what you give replaces what a find has stored. The section STORED FINDS of
-quorate(1) has the rules.
+With --retry and --finds, what you give replaces what a find has stored. The section STORED FINDS \
+of quorate(1) has the rules.
 
 Exit status:
     0  no run failed
-   64  an argument is invalid, or a program or property cannot be executed
+   64  an argument is invalid, or a program or property cannot be
+       executed
   123  a run failed, or a stored find still fails or cannot run
-  125  Quorate itself failed, cannot write an output, or lacks memory, descriptors or disk space
-  130  Ctrl-C ended the search before a run failed; the summary and the reports were written
+  125  Quorate itself failed, cannot write an output, or lacks memory,
+       descriptors or disk space
+  130  Ctrl-C ended the search before a run failed; the summary and the
+       reports were written
 
 Examples:
-  quorate search --config corosync.conf --output found.toml -- ./my_program
+  quorate search --config corosync.conf --output found.toml -- \\
+      ./my_program
   quorate run --scenario found.toml
   # After you have fixed the bug:
   quorate search --retry --scenario found.toml
-  quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
-  quorate search --scenario service.toml --duration 8h --finds finds --confirm";
+  quorate search --node all --invariant ./one-leader.sh --eventually \\
+      ./same-state.sh -- ./my_daemon
+  quorate search --scenario service.toml --duration 8h --finds finds \\
+      --confirm";
 
 /// The default of `--runs`, unless `--duration` is given.
 const RUNS: u64 = 1000;

@@ -75,15 +75,19 @@ pub(crate) struct Arguments {
 
 const HELP: &str = "\
 Pace:
-  real    Virtual time advances with real time, or --speed times as fast.
-  manual  Virtual time advances only by 'quorate ctl' step, advance and wait. Programs run in it: their
-          timeouts expire when it has advanced so far.
+  real    Virtual time advances with real time, or --speed times as
+          fast.
+  manual  Virtual time advances only by 'quorate ctl' step, advance and
+          wait. Programs run in it: their timeouts expire when it has
+          advanced so far.
 
 Exit status:
     0  the cluster was stopped
    64  invalid arguments
-  123  an expectation of the scenario did not hold, a quorum invariant was violated, or a program has failed
-  125  quorate itself failed, the name is in use, the machine lacks memory or descriptors, or the event log is incomplete
+  123  an expectation of the scenario did not hold, a quorum invariant
+       was violated, or a program has failed
+  125  quorate itself failed, the name is in use, the machine lacks
+       memory or descriptors, or the event log is incomplete
 
 Examples:
   quorate serve
