@@ -5,7 +5,7 @@
 //! namespaces if the node has any. `env` only prints the variables, so it can neither enter
 //! namespaces nor confine programs.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow};
@@ -172,40 +172,12 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
         output::print_bytes(format!("{:#}\n", serde_json::Value::Object(object)).as_bytes())?;
         return Ok(Exit::Success);
     }
-    let lines = variables
-        .map(|(name, value)| [b"export ", name.as_bytes(), b"=", &quoted(&value), b"\n"].concat());
-    // A shell reads these lines, so control characters in them must not be escaped.
-    output::print_bytes(&lines.concat())?;
-    Ok(Exit::Success)
-}
-
-/// Quotes a value for POSIX shells. Unlike shlex, this function always adds quotes, so that the
-/// lines of `quorate env` keep one form that scripts can parse.
-fn quoted(value: &OsStr) -> Vec<u8> {
-    let parts: Vec<_> = value
-        .as_encoded_bytes()
-        .split(|byte| *byte == b'\'')
-        .collect();
-    // A quote within the value becomes `'\''`: close the string, add a quote, and reopen it.
-    [b"'", &parts.join(&b"'\\''"[..])[..], b"'"].concat()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn quoted_value_is_read_by_shell() {
-        for text in ["/dev/shm/x", "a b", "it's", "$HOME `id` \"x\" \\"] {
-            let script = format!(
-                "printf %s {}",
-                String::from_utf8(quoted(OsStr::new(text))).unwrap()
-            );
-            let output = std::process::Command::new("sh")
-                .args(["-c", &script])
-                .output()
-                .unwrap();
-            assert_eq!(String::from_utf8_lossy(&output.stdout), text);
-        }
+    let mut lines = Vec::new();
+    for (name, value) in variables {
+        let value = shlex::bytes::try_quote(value.as_encoded_bytes()).context(name)?;
+        lines.extend([b"export ", name.as_bytes(), b"=", &value, b"\n"].concat());
     }
+    // A shell reads these lines, so control characters in them must not be escaped.
+    output::print_bytes(&lines)?;
+    Ok(Exit::Success)
 }

@@ -8,10 +8,11 @@
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, symlink};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 use quorate_spawn::embedded::EXPORT_LIST;
+use tempfile::NamedTempFile;
 
 use super::manifest::Manifest;
 
@@ -109,20 +110,23 @@ pub(super) fn update(root: &Path, entries: &[Entry]) -> anyhow::Result<()> {
         }
         match (entry.content.is_in(&file), is_ours) {
             (true, _) => {}
-            (false, true) => outdated.push(entry),
+            (false, true) => outdated.push((file, &entry.content)),
             (false, false) => return Err(conflict(&file)),
         }
     }
 
     // Then write all new contents under temporary names, and rename them only when all are
     // complete.
-    let mut staged = Vec::new();
-    for entry in outdated {
-        staged.push(StagedFile::write(root.join(&entry.name), &entry.content)?);
-    }
     let text = Content::Text(manifest.into_text());
-    staged.push(StagedFile::write(manifest_file, &text)?);
-    staged.into_iter().try_for_each(StagedFile::publish)
+    outdated.push((manifest_file, &text));
+    let staged = outdated.iter().map(|(file, content)| stage(file, content));
+    let staged = staged.collect::<anyhow::Result<Vec<_>>>()?;
+    for (temporary, (file, _)) in staged.into_iter().zip(&outdated) {
+        temporary
+            .persist(file)
+            .with_context(|| file.display().to_string())?;
+    }
+    Ok(())
 }
 
 fn conflict(file: &Path) -> anyhow::Error {
@@ -132,37 +136,12 @@ fn conflict(file: &Path) -> anyhow::Error {
     )
 }
 
-/// A file that has been written under a temporary name, and is not yet renamed to its final name.
-/// Dropping the value removes the temporary file.
-struct StagedFile {
-    temporary: PathBuf,
-    file: PathBuf,
-}
-
-impl StagedFile {
-    fn write(file: PathBuf, content: &Content) -> anyhow::Result<Self> {
-        let directory = file
-            .parent()
-            .expect("the path is below the directory of the export");
-        fs::create_dir_all(directory).with_context(|| directory.display().to_string())?;
-        let number = u64::from_ne_bytes(quorate_client::process::random());
-        let temporary = directory.join(format!(".quorate-{number:x}"));
-        let staged = Self { temporary, file };
-        content
-            .create(&staged.temporary)
-            .with_context(|| staged.file.display().to_string())?;
-        Ok(staged)
-    }
-
-    /// Renames the file to its final name, which replaces an older version atomically.
-    fn publish(self) -> anyhow::Result<()> {
-        fs::rename(&self.temporary, &self.file).with_context(|| self.file.display().to_string())
-    }
-}
-
-impl Drop for StagedFile {
-    fn drop(&mut self) {
-        // This fails harmlessly if the file has been renamed.
-        let _ = fs::remove_file(&self.temporary);
-    }
+/// Writes `content` beside `file`, under a temporary name. Dropping the result removes that file.
+fn stage(file: &Path, content: &Content) -> anyhow::Result<NamedTempFile<()>> {
+    let directory = file.parent().unwrap_or(file);
+    fs::create_dir_all(directory).with_context(|| directory.display().to_string())?;
+    tempfile::Builder::new()
+        .prefix(".quorate-")
+        .make_in(directory, |temporary| content.create(temporary))
+        .with_context(|| file.display().to_string())
 }

@@ -1,28 +1,17 @@
 //! Reads the input files that users name on the command line or in a scenario.
 //!
-//! Such a file may be standard input, may have been saved as UTF-16 or with a byte order mark, or
-//! may be compressed by mistake. The functions here convert what they can, and otherwise return an
-//! error that names the cause.
+//! Such a file may be standard input, may begin with the byte order mark of UTF-8 or UTF-16, or may
+//! be no text at all.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Cursor, Read as _};
+use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::path::Path;
+
+use encoding_rs_io::DecodeReaderBytesBuilder;
 
 /// The size limit in bytes for a scenario, a corosync.conf or a file of hosts, and for one line of
 /// a log.
 pub const MAX_SIZE: usize = 16 << 20;
-
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
-
-/// The magic bytes with which compressed files begin, each with the program that writes that
-/// format.
-const COMPRESSED: [(&[u8], &str); 5] = [
-    (b"\x1f\x8b", "gzip"),
-    (b"BZh91AY", "bzip2"),
-    (b"\xfd7zXZ\0", "xz"),
-    (b"\x28\xb5\x2f\xfd", "zstd"),
-    (b"PK\x03\x04", "zip"),
-];
 
 /// Returns whether a path is `-`, which stands for standard input or standard output.
 #[must_use]
@@ -42,33 +31,44 @@ pub fn directory_of(path: &Path) -> &Path {
     }
 }
 
-/// Opens a file or standard input, and refuses a compressed file. Returns up to eight bytes from
-/// the start of the file, by which the caller can detect its encoding, and a reader for the whole
-/// file including these bytes.
-fn open(path: &Path) -> io::Result<(Vec<u8>, impl BufRead + use<>)> {
-    let mut file: Box<dyn io::Read> = if is_stdio(path) {
+/// Opens a file or standard input. Fails if its first bytes are no text.
+fn open(path: &Path) -> io::Result<impl Read + use<>> {
+    let mut file: Box<dyn Read> = if is_stdio(path) {
         Box::new(io::stdin())
     } else {
         Box::new(File::open(path)?)
     };
     let mut head = Vec::new();
-    file.by_ref().take(8).read_to_end(&mut head)?;
-    if let Some((_, program)) = COMPRESSED.iter().find(|(magic, _)| head.starts_with(magic)) {
-        let reason = format!("is compressed with {program}; expected text");
+    file.by_ref().take(16).read_to_end(&mut head)?;
+    let text = as_utf8(&head);
+    let is_utf8 = std::str::from_utf8(&text).map_or_else(|it| it.error_len().is_none(), |_| true);
+    // corosync accepts a comment in any encoding.
+    if text.contains(&0) || !(is_utf8 || text.contains(&b'#')) {
+        let reason = "is not text; if it is compressed or in UTF-16, convert it to plain UTF-8";
         return Err(io::Error::other(reason));
     }
-    Ok((head.clone(), BufReader::new(Cursor::new(head).chain(file))))
+    Ok(Cursor::new(head).chain(file))
+}
+
+/// Converts what follows a byte order mark to UTF-8, and drops the mark. Other bytes stay as they
+/// are, even if they are not valid UTF-8.
+fn decode(bytes: impl Read) -> impl Read {
+    DecodeReaderBytesBuilder::new()
+        .utf8_passthru(true)
+        .strip_bom(true)
+        .build(bytes)
 }
 
 /// Reads a whole file without converting it. The path `-` means standard input.
 ///
 /// # Errors
 ///
-/// Fails if the file cannot be read, is compressed, or is larger than [`MAX_SIZE`].
+/// Fails if the file cannot be read, is no text, or is larger than [`MAX_SIZE`].
 pub fn bytes(path: &Path) -> io::Result<Vec<u8>> {
-    let (_, file) = open(path)?;
     let mut bytes = Vec::new();
-    file.take(MAX_SIZE as u64 + 1).read_to_end(&mut bytes)?;
+    open(path)?
+        .take(MAX_SIZE as u64 + 1)
+        .read_to_end(&mut bytes)?;
     if bytes.len() > MAX_SIZE {
         let reason = format!("is larger than the limit of {} MiB", MAX_SIZE >> 20);
         return Err(io::Error::other(reason));
@@ -96,85 +96,26 @@ pub fn text(path: &Path) -> io::Result<String> {
 ///
 /// # Errors
 ///
-/// Fails if the file cannot be read or is compressed.
+/// Fails if the file cannot be read or is no text.
 pub fn stream(path: &Path) -> io::Result<Box<dyn BufRead>> {
-    let (head, mut file) = open(path)?;
-    let marks = [BYTE_ORDER_MARK, b"\xff\xfe", b"\xfe\xff"];
-    if let Some(mark) = marks.iter().find(|mark| head.starts_with(mark)) {
-        file.read_exact(&mut vec![0; mark.len()])?;
-    }
-    Ok(match utf16_unit(&head) {
-        None => Box::new(file),
-        Some(unit) => {
-            let part = Cursor::default();
-            Box::new(BufReader::new(Utf16 { file, unit, part }))
-        }
-    })
+    Ok(Box::new(BufReader::new(decode(open(path)?))))
 }
 
-/// A reader that converts a UTF-16 file to UTF-8, in parts of 64 KiB.
-struct Utf16<R> {
-    file: R,
-    /// Decodes one 16-bit code unit in the file's byte order.
-    unit: fn([u8; 2]) -> u16,
-    /// The latest part of the file, converted to UTF-8. The cursor marks how much of it has been
-    /// consumed.
-    part: Cursor<String>,
-}
-
-impl<R: io::Read> io::Read for Utf16<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.part.fill_buf()?.is_empty() {
-            let mut bytes = Vec::new();
-            self.file.by_ref().take(1 << 16).read_to_end(&mut bytes)?;
-            // If the part ends with a high surrogate, also read the second half of that character.
-            let last = bytes.last_chunk().map(|pair| (self.unit)(*pair));
-            if matches!(last, Some(0xd800..0xdc00)) {
-                self.file.by_ref().take(2).read_to_end(&mut bytes)?;
-            }
-            self.part = Cursor::new(from_utf16(&bytes, self.unit));
-        }
-        self.part.read(buffer)
-    }
-}
-
-/// Decodes UTF-16, with `unit` for the byte order. Invalid code units become U+FFFD.
-fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
-    let units = bytes
-        .chunks(2)
-        .map(|pair| pair.try_into().map_or(0xfffd, unit));
-    String::from_utf16_lossy(&units.collect::<Vec<_>>())
-}
-
-/// Converts a file's bytes to UTF-8 if they are UTF-16, and removes a byte order mark. Other bytes
-/// stay as they are, even if they are not valid UTF-8.
-#[must_use]
-pub fn as_utf8(bytes: &[u8]) -> Vec<u8> {
-    let converted = utf16_unit(bytes).map(|unit| from_utf16(bytes, unit));
-    let bytes = converted.as_ref().map_or(bytes, String::as_bytes);
-    bytes
-        .strip_prefix(BYTE_ORDER_MARK)
-        .unwrap_or(bytes)
-        .to_vec()
-}
-
-/// Detects UTF-16 at the start of a file, by a byte order mark or by two ASCII characters. Returns
-/// the function that decodes a code unit in that byte order, or `None` for other encodings.
-fn utf16_unit(head: &[u8]) -> Option<fn([u8; 2]) -> u16> {
-    match head {
-        [0xff, 0xfe, ..] | [1..0x80, 0, 1..0x80, 0, ..] => Some(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..0x80, 0, 1..0x80, ..] => Some(u16::from_be_bytes),
-        _ => None,
-    }
+/// Converts a file's bytes as [`stream`] does.
+pub(crate) fn as_utf8(bytes: &[u8]) -> Vec<u8> {
+    let mut converted = Vec::new();
+    // Reading a slice cannot fail.
+    let _ = decode(bytes).read_to_end(&mut converted);
+    converted
 }
 
 /// Describes a flaw in a corosync.conf that editors do not show and corosync does not accept:
 /// UTF-16, a byte order mark, or the first invisible character outside of comments.
 pub(crate) fn describe_invisible(text: &[u8]) -> Option<String> {
-    if utf16_unit(text).is_some() {
+    if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] = text {
         return Some("the file is in UTF-16, which corosync cannot read".to_owned());
     }
-    if text.starts_with(BYTE_ORDER_MARK) {
+    if text.starts_with("\u{feff}".as_bytes()) {
         let cause = "the file begins with a byte order mark, which corosync does not skip";
         return Some(cause.to_owned());
     }

@@ -20,7 +20,6 @@
 //! place](SourceSpan) in a file, and to [quote](escape()) untrusted text.
 #![forbid(unsafe_code)]
 
-mod accounts;
 mod addresses;
 mod advice;
 mod daemon_checks;

@@ -31,7 +31,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::accounts;
+use nix::unistd::{Group, User};
+
 use crate::error::{ConfigError, Rejection};
 use crate::error_messages::Problem;
 use crate::key_types::{KeyType, Section, type_in};
@@ -445,13 +446,15 @@ impl Parser<'_> {
     /// Handles a key of the section `uidgid`, which must be `uid` or `gid` with the number or name
     /// of an account. If the file is for another machine, an unknown account is skipped.
     fn add_account(&mut self, name: &str, text: &[u8], place: &Place) -> Result<(), Rejection> {
-        let (find, problem): (fn(&str) -> Option<u32>, _) = match name {
-            "uid" => (accounts::user, Problem::UnknownUser),
-            "gid" => (accounts::group, Problem::UnknownGroup),
+        let text = String::from_utf8_lossy(text);
+        let user = || Some(User::from_name(&text).ok()??.uid.as_raw());
+        let group = || Some(Group::from_name(&text).ok()??.gid.as_raw());
+        let (number, problem) = match name {
+            "uid" => (text.parse().ok().or_else(user), Problem::UnknownUser),
+            "gid" => (text.parse().ok().or_else(group), Problem::UnknownGroup),
             _ => return Err(Rejection::new(Problem::UidgidKey, [name.to_owned()])),
         };
-        let text = String::from_utf8_lossy(text);
-        let number = match find(&text) {
+        let number = match number {
             Some(number) => number,
             None if self.machine.is_other() => return Ok(()),
             None => return Err(Rejection::new(problem, [text.into_owned()])),

@@ -1,5 +1,9 @@
 //! Removes the cluster's secret from a copy of corosync.conf that others will read.
 
+use std::hash::Hasher as _;
+
+use fnv::FnvHasher;
+
 /// The prefix of the text that replaces a secret key. It marks a key as already replaced.
 const PLACEHOLDER: &[u8] = b"placeholder-";
 
@@ -36,10 +40,9 @@ fn replace(key: &mut [u8]) {
     }
     // This is FNV-1a, which stays the same in every release. Its 64 bits cannot give away a key of
     // the 127 bytes that corosync requires.
-    let hash = key.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-        (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)
-    });
-    let digits = format!("{hash:016x}");
+    let mut hash = FnvHasher::default();
+    hash.write(key);
+    let digits = format!("{:016x}", hash.finish());
     let placeholder = PLACEHOLDER.iter().chain(digits.as_bytes().iter().cycle());
     key.iter_mut()
         .zip(placeholder)

@@ -59,7 +59,6 @@ mod program;
 mod quorum_device;
 mod repairs;
 mod scenario;
-pub mod search_path;
 mod time;
 mod toml_schema;
 mod toml_values;

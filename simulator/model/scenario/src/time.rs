@@ -79,6 +79,7 @@ mod tests {
         assert_eq!(parse("1.5s"), Some(Duration::from_millis(1500)));
         assert_eq!(parse("2 m"), Some(Duration::from_secs(120)));
         assert_eq!(parse("0.000001s"), Some(Duration::from_micros(1)));
+        assert_eq!(parse("0.001h"), Some(Duration::from_millis(3600)));
         assert_eq!(parse("1m30s"), Some(Duration::from_secs(90)));
         assert_eq!(parse("2min"), Some(Duration::from_secs(120)));
         for wrong in [

@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use quorate_preload_protocol::programs::COMMAND_PLACES;
-use quorate_scenario::search_path::find_in_path;
 
 use crate::error::Error;
 
@@ -29,7 +28,7 @@ fn find_command() -> Result<PathBuf, Error> {
         .flat_map(|directory| COMMAND_PLACES.iter().map(|place| directory.join(place)));
     beside
         .find(|path| path.is_file())
-        .or_else(|| find_in_path("quorate"))
+        .or_else(|| which::which("quorate").ok())
         .ok_or_else(|| {
             Error::system(format!(
                 "the command quorate was not found; set {VARIABLE} to its path"

@@ -4,21 +4,18 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use quorate_scenario::search_path::{files_in_path, find_in_path};
-
 /// The directories in which daemons are installed, and which the `PATH` of ordinary users lacks.
 const SYSTEM: &str = "/usr/local/sbin:/usr/sbin:/sbin";
 
 /// Returns the absolute path of a program in `PATH` or in the directories for daemons. If the
 /// program is missing, the error tells the user to install `package`.
 pub(crate) fn find_program(name: &str, package: &str) -> io::Result<PathBuf> {
-    let found = find_in_path(name).or_else(|| files_in_path(name.as_ref(), SYSTEM.as_ref()).next());
-    let missing = || {
+    let found = which::which(name).or_else(|_| which::which_in(name, Some(SYSTEM), "/"));
+    found.map_err(|_| {
         io::Error::other(format!(
             "{name} is not installed; install the package {package}"
         ))
-    };
-    std::path::absolute(found.ok_or_else(missing)?)
+    })
 }
 
 #[derive(Clone, Debug)]

@@ -14,12 +14,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::time::Duration;
 
+use memchr::{memchr_iter, memmem};
 use quorate_ipc::server::read_proc_file;
 use quorate_preload_protocol::programs::{LIBRARY, Obstacle};
 use rustix::fs::{Dir, FileType, readlinkat};
 
 use crate::process::{ExecutableId, executable, has_signal};
-use crate::sys::after_each;
 use crate::threads::{Deadlines, WallClockProgram};
 use crate::timers::Timers;
 
@@ -227,21 +227,22 @@ fn has_alarm_code(file: &[u8]) -> bool {
 fn find_system_call(file: &[u8], number: u8) -> Option<usize> {
     const SYSCALL: &[u8] = b"\x0f\x05";
     let mov_eax = [0xb8, number, 0, 0, 0];
-    let mut candidates = after_each(file, &mov_eax);
-    let rest = candidates.find(|rest| contains(&rest[..rest.len().min(16)], SYSCALL))?;
-    Some(file.len() - rest.len())
+    let mut ends = memmem::find_iter(file, &mov_eax).map(|start| start + mov_eax.len());
+    ends.find(|&end| contains(&file[end..file.len().min(end + 16)], SYSCALL))
 }
 
 /// Returns whether x86-64 code has a `call` to just before the offset `inside_function`, shortly
 /// after it sets the first argument to 0 (`ITIMER_REAL`).
 fn is_called_with_0(file: &[u8], inside_function: usize) -> bool {
-    const CALL: &[u8] = b"\xe8";
+    const CALL: u8 = 0xe8;
     // The encodings of `xor edi, edi` and `mov edi, 0`.
     const FIRST_ARGUMENT_0: [&[u8]; 2] = [b"\x31\xff", b"\xbf\0\0\0\0"];
-    after_each(file, CALL).any(|rest| {
+    memchr_iter(CALL, file).any(|opcode| {
         // The operand of `call` has four bytes, and counts from the end of the instruction.
-        let at = file.len() - rest.len();
-        let distance = rest.first_chunk().map(|bytes| i32::from_le_bytes(*bytes));
+        let at = opcode + 1;
+        let distance = file[at..]
+            .first_chunk()
+            .map(|bytes| i32::from_le_bytes(*bytes));
         let target = distance.and_then(|distance| (at + 4).checked_add_signed(distance as isize));
         let before = &file[at.saturating_sub(48)..at];
         target.is_some_and(|target| (target..target + 16).contains(&inside_function))
@@ -250,5 +251,5 @@ fn is_called_with_0(file: &[u8], inside_function: usize) -> bool {
 }
 
 fn contains(bytes: &[u8], pattern: &[u8]) -> bool {
-    after_each(bytes, pattern).next().is_some()
+    memmem::find(bytes, pattern).is_some()
 }

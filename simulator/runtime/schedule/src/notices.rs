@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::{fs, io};
 
+use memchr::memmem;
 use quorate_preload_protocol::PAGE;
 
 use crate::process;
-use crate::sys::after_each;
 use crate::threads::WallClockProgram;
 
 const PRELOAD: &str = "libquorate_preload.so";
@@ -121,7 +121,8 @@ pub(crate) fn is_intercepted(process: u32) -> bool {
 fn is_go(process: u32) -> bool {
     let file = fs::read(format!("/proc/{process}/exe")).unwrap_or_default();
     // In Go's build information, the magic string is followed by the pointer size.
-    after_each(&file, b"\xff Go buildinf:").any(|rest| matches!(rest.first(), Some(4 | 8)))
+    let magic = b"\xff Go buildinf:";
+    memmem::find_iter(&file, magic).any(|at| matches!(file.get(at + magic.len()), Some(4 | 8)))
 }
 
 fn has_other_user(process: u32) -> bool {

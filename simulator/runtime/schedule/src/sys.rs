@@ -109,34 +109,3 @@ pub(crate) fn has_unread(socket: BorrowedFd<'_>) -> bool {
     // The count of unread bytes is 1 for a moment while the kernel frees the last message.
     bytes > 1
 }
-
-/// Returns whether a descriptor is a terminal on which `read` times out without input (`VTIME`). A
-/// thread that reads such a terminal waits in real time.
-pub(crate) fn has_read_timeout(terminal: BorrowedFd<'_>) -> bool {
-    // SAFETY: all zeros are a valid `termios`, and `tcgetattr` gets a writable pointer to it.
-    let settings = unsafe {
-        let mut settings: libc::termios = std::mem::zeroed();
-        libc::tcgetattr(terminal.as_raw_fd(), &mut settings);
-        settings
-    };
-    settings.c_lflag & libc::ICANON == 0
-        && settings.c_cc[libc::VTIME] > 0
-        && settings.c_cc[libc::VMIN] == 0
-}
-
-/// Returns the rest of `bytes` after each occurrence of `pattern`, which must not be empty.
-pub(crate) fn after_each<'a>(bytes: &'a [u8], pattern: &[u8]) -> impl Iterator<Item = &'a [u8]> {
-    let next = |rest: &&'a [u8]| {
-        // SAFETY: each pointer passed to `memmem` comes from a live slice of the given length.
-        let found = unsafe {
-            libc::memmem(
-                rest.as_ptr().cast(),
-                rest.len(),
-                pattern.as_ptr().cast(),
-                pattern.len(),
-            )
-        };
-        (!found.is_null()).then(|| &rest[found.addr() - rest.as_ptr().addr() + pattern.len()..])
-    };
-    std::iter::successors(Some(bytes), next).skip(1)
-}

@@ -13,14 +13,14 @@
 //! ```
 
 use std::fs;
-use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 
 use rustix::net::sockopt::{self, socket_timeout};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
+use rustix::termios::{LocalModes, SpecialCodeIndex, tcgetattr};
 
 use crate::process::has_signal;
-use crate::sys::has_read_timeout;
 
 #[derive(Clone, Copy)]
 enum Timeout {
@@ -217,9 +217,16 @@ fn has_timeout(process: u32, descriptor: i32, timeout: sockopt::Timeout) -> bool
     let is_terminal = ["/dev/pts/", "/dev/tty", "/dev/console"]
         .iter()
         .any(|start| kind.starts_with(start));
-    is_terminal
-        && timeout == sockopt::Timeout::Recv
-        && copy().is_some_and(|terminal| has_read_timeout(terminal.as_fd()))
+    is_terminal && timeout == sockopt::Timeout::Recv && copy().is_some_and(has_read_timeout)
+}
+
+/// Returns whether a descriptor is a terminal on which `read` times out without input (`VTIME`).
+fn has_read_timeout(terminal: OwnedFd) -> bool {
+    tcgetattr(terminal).is_ok_and(|settings| {
+        !settings.local_modes.contains(LocalModes::ICANON)
+            && settings.special_codes[SpecialCodeIndex::VTIME] > 0
+            && settings.special_codes[SpecialCodeIndex::VMIN] == 0
+    })
 }
 
 /// Duplicates another process's descriptor into the simulator, with `pidfd_getfd`.

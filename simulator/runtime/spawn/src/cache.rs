@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::statvfs::{FsFlags, statvfs};
 use nix::unistd::{geteuid, gettid};
+use tempfile::NamedTempFile;
 
 use crate::embedded;
 use crate::error::LibraryError;
@@ -93,12 +94,10 @@ fn cached(base: &Path, soname: &str) -> io::Result<PathBuf> {
     if !has_content(&path, bytes).unwrap_or(false) {
         fs::set_permissions(&directory, public())?;
         // Write under another name and rename, so that no program loads a partial file.
-        let random = quorate_client::process::random();
-        let unfinished = directory.join(format!("{:x}", u64::from_ne_bytes(random)));
-        fs::write(&unfinished, bytes)
-            .and_then(|()| fs::set_permissions(&unfinished, public()))
-            .and_then(|()| fs::rename(&unfinished, &path))
-            .inspect_err(|_| drop(fs::remove_file(&unfinished)))?;
+        let mut unfinished = NamedTempFile::new_in(&directory)?;
+        unfinished.write_all(bytes)?;
+        unfinished.as_file().set_permissions(public())?;
+        unfinished.persist(&path)?;
     }
     Ok(path)
 }

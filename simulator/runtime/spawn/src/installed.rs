@@ -4,12 +4,11 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
-use std::{fs, io};
+use std::{env, fs, io};
 
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
 use quorate_scenario::Vendor;
-use quorate_scenario::search_path::{files_in_path, find_in_path};
 
 use crate::embedded::EXPORT_LIST;
 use crate::preload::own_directory;
@@ -67,29 +66,31 @@ static LIBRARY_DIRS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
 /// else is searched in `PATH`. Returns `None` if it is not found, or if this process is `quorate`
 /// itself.
 fn other_command() -> Option<PathBuf> {
-    if std::env::current_exe().ok()?.ends_with("quorate") {
+    if env::current_exe().ok()?.ends_with("quorate") {
         return None;
     }
-    let named = std::env::var_os("QUORATE_COMMAND").map(PathBuf::from);
+    let named = env::var_os("QUORATE_COMMAND").map(PathBuf::from);
     let named = named.filter(|file| file.is_file());
-    let command = named.or_else(|| find_in_path("quorate"))?;
+    let command = named.or_else(|| which::which("quorate").ok())?;
     Some(command.canonicalize().ok()?.parent()?.to_owned())
 }
 
 /// Returns the name of Debian's library directory for this CPU, such as `x86_64-linux-gnu`.
 fn multiarch() -> String {
-    let cpu = std::env::consts::ARCH.replace("powerpc64", "powerpc64le");
+    let cpu = env::consts::ARCH.replace("powerpc64", "powerpc64le");
     format!("{cpu}-linux-gnu")
 }
 
 /// Returns the file that execvp would run for the program `name`, if `PATH` had the value `path`.
 /// If none of the files with that name is executable, returns the first, so that running it reports
-/// the reason.
+/// the reason. The crate which cannot tell such a file from a missing one.
 pub fn find_program(name: &OsStr, path: &OsStr) -> io::Result<PathBuf> {
     if name.as_bytes().contains(&b'/') {
         return Ok(name.into());
     }
-    let mut files = files_in_path(name, path).peekable();
+    // The "." turns an empty entry into `./name`. Joining an absolute entry replaces it.
+    let files = env::split_paths(path).map(|directory| Path::new(".").join(directory).join(name));
+    let mut files = files.filter(|file| file.is_file()).peekable();
     let first = files.peek().cloned();
     let executable = files.find(|file| access(file, AccessFlags::X_OK).is_ok());
     executable.or(first).ok_or(Errno::ENOENT.into())

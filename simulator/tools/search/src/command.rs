@@ -9,7 +9,7 @@
 
 use std::path::Path;
 
-use quorate_scenario::search_path::find_in_path;
+use quorate_spawn::environment::find_program;
 
 /// Programs and shell keywords that may precede the real program of a command, as `env` and
 /// `timeout` do.
@@ -141,9 +141,10 @@ pub(crate) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
     let before = command.split(file).next().unwrap_or_default();
     let is_plain =
         !file.contains(['$', '~', '*']) && !before.contains('$') && !words(before).contains(&"cd");
+    let search_path = std::env::var_os("PATH").unwrap_or_default();
     let exists = Path::new(file).exists()
         || directory.is_some_and(|it| it.join(file).exists())
-        || (!file.contains('/') && find_in_path(file).is_some());
+        || (!file.contains('/') && find_program(file.as_ref(), &search_path).is_ok());
     is_plain && (file.contains('/') || is_script(file)) && !exists
 }
 

@@ -35,14 +35,13 @@ fn unreadable(subcommand: &str) -> i32 {
     if subcommand == "timeline" { 1 } else { 64 }
 }
 
-fn variants(text: &str) -> [Vec<u8>; 5] {
+fn variants(text: &str) -> [Vec<u8>; 4] {
     let marked = format!("\u{feff}{text}").replace('\n', "\r\n");
     [
         format!("\u{feff}{text}").into(),
         text.replace('\n', "\r\n").into(),
         marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-        text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
     ]
 }
 
@@ -63,15 +62,35 @@ fn encodings_give_same_result() {
         assert_eq!(printed(&directory.run(run)), log);
         assert_eq!(printed(&directory.run(draw)), picture);
     }
-    for words in ["run --scenario", "run --replay", "timeline", "check"] {
-        let script = format!("gzip < s.toml > packed; quorate {words} packed");
-        assert_refused(
-            &directory,
-            &script,
-            unreadable(words),
-            "packed: is compressed with gzip",
-        );
+}
+
+#[quorate_testkit::test("prove")]
+fn file_that_is_no_text_is_named() {
+    let directory = directory();
+    for writer in [
+        "gzip < s.toml",
+        "iconv -t UTF-16LE s.toml",
+        "iconv -t UTF-16BE s.toml",
+        "iconv -t UTF-32 s.toml",
+        r"printf 'BZh91AY&SY\273\1\2\3\0\0'",
+        r"printf '\50\265\57\375\4\130'",
+        "cat /bin/sh",
+    ] {
+        for words in [
+            "run --scenario",
+            "run --replay",
+            "timeline",
+            "check",
+            "check corosync.conf --hosts",
+        ] {
+            let script = format!("{writer} > binary; quorate {words} binary");
+            let error = directory.expect(&script, unreadable(words), &["binary: is not text"]);
+            assert!(error.len() < 200, "{script}: {error}");
+        }
     }
+    let conf = directory.read("corosync.conf");
+    directory.write("latin1.conf", [b"# f\xfcr\n", conf.as_bytes()].concat());
+    printed(&directory.run("quorate check latin1.conf"));
 }
 
 #[quorate_testkit::test("prove")]

@@ -15,7 +15,6 @@
 //! `reports` tells the supervisor how the launcher's children have ended. `job` encodes the further
 //! commands of a launcher that is reused.
 
-mod job;
 pub(crate) mod reports;
 mod simple_command;
 mod spawn;
@@ -23,7 +22,7 @@ mod spawn;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io::{self, BufReader, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
@@ -44,10 +43,10 @@ use quorate_spawn::environment::Variable;
 use quorate_spawn::privileges;
 use rustix::io::Errno;
 use rustix::process::{WaitOptions, wait};
+use serde::{Deserialize, Serialize};
 
 use crate::output::Console;
 use crate::{open_files, signals};
-pub(crate) use job::Job;
 use reports::{Pipe, Report};
 
 /// The default time that a program gets to stop, between SIGTERM and SIGKILL.
@@ -69,6 +68,15 @@ const PARENT_OF_PRIVATE_NODE: u32 = 0;
 
 /// The name of the hidden subcommand that starts every program.
 pub const LAUNCH: &str = "launch";
+
+/// A command for a launcher to run. Sending jobs to a running launcher, as JSON, saves starting a
+/// new launcher for each check of a property.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Job {
+    /// The additional environment variables, each as NAME=VALUE.
+    pub(crate) variables: Vec<OsString>,
+    pub(crate) words: Vec<OsString>,
+}
 
 /// Run a program and end every process that it leaves behind.
 #[derive(Debug, clap::Parser)]
@@ -218,15 +226,16 @@ pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
     }
     // Run further commands until the socket is closed, which saves starting a launcher for each
     // command.
-    let mut socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let mut jobs = serde_json::Deserializer::from_reader(BufReader::new(&socket)).into_iter();
     dup2_stdin(File::open("/dev/null")?)?;
     while let Some(status) = run_job(&job)? {
         // The alarm for killing this job's leftovers must not hit the next job.
         alarm::cancel();
-        let sent = socket.write_all(&[status]);
-        match sent.and_then(|()| Job::read_from(&socket)) {
-            Ok(next) => job = next,
-            Err(_) => return Ok(status),
+        let _ = (&socket).write_all(&[status]);
+        match jobs.next() {
+            Some(Ok(next)) => job = next,
+            _ => return Ok(status),
         }
     }
     Ok(NOT_RUNNABLE)

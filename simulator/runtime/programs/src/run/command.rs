@@ -5,7 +5,7 @@
 
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom};
+use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
@@ -146,7 +146,8 @@ impl RunningCommand {
         self.output.rewind().ok()?;
         let words = shell_words(command);
         let job = environments.prepare_job(testbed, &start_of(testbed, node, &words));
-        job.ok()?.write_to(self.socket.as_ref()?).ok()?;
+        let job = serde_json::to_vec(&job.ok()?).ok()?;
+        self.socket.as_ref()?.write_all(&job).ok()?;
         self.node = node;
         self.command = command.to_owned();
         Some(self)

@@ -13,7 +13,7 @@ use crate::context::Context;
 use crate::error::SearchError;
 use crate::failed_run::FailedRun;
 use crate::find::Find;
-use crate::find::directory::{self, Draft, FILES, PAGE, PICTURE, replace_file};
+use crate::find::directory::{self, FILES, PAGE, PICTURE, replace_file};
 use crate::find::overview::OVERVIEW_LINK;
 use crate::find_text;
 
@@ -26,12 +26,12 @@ pub(super) fn create(
     found: &FailedRun,
 ) -> Result<(), SearchError> {
     let task = || format!("{}: the timeline", find.directory.display());
-    let draft = Draft::create(campaign).with_context(task)?;
+    let draft = directory::create_draft(campaign).with_context(task)?;
     let options = [
         "--log".into(),
-        draft.0.join(LOG).into(),
+        draft.path().join(LOG).into(),
         "--keep".into(),
-        draft.0.join(FILES).into(),
+        draft.path().join(FILES).into(),
     ];
     let verdict = cx
         .runner
@@ -40,7 +40,7 @@ pub(super) fn create(
     let mut drawn = found.clone();
     drawn.verdict.observations.step_times = verdict.observations.step_times;
     let replay = find_text::replay_command(cx.options, &find.scenario());
-    write_timelines(&draft.0, &drawn, &replay).with_context(task)?;
+    write_timelines(draft.path(), &drawn, &replay).with_context(task)?;
     let _lock = directory::lock(campaign);
     // Another search may have drawn the same find meanwhile.
     if !directory::has_artifacts(&find.directory) {

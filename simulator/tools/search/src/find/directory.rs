@@ -11,12 +11,14 @@
 //! find. A search deletes only an unshrunk find that is still as the same search has written it.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
 use quorate_scenario::find_files::{LOG, SCENARIO};
+use tempfile::TempDir;
 
 use super::description::Description;
 use crate::failed_run::FailedRun;
@@ -70,22 +72,13 @@ pub(super) fn name_of(path: &Path) -> &std::ffi::OsStr {
     path.file_name().unwrap_or_default()
 }
 
-/// A hidden directory for files that are not complete yet. Dropping the draft removes the directory
-/// with any files that have not been moved out.
-pub(crate) struct Draft(pub(crate) PathBuf);
+/// The start of the name of each file and directory that is not complete yet.
+const UNFINISHED: &str = ".new-";
 
-impl Draft {
-    pub(crate) fn create(campaign: &Path) -> io::Result<Self> {
-        let path = free_path(campaign, &format!(".new-{}", std::process::id()));
-        fs::create_dir(&path)?;
-        Ok(Self(path))
-    }
-}
-
-impl Drop for Draft {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
+/// Creates a hidden directory for files that are not complete yet. Dropping the draft removes the
+/// directory with any files that have not been moved out.
+pub(crate) fn create_draft(campaign: &Path) -> io::Result<TempDir> {
+    TempDir::with_prefix_in(UNFINISHED, campaign)
 }
 
 /// Creates a find in `parent`, and returns its path. If `name` is taken, a number is appended.
@@ -96,10 +89,10 @@ pub(crate) fn create(
     found: &FailedRun,
     description: &Description,
 ) -> io::Result<PathBuf> {
-    let draft = Draft::create(parent)?;
-    write_find(&draft.0, options, found, description)?;
+    let draft = create_draft(parent)?;
+    write_find(draft.path(), options, found, description)?;
     let directory = free_path(parent, name);
-    fs::rename(&draft.0, &directory)?;
+    fs::rename(draft.path(), &directory)?;
     Ok(directory)
 }
 
@@ -177,14 +170,14 @@ pub(crate) fn describe(find: &Path, description: &Description) -> io::Result<()>
 
 /// Writes a file so that it always has either its old or its new content.
 pub(crate) fn replace_file(file: &Path, content: impl AsRef<[u8]>) -> io::Result<()> {
-    let new = file.with_file_name(format!(".new-{}", std::process::id()));
-    let mut open = File::create(&new)?;
-    let written = open
-        .write_all(content.as_ref())
-        .and_then(|()| open.sync_all());
-    written
-        .and_then(|()| fs::rename(&new, file))
-        .inspect_err(|_| _ = fs::remove_file(&new))
+    let mut new = tempfile::Builder::new()
+        .prefix(UNFINISHED)
+        .permissions(Permissions::from_mode(0o666))
+        .tempfile_in(file.with_file_name("."))?;
+    new.write_all(content.as_ref())?;
+    new.as_file().sync_all()?;
+    new.persist(file)?;
+    Ok(())
 }
 
 /// A copy of a find's files in memory, by which the search can later tell whether the user has
@@ -220,14 +213,14 @@ pub(crate) fn has_artifacts(find: &Path) -> bool {
 }
 
 /// Moves the artifacts from `draft` into `find`. Any previous artifacts move to `earlier/N`.
-pub(crate) fn install_artifacts(draft: &Draft, find: &Path) -> io::Result<()> {
+pub(crate) fn install_artifacts(draft: &TempDir, find: &Path) -> io::Result<()> {
     move_artifacts(find, &next_earlier(find))?;
-    let mut names = list_artifacts(&draft.0)?;
+    let mut names = list_artifacts(draft.path())?;
     // Move the picture last, because its presence marks the artifacts as complete.
     names.reverse();
     names
         .iter()
-        .try_for_each(|name| move_if_present(&draft.0.join(name), &find.join(name)))
+        .try_for_each(|name| move_if_present(&draft.path().join(name), &find.join(name)))
 }
 
 fn move_artifacts(find: &Path, to: &Path) -> io::Result<()> {
