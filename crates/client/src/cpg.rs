@@ -28,7 +28,6 @@ pub use {
 
 use crate::session::{Link, Session};
 use crate::{Error, Options};
-use quorate_ipc::client::Connecting;
 use quorate_ipc::side_channels::PROBE_MESSAGE_SIZE;
 use quorate_ipc::{Connection, Service};
 use quorate_proto::cpg::GROUP_NAME_MAX;
@@ -113,17 +112,6 @@ impl Cpg {
             ..options.for_connection(Service::Cpg)
         };
         Ok(Connection::connect(Service::Cpg, &options.endpoint, limits)?.into())
-    }
-
-    /// Starts to connect to the cpg service, and returns without waiting for the daemon. Call
-    /// `Connecting::advance` until it returns the connection.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::connect`].
-    #[doc(hidden)]
-    pub fn start(options: &Options) -> Result<Connecting, Error> {
-        Session::start(Service::Cpg, options)
     }
 
     /// Sets the number that identifies this process in the group, in place of its process id.

@@ -106,7 +106,7 @@ impl Options {
         callbacks: CallbackSet,
     ) -> Result<Connecting, crate::Error> {
         let limits = self.for_connection(service);
-        Ok(Connecting::start_with_callbacks(
+        Ok(Connecting::start(
             service,
             &self.endpoint,
             limits,

@@ -13,7 +13,7 @@ mod features;
 use crate::{CsError, Error, Options};
 pub(crate) use features::Feature;
 use features::Features;
-use quorate_ipc::client::{Call, Connecting, RecvArray, RecvBuf};
+use quorate_ipc::client::{Call, RecvArray, RecvBuf};
 use quorate_ipc::header::ResponseHeader;
 use quorate_ipc::{Connection, Error as IpcError, Service};
 use quorate_proto::{ReplyError, check_reply};
@@ -39,27 +39,6 @@ macro_rules! waiting_methods {
         /// Whether an event is known to be queued, without a system call.
         pub fn has_event(&self) -> bool {
             self.session.link.has_event()
-        }
-
-        /// Returns a wait for events that a thread may leave by cancellation or a jump. Afterwards call
-        /// [`Self::examine`].
-        #[doc(hidden)]
-        pub fn event_pause(&self) -> quorate_ipc::client::EventWait {
-            self.session.link.event_pause()
-        }
-
-        /// Evaluates the end of a wait: see [`quorate_ipc::Connection::examine`].
-        ///
-        /// # Errors
-        ///
-        /// [`Error::Ipc`](crate::Error::Ipc): the daemon has ended, the session was closed, or a system
-        /// call failed.
-        #[doc(hidden)]
-        pub fn examine(
-            &self,
-            polled: quorate_ipc::client::PollResult,
-        ) -> Result<quorate_ipc::client::Wait, $crate::Error> {
-            Ok(self.session.link.examine(polled)?)
         }
 
         /// The descriptors to poll together with others: see
@@ -197,14 +176,6 @@ macro_rules! linked_session {
         }
 
         impl $Session {
-            /// Starts to connect like [`Self::connect`], without blocking.
-            #[doc(hidden)]
-            pub fn start(
-                options: &$crate::Options,
-            ) -> Result<quorate_ipc::client::Connecting, $crate::Error> {
-                $crate::session::Session::start($service, options)
-            }
-
             /// Returns the next queued event; skips events of unknown types.
             ///
             /// # Errors
@@ -500,11 +471,6 @@ impl Session {
         let link = Connection::connect(service, &options.endpoint, limits)?;
         let features = Some(Box::new(Features::new(options)));
         Ok(Self { link, features })
-    }
-
-    pub(crate) fn start(service: Service, options: &Options) -> Result<Connecting, Error> {
-        let limits = options.for_connection(service);
-        Ok(Connecting::start(service, &options.endpoint, limits)?)
     }
 }
 

@@ -3,6 +3,7 @@
 use quorate_client::raw::EventBuffer;
 use quorate_client::{Endpoint, Error, IpcError, Options, VoteQuorum, Wait};
 use quorate_ipc::header::ResponseHeader;
+use quorate_ipc::{Connection, Service};
 use quorate_proto::votequorum::Event;
 use quorate_testkit::daemon::{Relay, Stream};
 use std::io::Write;
@@ -94,10 +95,17 @@ fn notification_bytes_without_events_cause_no_busy_loop() {
 #[test]
 fn close_during_event_check_returns_closed() {
     let relay = relay();
-    let (session, mut stream) = session(&relay);
+    let endpoint = Endpoint::RunDir(relay.run_dir());
+    let limits = quorate_ipc::client::Options {
+        max_msg_size: 8192,
+        timeout: None,
+        busy_poll: true,
+    };
+    let connect = || Connection::connect(Service::VoteQuorum, &endpoint, limits).unwrap();
+    let (connection, mut stream) = relay.connect(connect);
     stream.client.write_all(&[0]).unwrap();
-    let signal = session.event_pause().wait(Duration::MAX);
-    session.close();
-    let error = session.examine(signal).unwrap_err();
-    assert!(matches!(error, Error::Ipc(IpcError::Closed)), "{error}");
+    let polled = connection.event_pause().wait(Duration::MAX);
+    connection.close();
+    let error = connection.examine(polled).unwrap_err();
+    assert!(matches!(error, IpcError::Closed), "{error}");
 }

@@ -3,7 +3,9 @@
 use std::net::Shutdown;
 use std::sync::mpsc;
 
-use quorate_client::raw::{CfgBuffer, CmapBuffer, CpgBuffer, EventBuffer, QuorumBuffer};
+use quorate_client::raw::{
+    CallbackSet, CfgBuffer, CmapBuffer, CpgBuffer, EventBuffer, QuorumBuffer,
+};
 use quorate_client::{Cfg, Cmap, Cpg, Error, IpcError, Options, Quorum, VoteQuorum, Wait};
 use quorate_ipc::Service;
 use quorate_proto::votequorum::RingId;
@@ -46,11 +48,7 @@ fn event(service: Service) -> Vec<u8> {
 }
 
 /// A connection whose daemon has sent events and has ended.
-fn abandoned(
-    service: Service,
-    ipc_type: IpcType,
-    start: fn(&Options) -> Result<quorate_client::raw::Connecting, Error>,
-) -> quorate_client::raw::Connection {
+fn abandoned(service: Service, ipc_type: IpcType) -> quorate_client::raw::Connection {
     let (accepted, clients) = mpsc::channel();
     let daemon = FakeDaemon::start(&[service], ipc_type, move |_, mut client| {
         client.accept();
@@ -61,7 +59,7 @@ fn abandoned(
         timeout: None,
         busy_poll: false,
     };
-    let mut connecting = start(&options).unwrap();
+    let mut connecting = options.start(service, CallbackSet::UNKNOWN).unwrap();
     let mut client = clients.recv().unwrap();
     let connection = connecting.advance().unwrap();
     (0..QUEUED).for_each(|_| client.send(MessageType::Event, &event(service)));
@@ -90,7 +88,7 @@ macro_rules! sessions {
             let service = Service::$Session;
             let name = format!("{}_{transport}_reports_end_after_events", service.name());
             let test = move || {
-                let session = || $Session::from(abandoned(service, ipc_type, $Session::start));
+                let session = || $Session::from(abandoned(service, ipc_type));
                 let mut buffer = $Buffer::new();
                 let it = session();
                 assert_events_then_end("events", || Ok(it.events().next().transpose()?.is_some()));

@@ -2,6 +2,7 @@
 
 use crate::leak_check::assert_no_leaks;
 use crate::sessions::{LONG, SHORT, options};
+use quorate_client::raw::CallbackSet;
 use quorate_client::{Cmap, Cpg, Error, IpcError, VoteQuorum};
 use quorate_ipc::Service;
 use quorate_proto::CsError;
@@ -105,7 +106,9 @@ fn full_socket() {
     );
     // Dropped before the daemon, which waits for its script, also if the test fails.
     let _be_over = be_over;
-    let mut connecting = Cpg::start(&options(&daemon, SHORT)).expect("nothing is wrong yet");
+    let mut connecting = options(&daemon, SHORT)
+        .start(Service::Cpg, CallbackSet::UNKNOWN)
+        .expect("nothing is wrong yet");
     // The timeout applies to the handshake as well, but not to an answer that is there already.
     assert_eq!(accepted.recv(), Ok(true));
     let session = Cpg::from(connecting.advance().expect("nothing is wrong yet"));

@@ -1,8 +1,9 @@
 //! Calls of every function of every session.
 
+use quorate_client::raw::{CallbackSet, Connecting, Connection};
 use quorate_client::raw::{CmapBuffer, CpgBuffer, EventBuffer, QuorumBuffer, RingId};
-use quorate_client::raw::{Connecting, Connection};
 use quorate_client::{Cmap, Cpg, Error, IpcError, Options, Quorum, Value, VoteQuorum, Wait};
+use quorate_ipc::Service;
 use quorate_testkit::daemon::FakeDaemon;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
@@ -97,7 +98,7 @@ pub(crate) fn options(daemon: &FakeDaemon, limit: Duration) -> Options {
 }
 
 fn vote(to: &Options, call: impl Fn(&VoteQuorum) -> Result<(), Error>) -> Result<(), Error> {
-    let session = unchecked::<VoteQuorum>(VoteQuorum::start(to))?;
+    let session = unchecked::<VoteQuorum>(to.start(Service::VoteQuorum, CallbackSet::UNKNOWN))?;
     let mut buffer = EventBuffer::new();
     let called = call(&session);
     let drained = drain(
@@ -127,7 +128,7 @@ fn register(session: &VoteQuorum, to: &Options) -> Result<(), Error> {
 }
 
 fn quorum(to: &Options, call: impl Fn(&Quorum) -> Result<(), Error>) -> Result<(), Error> {
-    let session = unchecked::<Quorum>(Quorum::start(to))?;
+    let session = unchecked::<Quorum>(to.start(Service::Quorum, CallbackSet::UNKNOWN))?;
     session.select_model(0)?;
     let mut buffer = QuorumBuffer::new();
     let called = call(&session);

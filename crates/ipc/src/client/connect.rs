@@ -56,19 +56,13 @@ pub struct Connecting {
 }
 
 impl Connecting {
-    /// Sends the daemon at `endpoint` a connection request.
+    /// Sends the daemon at `endpoint` a connection request. `callbacks` tells a simulated node
+    /// which events will run a callback of the C program.
     ///
     /// # Errors
     ///
     /// As [`Connection::connect`].
-    pub fn start(service: Service, endpoint: &Endpoint, options: Options) -> Result<Self, Error> {
-        Self::start_with_callbacks(service, endpoint, options, CallbackSet::UNKNOWN)
-    }
-
-    /// Sends a connection request like [`Self::start`], and also tells a simulated node which
-    /// callbacks the C program has set. The node then knows which events will run a callback.
-    #[doc(hidden)]
-    pub fn start_with_callbacks(
+    pub fn start(
         service: Service,
         endpoint: &Endpoint,
         options: Options,
@@ -186,7 +180,7 @@ impl Connection {
     /// [`Error::Refused`] with the daemon's errno, [`Error::TimedOut`] if it does not reply in
     /// time.
     pub fn connect(service: Service, endpoint: &Endpoint, options: Options) -> Result<Self, Error> {
-        let mut connecting = Connecting::start(service, endpoint, options)?;
+        let mut connecting = Connecting::start(service, endpoint, options, CallbackSet::UNKNOWN)?;
         complete(|| connecting.advance())
     }
 }

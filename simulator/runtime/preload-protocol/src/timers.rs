@@ -137,16 +137,6 @@ struct WireRequest {
     operands: [u64; 4],
 }
 
-/// The layout of the fields of [`TimerAction::Create`] in a message.
-#[derive(IntoBytes, FromBytes)]
-#[repr(C)]
-struct WireCreate {
-    is_date: u64,
-    signal: u64,
-    thread: u64,
-    value: u64,
-}
-
 impl TimerRequest {
     #[must_use]
     pub fn to_bytes(self) -> [u8; LEN] {
@@ -160,13 +150,15 @@ impl TimerRequest {
                 is_date,
                 notification,
             } => {
-                let create = WireCreate {
-                    is_date: is_date.into(),
-                    signal: notification.signal.into(),
-                    thread: notification.thread.into(),
-                    value: notification.value,
-                };
-                (Opcode::Create, transmute!(create))
+                let Notification {
+                    signal,
+                    thread,
+                    value,
+                } = notification;
+                (
+                    Opcode::Create,
+                    [is_date.into(), signal.into(), thread.into(), value],
+                )
             }
             TimerAction::Set(expiry) => (Opcode::Set, transmute!(expiry)),
             TimerAction::Get => (Opcode::Get, [0; 4]),
@@ -193,14 +185,14 @@ impl TimerRequest {
             TimerKind::Posix => TimerId::Posix(wire.id),
             TimerKind::Descriptor => TimerId::Descriptor(wire.id),
         };
-        let create: WireCreate = transmute!(wire.operands);
+        let [is_date, signal, thread, value] = wire.operands;
         let action = match wire.opcode {
             Opcode::Create => TimerAction::Create {
-                is_date: create.is_date != 0,
+                is_date: is_date != 0,
                 notification: Notification {
-                    signal: create.signal as u32,
-                    thread: create.thread as u32,
-                    value: create.value,
+                    signal: signal as u32,
+                    thread: thread as u32,
+                    value,
                 },
             },
             Opcode::Set => TimerAction::Set(transmute!(wire.operands)),

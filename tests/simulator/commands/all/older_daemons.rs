@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 
 use quorate_client::cmap::Map;
 use quorate_client::quorum::Event;
+use quorate_client::raw::CallbackSet;
 use quorate_client::{Cfg, Cmap, CsError, Error, Options, Quorum, TrackFlags, VoteQuorum};
 use quorate_ipc::Service;
 use quorate_testkit::command::{executable, printed};
@@ -40,7 +41,9 @@ fn quorate(older: &OlderDaemon, arguments: &[&str]) -> Command {
 #[quorate_testkit::test]
 fn unchecked_request_ends_daemon() {
     let older = OlderDaemon::start(Release::V3_0_4);
-    let mut connecting = Quorum::start(&options(&older)).unwrap();
+    let mut connecting = options(&older)
+        .start(Service::Quorum, CallbackSet::UNKNOWN)
+        .unwrap();
     let connection = wait_until("the handshake", || {
         connecting.advance().map_err(|error| error.to_string())
     });
