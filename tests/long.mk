@@ -38,16 +38,14 @@ check-ncs-search: $(NCSSDK) command
 check-ncs-real: $(NCSSDK) command
 	$(NCS_CAMPAIGN) --real --runs 50 --jobs 5
 
-RELEASED_NCSSDK := $(RELEASE_TREES:%=%/build/lib/libncssdk.so.1.0.0)
+RELEASED_NCSSDK := $(LAST_RELEASE)/build/lib/libncssdk.so.1.0.0
 
-$(RELEASED_NCSSDK): %/build/lib/libncssdk.so.1.0.0: | %/Makefile
-	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $* BUILD=build build/lib/$(@F)
+$(RELEASED_NCSSDK): | $(LAST_RELEASE)/Makefile
+	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $(LAST_RELEASE) BUILD=build build/lib/$(@F)
 
-# Upgrade and downgrade a running group of libncssdk; requires root and git's history.
+# Upgrade a running group of libncssdk from the last release, and downgrade it; requires root and git's history.
 check-ncs-upgrade: dropin $(RELEASED_NCSSDK)
-	for library in $(RELEASED_NCSSDK); do \
-		QUORATE_RELEASED_NCSSDK=$$library $(CARGO) test --workspace --test dropin -- ncssdk/upgrade/ || exit; \
-	done
+	QUORATE_RELEASED_NCSSDK=$(RELEASED_NCSSDK) $(CARGO) test --workspace --test dropin -- ncssdk/upgrade/
 
 # The longest groups of tests are parts of their own, and check-long-suites runs all others.
 LONG_GROUPS := both timed edits rows virtual-time replicated pacemaker races install bindings readme

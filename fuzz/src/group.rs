@@ -16,12 +16,7 @@ const OWN: Address = Address {
 /// byte changed. The exchange of messages ends.
 pub fn ncs(data: &[u8]) {
     let mut input = Input(data);
-    // The other member runs version 0.1.0 in half of the inputs.
-    let pid = if data.len() % 2 == 0 {
-        process_number(200)
-    } else {
-        200
-    };
+    let pid = process_number(200);
     let other = Address { node: 2, pid };
     let mut machine = Machine::new(Config {
         process: OWN,

@@ -1,4 +1,4 @@
-//! Groups in which some programs use the library of an earlier release.
+//! Groups in which some programs use the library of the last release.
 //!
 //! `make check-ncs-upgrade` builds that library from git's history, and names it in `QUORATE_RELEASED_NCSSDK`.
 
@@ -17,9 +17,9 @@ fn cases(suite: &mut Suite) {
     if let Some(library) = released_library() {
         let needs = needs.file(library);
         suite.test_with(
-            "upgrade_evicts_nobody_and_brings_the_guarantees",
+            "upgrade_evicts_nobody_and_keeps_the_guarantees",
             &needs,
-            upgrade_evicts_nobody_and_brings_the_guarantees,
+            upgrade_evicts_nobody_and_keeps_the_guarantees,
         );
         suite.test_with("downgrade_evicts_nobody", &needs, downgrade_evicts_nobody);
     }
@@ -81,7 +81,7 @@ fn replace_library(
     [first, second]
 }
 
-fn upgrade_evicts_nobody_and_brings_the_guarantees() {
+fn upgrade_evicts_nobody_and_keeps_the_guarantees() {
     let cluster = Cluster::on_any_transport().nodes(3).start();
     let [first, holder] = replace_library(&cluster, released, current);
     drop(first);

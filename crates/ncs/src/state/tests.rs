@@ -22,7 +22,7 @@ pub(crate) fn new_group(nodes: u32) -> State {
         Bootstrap {
             incarnation,
             members,
-            unmarked: BTreeSet::new(),
+            reserved: BTreeSet::new(),
             addresses,
         },
         nodes,

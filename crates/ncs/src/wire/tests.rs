@@ -20,11 +20,6 @@ fn samples() -> Vec<Message> {
     };
     vec![
         Message::JoinAnnounce(announcement),
-        Message::MemberState {
-            ring: 44,
-            epoch: 9,
-            head: a,
-        },
         Message::Snapshot {
             target: a,
             instance: 1,
@@ -56,10 +51,6 @@ fn samples() -> Vec<Message> {
             instance: 1 << 40,
             serial: 2,
             attempt: 3,
-        }),
-        Message::Votes(Votes {
-            nodes: [(1, 1), (2, 3)].into(),
-            expected: 5,
         }),
         Message::Withdraw {
             handle: 5,
@@ -101,7 +92,7 @@ fn samples() -> Vec<Message> {
                 instance: 7,
             },
             members: vec![a],
-            unmarked: [a].into(),
+            reserved: [a].into(),
             addresses: [(2, [10, 0, 0, 2].into())].into(),
         }),
     ]
@@ -116,7 +107,7 @@ fn every_message_is_decoded() {
 
 #[test]
 fn unlock_has_documented_layout() {
-    let unlock = samples().swap_remove(8).encode();
+    let unlock = samples().swap_remove(7).encode();
     let mut expected = b"NCSQ\x01\0\x09\0\x05\0\0\0\x06\0\0\0\0\0\0\0\x08\0\0\0".to_vec();
     expected.extend(b"pool\0one");
     assert_eq!(unlock, expected);
@@ -207,14 +198,12 @@ fn node_beyond_32_is_refused() {
     };
     for (last, is_valid) in [(32, true), (33, false)] {
         let addresses = (1..=last).map(|node| (node, ip)).collect();
-        let nodes = (1..=last).map(|node| (node, 1)).collect();
         for message in [
             Message::JoinAnnounce(JoinAnnounce {
                 instance: 1,
                 ring: 8,
                 addresses,
             }),
-            Message::Votes(Votes { nodes, expected: 1 }),
             verdict(Some([(last, 1)].into()), [].into()),
             verdict(None, [(last, ip)].into()),
         ] {

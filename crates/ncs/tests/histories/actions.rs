@@ -1,8 +1,7 @@
 //! Actions of programs, daemons and the network.
 
 use quorate_ncs::{
-    Config, Half, Input, Machine, Reason, Request, Survey, Votes, marked_instance, node_bit,
-    process_number,
+    Config, Half, Input, Machine, Reason, Request, Survey, node_bit, process_number,
 };
 
 use crate::cluster::Item;
@@ -27,10 +26,7 @@ impl World {
             process.pid = process_number(100 + self.fresh() as u32);
             self.programs[p].address = process;
         }
-        let (mut instance, connection) = (self.fresh(), self.fresh());
-        if !self.has_v0_1_0 || self.below(3) != 0 {
-            instance = marked_instance(instance as u32);
-        }
+        let (instance, connection) = (self.fresh(), self.fresh());
         let item = Item::Join {
             process,
             connection,
@@ -40,11 +36,6 @@ impl World {
         program.machine = Some(Machine::new(Config { process, instance }));
         program.connection = connection;
         program.quorum.push_back(QuorumEvent::Result(quorum_result));
-        let votes = Votes {
-            nodes: self.ips.keys().map(|node| (*node, 1)).collect(),
-            expected: self.ips.len() as u32,
-        };
-        self.feed(p, Input::Votes(&votes), None);
         for (node, ip) in self.ips.clone() {
             self.feed(p, Input::NodeAddress { node, ip }, None);
         }
@@ -103,10 +94,9 @@ impl World {
         self.leave(p, Reason::ProcDown);
     }
 
-    /// Kills a program while its node synchronizes a new ring. The rules of version 0.1.0 promise
-    /// nothing then.
+    /// Kills a program while its node synchronizes a new ring.
     pub(crate) fn crash_in_new_ring(&mut self, p: usize, is_listed: bool) {
-        if self.programs[p].machine.is_none() || self.has_v0_1_0 {
+        if self.programs[p].machine.is_none() {
             return;
         }
         let process = self.programs[p].address;
@@ -222,11 +212,7 @@ impl World {
                 .steps
                 .last()
                 .expect("the new ring");
-            let joined = members
-                .iter()
-                .filter(|id| step.arrived & node_bit(**id) != 0);
-            let list =
-                QuorumEvent::NodeList(step.ring, joined.copied().collect(), step.left.clone());
+            let list = QuorumEvent::NodeList(step.ring, step.left.clone());
             self.send_quorum_event(*member, &list);
         }
         for node in notified {

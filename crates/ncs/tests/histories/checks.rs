@@ -146,9 +146,7 @@ impl World {
                 self.check_succession(before, view);
             }
         }
-        // If a ring breaks just when a 0.1.0 process comes or goes, the sides may apply the ring by
-        // different rules. Only one side continues, so such groups are compared at rest.
-        let (Some(position), false) = (self.programs[p].position, self.has_v0_1_0) else {
+        let Some(position) = self.programs[p].position else {
             return;
         };
         for view in self.programs[p]

@@ -1,5 +1,4 @@
-//! Checks handles, several keys, the order of waiters, and groups with a 0.1.0 process in random
-//! histories.
+//! Checks handles, several keys and the order of waiters in random histories.
 //! The test `model` checks the guarantees about membership.
 //!
 //! `QUORATE_NCS_HISTORIES` is their number; `world.rs` has the possible events, `checks.rs` the invariants.

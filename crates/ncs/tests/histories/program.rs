@@ -10,7 +10,7 @@ use crate::cluster::{CpgEvent, QuorumResult};
 pub(crate) enum QuorumEvent {
     Result(QuorumResult),
     /// A ring, the nodes that joined, and the nodes that left.
-    NodeList(u64, Vec<u32>, Vec<u32>),
+    NodeList(u64, Vec<u32>),
     Leaving(u32),
 }
 

@@ -56,8 +56,6 @@ pub(crate) struct World {
     pub(crate) serial: u64,
     /// A node on which no program has ever run, if there is one.
     pub(crate) idle_node: Option<u32>,
-    /// Whether some processes are of an earlier version, as in a rolling upgrade.
-    pub(crate) has_v0_1_0: bool,
     /// The rings that began with a new ghost.
     pub(crate) haunted_rings: BTreeSet<u64>,
 }
@@ -65,7 +63,10 @@ pub(crate) struct World {
 impl World {
     pub(crate) fn new(nodes: u32, seed: u64) -> Self {
         let cluster = Cluster::new(nodes);
-        let address = |node, pid| Address { node, pid };
+        let address = |node, pid| Address {
+            node,
+            pid: process_number(pid),
+        };
         let programs = (1..=nodes).flat_map(|node| [address(node, 10), address(node, 11)]);
         let mut world = Self {
             programs: programs.map(Program::new).collect(),
@@ -77,7 +78,6 @@ impl World {
             random: quorate_random::Rng::new(seed),
             serial: 0,
             idle_node: None,
-            has_v0_1_0: false,
             haunted_rings: BTreeSet::new(),
         };
         for node in 1..=nodes {
@@ -85,13 +85,8 @@ impl World {
             world.ips.insert(node, [10, 0, 0, last].into());
         }
         world.idle_node = (world.below(3) == 0).then_some(nodes);
-        world.has_v0_1_0 = world.below(2) == 0;
         for p in 0..world.programs.len() {
             world.programs[p].registers_again = world.below(3) == 0;
-            if !world.has_v0_1_0 || world.below(3) != 0 {
-                let pid = &mut world.programs[p].address.pid;
-                *pid = process_number(*pid);
-            }
         }
         world.step(Op::Reform(0, 0));
         world
@@ -242,16 +237,8 @@ impl World {
                     };
                     self.feed(p, input, None);
                 }
-                Some(QuorumEvent::NodeList(ring, joined, left)) => {
-                    self.feed(
-                        p,
-                        Input::NodeList {
-                            ring,
-                            joined: &joined,
-                            left: &left,
-                        },
-                        None,
-                    );
+                Some(QuorumEvent::NodeList(ring, left)) => {
+                    self.feed(p, Input::NodeList { ring, left: &left }, None);
                 }
                 Some(QuorumEvent::Leaving(node)) => self.feed(p, Input::Leaving { node }, None),
                 None => {}

@@ -53,7 +53,6 @@ pub(crate) enum Notice {
     Ring(usize),
     NodeList {
         ring: usize,
-        joined: u32,
         left: u32,
     },
     Quorum {
@@ -362,10 +361,8 @@ impl Corosync {
             Item::NodeList => {
                 stay.stage = Stage::Listed;
                 let before = std::mem::replace(&mut daemon.listed_nodes, nodes);
-                let joined = nodes & !(before & together);
                 notices.push(Notice::NodeList {
                     ring,
-                    joined,
                     left: before & !together,
                 });
             }

@@ -38,6 +38,7 @@ use stateright::{Checker, HasDiscoveries, Model, Property};
 
 use corosync::Voting;
 use guarantees::Guarantee;
+use program::Defect;
 use world::{Event, Setup, World};
 
 const THREE_NODES: Setup = Setup {
@@ -45,7 +46,7 @@ const THREE_NODES: Setup = Setup {
     programs_per_node: 1,
     voting: Voting::Majority,
     has_node_lists: true,
-    has_v0_1_0_rules: false,
+    defect: None,
     has_ghosts: false,
     rings: 2,
     actions: 0,
@@ -256,32 +257,27 @@ fn check_random(setup: Setup, histories: u32, random: &mut Rng) {
     }
 }
 
-/// The rules of version 0.1.0 have known defects, so this shows that the properties can
-/// fail.
 #[test]
-fn v0_1_0_rules_break_guarantees() {
-    let setup = Setup {
-        has_v0_1_0_rules: true,
-        rings: 4,
-        actions: 3,
-        ..THREE_NODES
-    };
-    let mut unbroken = vec![
-        Guarantee::Eviction,
-        Guarantee::Majority,
-        Guarantee::Callbacks,
-        Guarantee::Progress,
-    ];
-    let beginnings = World::beginnings(setup);
-    let mut random = Rng::new(1);
-    for _ in 0..10_000 {
-        let (_, end) = random_history(pick(&beginnings, &mut random), &mut random);
-        unbroken.retain(|guarantee| end.keeps(*guarantee));
-        if unbroken.is_empty() {
-            return;
-        }
+fn planted_defects_break_guarantees() {
+    for (defect, guarantee) in [
+        (Defect::ClaimsAllVotes, Guarantee::Eviction),
+        (Defect::HidesVotes, Guarantee::Majority),
+        (Defect::HidesJoins, Guarantee::Callbacks),
+        (Defect::TakesNoSurvey, Guarantee::Progress),
+    ] {
+        let beginnings = World::beginnings(Setup {
+            defect: Some(defect),
+            rings: 4,
+            actions: 3,
+            ..THREE_NODES
+        });
+        let mut random = Rng::new(1);
+        let is_broken = (0..10_000).any(|_| {
+            let (_, end) = random_history(pick(&beginnings, &mut random), &mut random);
+            !end.keeps(guarantee)
+        });
+        assert!(is_broken, "no history with {defect:?} breaks {guarantee:?}");
     }
-    panic!("no history breaks {unbroken:?}");
 }
 
 /// Neither node has a majority, so each needs the word of the other node's program.

@@ -2,9 +2,7 @@
 
 use std::net::IpAddr;
 
-use quorate_ncs::{
-    Address, Code, Config, Effect, Input, Machine, Reason, Request, View, Votes, marked_instance,
-};
+use quorate_ncs::{Address, Code, Config, Effect, Input, Machine, Reason, Request, View};
 
 use crate::corosync::{Corosync, Item, Notice, ids};
 
@@ -30,8 +28,18 @@ pub(crate) enum Observation {
     Locked(u32),
 }
 
+/// A fault that a test plants in the session, to show that the judge notices it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Defect {
+    HidesJoins,
+    HidesVotes,
+    ClaimsAllVotes,
+    TakesNoSurvey,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Program {
+    pub(crate) defect: Option<Defect>,
     address: Address,
     machine: Machine,
     has_joined: bool,
@@ -51,9 +59,10 @@ impl Program {
     ) -> Self {
         let config = Config {
             process: address,
-            instance: marked_instance(instance),
+            instance: instance.into(),
         };
         let mut program = Self {
+            defect: None,
             address,
             machine: Machine::new(config),
             has_joined: false,
@@ -66,12 +75,6 @@ impl Program {
             observations: Vec::new(),
         };
         program.send(Item::Join(address), corosync);
-        let survey = corosync.survey(address.node, 0);
-        let votes = Votes {
-            nodes: survey.votes,
-            expected: survey.expected_votes,
-        };
-        program.feed(Input::Votes(&votes), corosync);
         for node in ids(corosync.all_nodes()) {
             program.feed(
                 Input::NodeAddress {
@@ -121,7 +124,15 @@ impl Program {
         }
         let node = self.address.node;
         if let (Some(ring), Some(_)) = (self.machine.due_survey(), corosync.complete_ring(node)) {
-            self.feed(Input::Survey(&corosync.survey(node, ring)), corosync);
+            let mut survey = corosync.survey(node, ring);
+            match self.defect {
+                Some(Defect::HidesJoins) => survey.joins.clear(),
+                Some(Defect::HidesVotes) => survey.votes.clear(),
+                Some(Defect::ClaimsAllVotes) => survey.expected_votes = 1,
+                Some(Defect::TakesNoSurvey) => return,
+                None => {}
+            }
+            self.feed(Input::Survey(&survey), corosync);
         }
     }
 
@@ -170,10 +181,9 @@ impl Program {
                     corosync,
                 );
             }
-            Notice::NodeList { ring, joined, left } => {
+            Notice::NodeList { ring, left } => {
                 let input = Input::NodeList {
                     ring: number(ring),
-                    joined: &list(*joined),
                     left: &list(*left),
                 };
                 self.feed(input, corosync);

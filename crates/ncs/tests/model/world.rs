@@ -8,7 +8,7 @@ use quorate_ncs::{Address, Input, process_number};
 
 use crate::corosync::{Corosync, Item, Notice, Voting, ids};
 use crate::guarantees::{Guarantee, Judge, Violation};
-use crate::program::{Observation, Program};
+use crate::program::{Defect, Observation, Program};
 
 /// A cluster, and the bound of its histories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -18,7 +18,7 @@ pub(crate) struct Setup {
     pub(crate) voting: Voting,
     /// False for corosync before 3.1.
     pub(crate) has_node_lists: bool,
-    pub(crate) has_v0_1_0_rules: bool,
+    pub(crate) defect: Option<Defect>,
     /// Whether corosync can keep a dead process in the group.
     pub(crate) has_ghosts: bool,
     /// How many more rings may form.
@@ -122,11 +122,7 @@ impl World {
     fn addresses_on(&self, node: u32) -> impl Iterator<Item = Address> {
         (1..=self.setup.programs_per_node).map(move |pid| Address {
             node,
-            pid: if self.setup.has_v0_1_0_rules {
-                pid
-            } else {
-                process_number(pid)
-            },
+            pid: process_number(pid),
         })
     }
 
@@ -251,8 +247,9 @@ impl World {
                     .corosync
                     .complete_ring(address.node)
                     .expect("the node has quorum");
-                let program =
-                    Program::start(address, self.setup.actions.into(), ring, &mut self.corosync);
+                let instance = self.setup.actions.into();
+                let mut program = Program::start(address, instance, ring, &mut self.corosync);
+                program.defect = self.setup.defect;
                 self.programs.insert(address, Arc::new(program));
             }
             Action::Kill(address) => {

@@ -21,11 +21,7 @@ fn rise(votes: &[u32], device: u32, half: Half, rings: &[Ring]) -> Option<u32> {
         for node in joined {
             *alone.survey.joins.entry(*node).or_default() += 1;
         }
-        alone.feed(Input::NodeList {
-            ring,
-            joined,
-            left: &left,
-        });
+        alone.feed(Input::NodeList { ring, left: &left });
         alone.ring(ring, nodes);
     }
     alone.machine.view(7).ok().map(|view| view.epoch - FIRST)
@@ -118,11 +114,7 @@ fn unreported_joins_count_only_where_a_ring_fits_between() {
     for (ring, epoch) in [(11, Some(FIRST)), (12, None)] {
         let mut alone = registered_in(&[1, 2, 3]);
         alone.survey.joins.extend([(2, 2), (3, 2)]);
-        alone.feed(Input::NodeList {
-            ring,
-            joined: &[],
-            left: &[],
-        });
+        alone.feed(Input::NodeList { ring, left: &[] });
         alone.ring(ring, &[1, 2, 3]);
         assert_eq!(alone.machine.view(7).ok().map(|view| view.epoch), epoch);
     }

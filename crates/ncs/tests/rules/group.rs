@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use quorate_ncs::{
-    Address, Code, Config, Effect, Input, Machine, Reason, Survey, marked_instance, process_number,
-};
+use quorate_ncs::{Address, Code, Config, Effect, Input, Machine, Reason, Survey, process_number};
 
 use crate::{call, quorate_ring, registered, survey};
 
@@ -19,7 +17,6 @@ pub(crate) enum Kind {
     NodeAddress = 5,
     Leaving = 6,
     StateRequest = 11,
-    Votes = 13,
     Verdict = 15,
     Started = 16,
 }
@@ -103,7 +100,7 @@ impl Group {
 
     /// Starts a process, unless the test has given it a machine already.
     pub(crate) fn start(&mut self, process: Address) {
-        let instance = marked_instance(process.pid);
+        let instance = process.pid.into();
         let machine = Machine::new(Config { process, instance });
         self.machines.entry(process).or_insert(machine);
         self.feed(process, Input::Register { handle: HANDLE });
@@ -128,13 +125,6 @@ impl Group {
         for process in self.processes() {
             self.report_ring(process);
         }
-    }
-
-    /// A quorate ring forms, and brings in a process that is no member.
-    pub(crate) fn merge(&mut self, ring: u64, nodes: &[u32], newcomer: Address) {
-        self.start(newcomer);
-        self.change(&[], &[(newcomer, Reason::NodeUp)]);
-        self.ring(ring, nodes);
     }
 
     pub(crate) fn report_ring(&mut self, process: Address) {

@@ -7,11 +7,10 @@ mod group;
 mod merges;
 mod nodes;
 mod starts;
-mod v0_1_0;
 
 use quorate_ncs::{
-    Address, Code, Config, Effect, Half, Input, Machine, Reason, Request, Survey, View, Votes,
-    marked_instance, process_number,
+    Address, Code, Config, Effect, Half, Input, Machine, Reason, Request, Survey, View,
+    process_number,
 };
 
 const ME: Address = Address {
@@ -42,13 +41,9 @@ struct Alone {
 
 impl Alone {
     fn in_ring(nodes: &[u32]) -> Self {
-        Self::with_instance(1, nodes)
-    }
-
-    fn with_instance(instance: u64, nodes: &[u32]) -> Self {
         let config = Config {
             process: ME,
-            instance,
+            instance: 1,
         };
         let mut alone = Self {
             machine: Machine::new(config),
@@ -295,18 +290,25 @@ fn retry_transfer_asks_the_next_member() {
     assert_eq!(second[second.len() - 8..], [2, 0, 0, 0, 1, 0, 0, 0]);
 }
 
-/// A 0.1.0 process that joins later needs the votes in the group's state.
+/// Release 0.1.0 gives CPG its process id, and would grant locks by other rules.
 #[test]
-fn votes_are_sent_until_the_group_has_them() {
-    let mut alone = Alone::with_instance(marked_instance(1), &[1]);
-    let votes = Votes {
-        nodes: [(1, 1)].into(),
-        expected: 1,
-    };
-    let sent = alone.machine.handle(Input::Votes(&votes));
-    assert!(matches!(sent[..], [Effect::Multicast(_)]), "{sent:?}");
-    alone.come_back(sent);
-    assert_eq!(alone.machine.handle(Input::Votes(&votes)), []);
+fn process_with_foreign_number_ends_membership_and_registrations() {
+    let old = Address { node: 2, pid: 20 };
+    let mut alone = Alone::in_ring(&[1, 2]);
+    alone.feed(Input::Register { handle: 7 });
+    alone.done();
+    alone.change(&[ME, old], &[], &[(old, Reason::Join)]);
+    assert_eq!(alone.done(), [callback(7, FIRST, 0, 0, 0), Effect::Leave]);
+
+    let (process, instance) = (ME, 2);
+    let mut newcomer = Machine::new(Config { process, instance });
+    assert_eq!(newcomer.handle(Input::Register { handle: 7 }), []);
+    let effects = newcomer.handle(Input::Configuration {
+        members: &[ME, old],
+        left: &[],
+        joined: &[(ME, Reason::Join)],
+    });
+    assert_eq!(effects, [registered(7, Code::NotSupported), Effect::Leave]);
 }
 
 #[test]
@@ -329,11 +331,7 @@ fn applied_rings_leave_nothing_behind() {
     let mut alone = Alone::in_ring(&[1]);
     // All numbers of the rings have three digits.
     let sizes = [100, 104, 108].map(|ring| {
-        alone.feed(Input::NodeList {
-            ring,
-            joined: &[],
-            left: &[],
-        });
+        alone.feed(Input::NodeList { ring, left: &[] });
         alone.ring(ring, &[1]);
         format!("{:?}", alone.machine).len()
     });

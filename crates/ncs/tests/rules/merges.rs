@@ -11,16 +11,8 @@ fn winner(mut group: Group, meanwhile: &[Input<'_>]) -> u32 {
     for input in meanwhile {
         group.feed(OTHER, *input);
     }
-    for (process, other) in [(ME, &[2]), (OTHER, &[1])] {
-        let (joined, left) = (other, other);
-        group.feed(
-            process,
-            Input::NodeList {
-                ring: 12,
-                joined,
-                left,
-            },
-        );
+    for (process, left) in [(ME, &[2]), (OTHER, &[1])] {
+        group.feed(process, Input::NodeList { ring: 12, left });
     }
     group.ring(12, &[1, 2]);
     group.deliver_all();
@@ -69,7 +61,6 @@ fn node_whose_return_cpg_has_missed_loses_its_locks() {
         ME,
         Input::NodeList {
             ring: 12,
-            joined: &[2],
             left: &[2],
         },
     );
@@ -81,13 +72,11 @@ fn node_whose_return_cpg_has_missed_loses_its_locks() {
 /// Before corosync 3.1, the quorum service does not list the nodes that have left.
 #[test]
 fn node_whose_return_only_cpg_reports_has_failed() {
-    for first in [ME, crate::v0_1_0::OLD] {
-        let returning = [OTHER, on(2, 21)];
-        let mut group = Group::new(&[1, 2, 3], [first].into_iter().chain(returning));
-        group.machines.retain(|process, _| *process == first);
-        group.change(&returning.map(|it| (it, Reason::NodeDown)), &[]);
-        group.ring(9, &[1, 2, 3]);
-        group.deliver_all();
-        assert!(group.has_done(first, callback(7, FIRST + 2, 0b111, 0b010, 0b100)));
-    }
+    let returning = [OTHER, on(2, 21)];
+    let mut group = Group::new(&[1, 2, 3], [ME].into_iter().chain(returning));
+    group.machines.retain(|process, _| *process == ME);
+    group.change(&returning.map(|it| (it, Reason::NodeDown)), &[]);
+    group.ring(9, &[1, 2, 3]);
+    group.deliver_all();
+    assert!(group.has_done(ME, callback(7, FIRST + 2, 0b111, 0b010, 0b100)));
 }

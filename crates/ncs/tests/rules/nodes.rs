@@ -49,7 +49,6 @@ fn report_that_precedes_an_earlier_ring_is_kept() {
     alone.feed(Input::Register { handle: 7 });
     alone.feed(Input::NodeList {
         ring: 13,
-        joined: &[2],
         left: &[2],
     });
     alone.ring(8, &[1, 2, 3]);

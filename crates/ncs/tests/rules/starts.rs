@@ -1,9 +1,9 @@
-//! The start of a new group, when nodes list different processes or releases are mixed.
+//! The start of a new group, when nodes list different processes.
 
 use quorate_ncs::{Address, Code, Config, Effect, Input, Machine, Reason, process_number};
 
 use crate::group::Kind;
-use crate::{LOCK_OF_OTHER, ME, OTHER, call, completed, quorate_ring, registered, survey};
+use crate::{ME, OTHER, quorate_ring, registered, survey};
 
 /// Has the number of a dead process, which only node 2 still lists.
 const RESTARTED: Address = Address {
@@ -98,28 +98,6 @@ fn first_of_two_different_starts_wins() {
         assert!(all[first].is_registered());
         assert_eq!(all[second].done, [Effect::Rejoin]);
     }
-}
-
-/// A process of an earlier release is a member at once, and may lock before the start is confirmed.
-#[test]
-fn lock_before_confirmation_of_start_counts() {
-    let mut all = [ME, OTHER].map(|address| Newcomer::listing(address, &[ME, OTHER]));
-    deliver(0, &mut all);
-    deliver(1, &mut all);
-    all[0].feed(LOCK_OF_OTHER);
-    deliver(0, &mut all);
-    all[0].feed(Input::TryLock(call(7, 1, b"key")));
-    deliver(0, &mut all);
-    let held_on_node_2 = completed(1, Code::TryLockHeld, 0b10);
-    assert_eq!(all[0].done.last(), Some(&held_on_node_2));
-}
-
-#[test]
-fn lock_of_process_that_seemed_to_join_shows_a_missed_start() {
-    let mut all = [ME, OTHER].map(|address| Newcomer::listing(address, &[RESTARTED, ME, OTHER]));
-    deliver(1, &mut all);
-    all[0].feed(LOCK_OF_OTHER);
-    assert_eq!(all[0].done, [Effect::Rejoin]);
 }
 
 #[test]
