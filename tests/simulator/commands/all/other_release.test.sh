@@ -1,5 +1,6 @@
 #!/bin/bash
 # A preload library and a cluster with different versions of their protocol refuse each other.
+# requires: strace
 quorate serve --detach --name "versions-$$" --owner $$ --pace manual > /dev/null
 cluster=$(quorate env --name "versions-$$" --directory)
 
@@ -11,6 +12,13 @@ case_library_refuses_cluster() {
         has 'and the cluster has version 999; take the library in LD_PRELOAD and the command quorate from one release'
         test ! -e ran
     done
+}
+
+# A sandbox may kill a program that opens a file for writing.
+case_check_only_reads() {
+    passes quorate exec --name "versions-$$" --node 1 -- strace -e trace=openat -o calls true
+    passes grep '"reports", O_RDONLY' calls
+    breaks grep '"reports", O_RDWR' calls
 }
 
 case_cluster_refuses_library_and_continues() {

@@ -89,12 +89,16 @@ impl ClusterFile {
     }
 
     /// Returns the first `N` bytes of the file, with zeros after its end. Returns `None` if the file
-    /// cannot be read.
+    /// cannot be read. An inherited seccomp filter may kill a process that opens a file to write.
     pub(crate) fn head<const N: usize>(&self) -> Option<[u8; N]> {
+        let reader = Self {
+            flags: libc::O_RDONLY,
+            ..Self::new(self.name, 0)
+        };
         let mut bytes = [0; N];
         // SAFETY: the read is limited to the length of the local array.
         let read = |file| unsafe { direct!(SYS_pread64(file, bytes.as_mut_ptr(), N, 0)) };
-        (self.with(read).ok()? >= 0).then_some(bytes)
+        (reader.with(read).ok()? >= 0).then_some(bytes)
     }
 
     /// Returns whether the file contains one of the `wanted` lines, ignoring case, or an error
