@@ -91,6 +91,11 @@ fn file_that_is_no_text_is_named() {
     let conf = directory.read("corosync.conf");
     directory.write("latin1.conf", [b"# f\xfcr\n", conf.as_bytes()].concat());
     printed(&directory.run("quorate check latin1.conf"));
+    directory.write("hosts", b"10.0.0.1 kn\xf6ten\n");
+    printed(&directory.run("quorate check corosync.conf --hosts hosts"));
+    directory.write("latin1.toml", b"name = \"Gr\xf6\xdfe\"\n");
+    let script = "quorate run --scenario latin1.toml";
+    directory.expect(script, unreadable("run"), &["line 1 is not text"]);
 }
 
 #[quorate_testkit::test("prove")]
