@@ -12,8 +12,7 @@
 //! killed. [`Leftovers`] says whether a program ends with its first process.
 //!
 //! `spawn` starts the program, without a shell if `simple_command` finds that none is needed.
-//! `reports` tells the supervisor how the launcher's children have ended. `job` encodes the further
-//! commands of a launcher that is reused.
+//! `reports` tells the supervisor how the launcher's children have ended.
 
 pub(crate) mod reports;
 mod simple_command;
