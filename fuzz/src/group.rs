@@ -124,6 +124,7 @@ fn change(
         votes: [(1, 1), (2, 1)].into(),
         expected_votes: 2,
         half: Half::Quorate,
+        has_two_node: false,
     };
     let inputs = [
         Event::Quorum {

@@ -8,9 +8,10 @@ use std::fmt;
 
 use anyhow::{anyhow, bail};
 use nix::sys::signal::{SigSet, SigmaskHow, Signal};
-use quorate_client::Options;
-use quorate_ncs::observer::{Observation, observe};
-use quorate_ncs::{Address, process_id};
+use quorate_client::votequorum::InfoFlags;
+use quorate_client::{Error, Options, VoteQuorum};
+use quorate_ncs::observer::{Observation, lone_standing, observe, processes_without_observers};
+use quorate_ncs::{Address, Standing, process_id};
 use serde::Serialize;
 
 use crate::corosync_client::connection_error;
@@ -28,6 +29,41 @@ pub(crate) struct LockGroup {
     /// The locks that are held. `None` means that the lock table is unknown, which a script must
     /// not take for an empty table.
     locks: Option<Vec<Lock>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lone_node: Option<LoneNode>,
+}
+
+/// Why a node grants no lock, although `two_node` gives it quorum.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum LoneNode {
+    AwaitsFencing,
+    NoPacemaker,
+}
+
+impl LoneNode {
+    fn find(options: &Options) -> Result<Option<Self>, Error> {
+        let info = VoteQuorum::connect(options)?.info(0)?;
+        let is_alone = info.total_votes == info.votes;
+        if !is_alone || !info.flags.contains(InfoFlags::QUORATE) {
+            return Ok(None);
+        }
+        Ok(match lone_standing(options)? {
+            Standing::Confirmed => None,
+            Standing::Undecided => Some(Self::AwaitsFencing),
+            Standing::Out => Some(Self::NoPacemaker),
+        })
+    }
+}
+
+impl fmt::Display for LoneNode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("this node is alone with two_node, and grants no lock until the other node returns or is known to be down\n")?;
+        f.write_str(match self {
+            Self::AwaitsFencing => "    Pacemaker has not fenced that node yet; holders keep their locks\n    if that node is off, run: stonith_admin --confirm NODE\n",
+            Self::NoPacemaker => "    no running Pacemaker of this node answers this user, whose programs are therefore evicted\n    if that node is off, run: corosync-quorumtool -e 1\n",
+        })
+    }
 }
 
 /// The result of asking the processes of libncssdk for their lock table.
@@ -62,13 +98,23 @@ struct Process {
 impl LockGroup {
     /// Asks the processes that use libncssdk for their lock table.
     pub(crate) fn observe(options: &Options) -> anyhow::Result<Self> {
-        // Postpone Ctrl-Z, because a stopped process in the group can make registrations wait.
-        let mask = SigSet::from(Signal::SIGTSTP).thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
-        // This is the function of `quorate_ncs`, not this method.
-        let observation = observe(options);
-        mask.thread_set_mask()?;
-        let observation = observation.map_err(|error| anyhow!(connection_error(&error)))?;
-        Ok(match observation {
+        let failed = |error| anyhow!(connection_error(&error));
+        let lone_node = LoneNode::find(options).map_err(failed)?;
+        let observation = if matches!(lone_node, Some(LoneNode::AwaitsFencing)) {
+            // No process answers before fencing has ended.
+            processes_without_observers(options).map(|processes| match processes[..] {
+                [] => Observation::Empty,
+                _ => Observation::Silent(processes),
+            })
+        } else {
+            // Postpone Ctrl-Z, because a stopped process in the group can make registrations wait.
+            let mask = SigSet::from(Signal::SIGTSTP).thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
+            // This is the function of `quorate_ncs`, not this method.
+            let observation = observe(options);
+            mask.thread_set_mask()?;
+            observation
+        };
+        let group = match observation.map_err(failed)? {
             Observation::Empty => Self {
                 locks: Some(Vec::new()),
                 ..Self::new(TableState::Empty, Vec::new())
@@ -81,7 +127,8 @@ impl LockGroup {
                 locks: Some(table.locks.into_iter().filter_map(Lock::new).collect()),
                 ..Self::new(TableState::Answered, table.members)
             },
-        })
+        };
+        Ok(Self { lone_node, ..group })
     }
 
     /// Returns a group whose locks, epoch and master are unknown.
@@ -93,12 +140,16 @@ impl LockGroup {
             master: None,
             processes: processes.into_iter().map(Process::from).collect(),
             locks: None,
+            lone_node: None,
         }
     }
 
     pub(crate) fn require_table(&self) -> anyhow::Result<()> {
         match self.state {
             TableState::Answered | TableState::Empty => Ok(()),
+            TableState::Silent if self.lone_node.is_some() => {
+                bail!("the locks are unknown while this node waits to hear that the other is down")
+            }
             TableState::Silent => bail!(
                 "the locks are unknown, because no process has answered in time, and \
                  NCS_Register waits too; try again if a node has just failed, continue a listed \
@@ -144,6 +195,9 @@ impl fmt::Display for Process {
 
 impl fmt::Display for LockGroup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(lone_node) = self.lone_node {
+            write!(f, "{lone_node}")?;
+        }
         let Some(locks) = &self.locks else {
             writeln!(f, "the processes of libncssdk:")?;
             return self

@@ -9,9 +9,10 @@ use crate::sys::{self, Address};
 use std::ffi::{CStr, OsString};
 use std::fs;
 use std::io::{self, Write as _};
-use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 /// The environment variable that names the directory of a simulated node's sockets.
@@ -107,6 +108,27 @@ impl Endpoint {
 
     pub(crate) fn is_system(&self) -> bool {
         matches!(self, Self::Corosync | Self::Filesystem(_))
+    }
+
+    /// Returns whether the other services that this process can reach, such as Pacemaker, belong to
+    /// the node to which `socket` is connected. A simulated node has its own only if it is private.
+    #[doc(hidden)]
+    pub fn is_local_machine(&self, socket: BorrowedFd<'_>) -> bool {
+        let directories = match self {
+            // The simulator is invisible only from within the node's namespaces.
+            Self::RunDir(directory) => {
+                return directory.join("namespaces").exists()
+                    && sys::peer(socket).is_ok_and(|peer| peer.pid == 0);
+            }
+            Self::Corosync => &[][..],
+            Self::Filesystem(directories) => directories,
+        };
+        // The preload library also redirects a program that has cleared its environment.
+        let copy = socket.try_clone_to_owned().map(UnixStream::from);
+        copy.and_then(|it| it.peer_addr()).is_ok_and(|address| {
+            let parent = address.as_pathname().and_then(Path::parent);
+            parent.is_none_or(|parent| directories.iter().any(|it| parent == Path::new(it)))
+        })
     }
 
     /// Classifies a daemon by its user id and by whether it listens at the address of the system's

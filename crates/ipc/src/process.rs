@@ -19,6 +19,8 @@ use crate::sys::thread;
 pub use crate::sys::thread::Signals;
 #[doc(hidden)]
 pub use crate::sys::thread::Thread;
+#[doc(hidden)]
+pub use crate::sys::unseen::succeeds_unseen;
 use crate::sys::{self, close_on_fork};
 use once_cell::race::OnceBool;
 use std::ffi::{CStr, OsString};

@@ -10,6 +10,7 @@
 //! * `pause` and `notifier` are waits that a thread can leave by cancellation or `longjmp`.
 //! * `recv_buf` receives messages without clearing the buffer first.
 //! * `credentials` finds out who has sent a message, and `thread` starts and identifies threads.
+//! * `unseen` runs a command without the program's notice.
 
 pub(crate) mod close_on_fork;
 pub(crate) mod copy;
@@ -21,6 +22,7 @@ pub(crate) mod pause;
 mod recv_buf;
 mod shared_futex;
 pub(crate) mod thread;
+pub(crate) mod unseen;
 
 pub use credentials::Credentials;
 pub(crate) use credentials::recv_with_credentials;

@@ -47,6 +47,8 @@ pub struct Survey {
     /// The expected votes, including the votes of a quorum device.
     pub expected_votes: u32,
     pub half: Half,
+    /// Whether `two_node` is set, with which the quorum of a lone node proves nothing.
+    pub has_two_node: bool,
 }
 
 /// \[OURS\] Whether nodes with exactly half of the votes can have quorum.
@@ -93,7 +95,8 @@ pub(crate) struct ReportedRing {
     /// Whether the quorum service has listed the nodes that left. Before corosync 3.1 it never
     /// does.
     pub(crate) has_node_list: bool,
-    /// False if the ring broke before its quorum result.
+    /// False if the ring broke before its quorum result, or before a lone node of two knew its
+    /// standing.
     pub(crate) is_quorate: bool,
 }
 
@@ -245,6 +248,8 @@ pub(crate) struct RingPath {
     pub(crate) together: u32,
     pub(crate) last_leg: Leg,
     earlier_legs: Vec<Leg>,
+    /// Whether this node has met another side and lost it again, whose verdict it may have missed.
+    has_lost_rival: bool,
 }
 
 impl RingPath {
@@ -265,6 +270,8 @@ impl RingPath {
         // Join counts do not say in which ring a node returned. Once that ring is guessed, only the
         // last epoch is sure to describe the same view on all nodes.
         let mut is_guessed = false;
+        let mut together = start.nodes;
+        let mut has_lost_rival = false;
         for reported in rings {
             let ring = reported.ring;
             let is_complete = had_node_list
@@ -282,7 +289,10 @@ impl RingPath {
                 returned: reported.returned | guessed,
                 has_callback: has_quorum && !is_guessed,
             });
-            leg.extend(ring, seem_to_stay & !doubtful);
+            let stayed = seem_to_stay & !doubtful;
+            has_lost_rival |= !includes(stayed, leg.to.nodes & !together);
+            together &= stayed;
+            leg.extend(ring, stayed);
             leg.is_single_join &= doubtful == 0;
             if reported.is_quorate {
                 legs.push(leg);
@@ -293,6 +303,7 @@ impl RingPath {
         Some(Self {
             steps,
             together: legs.iter().fold(start.nodes, |all, leg| all & leg.together),
+            has_lost_rival,
             last_leg: legs.pop()?,
             earlier_legs: legs,
         })
@@ -301,7 +312,9 @@ impl RingPath {
     /// Decides whether this path lets the member continue. `others` are the legs in the claims of
     /// other members.
     pub(crate) fn prove(&self, others: impl Iterator<Item = Leg>, survey: &Survey) -> Continuity {
-        if !self.earlier_legs.iter().all(|leg| leg.is_proven(survey)) {
+        // Both of two nodes can have a proof, and the other one may have continued at their meeting.
+        let may_have_lost = survey.has_two_node && self.has_lost_rival;
+        if may_have_lost || !self.earlier_legs.iter().all(|leg| leg.is_proven(survey)) {
             Continuity::Unproven
         } else if survey.is_majority(self.last_leg.together) {
             Continuity::Majority

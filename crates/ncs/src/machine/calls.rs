@@ -9,7 +9,7 @@ use crate::wire::Message;
 
 impl Machine {
     pub(super) fn register(&mut self, handle: u32, out: &mut Vec<Effect>) {
-        let refusal = if matches!(self.phase, Phase::Lost) {
+        let refusal = if self.is_lost() || self.awaits_fencing() {
             Some(Code::NotMember)
         } else if self.has_unsupported_node() {
             Some(Code::NotSupported)
@@ -76,24 +76,41 @@ impl Machine {
             (_, Some(true)) if matches!(self.phase, Phase::Lost) => Code::NotMember,
             (None, Some(true)) => Code::BadParameter,
             (Some(key), Some(true)) => {
-                self.calls.insert(request, Call { op, handle, key });
-                out.push(multicast(&Message::Lock {
+                let call = Call {
                     op,
                     handle,
-                    request,
                     key,
-                }));
-                return;
+                    is_sent: false,
+                };
+                self.calls.insert(request, call);
+                if self.awaits_fencing() {
+                    return self.answer_alone(request, out);
+                }
+                return self.send_call(request, out);
             }
         };
         out.push(failed(request, refusal));
+    }
+
+    /// Sends a call to the group, unless that has happened already.
+    pub(super) fn send_call(&mut self, request: u64, out: &mut Vec<Effect>) {
+        if let Some(call) = self.calls.get_mut(&request).filter(|call| !call.is_sent) {
+            call.is_sent = true;
+            out.push(multicast(&Message::Lock {
+                op: call.op,
+                handle: call.handle,
+                request,
+                key: call.key,
+            }));
+        }
     }
 
     /// Withdraws a request whose caller no longer waits. The group receives the withdrawal after
     /// the request. An unlock request is never withdrawn.
     pub(super) fn withdraw(&mut self, request: u64, out: &mut Vec<Effect>) {
         let call = self.calls.remove(&request);
-        if let Some(Call { handle, key, .. }) = call.filter(|call| call.op != LockCall::Unlock) {
+        let call = call.filter(|call| call.is_sent && call.op != LockCall::Unlock);
+        if let Some(Call { handle, key, .. }) = call {
             out.push(multicast(&Message::Withdraw {
                 handle,
                 request,
@@ -102,10 +119,12 @@ impl Machine {
         }
     }
 
-    /// Whether a handle holds a key's lock or waits for it.
+    /// Whether a handle holds a key's lock or waits for it. During a wait for fencing, the table
+    /// still has requests that have ended.
     pub(crate) fn has_requested(&self, handle: u32, key: &Key) -> bool {
         let process = self.config.process;
         self.member()
+            .filter(|_| !self.awaits_fencing())
             .is_some_and(|state| state.locks.has_request(key, Owner { process, handle }))
     }
 

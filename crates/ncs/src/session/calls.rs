@@ -254,7 +254,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             }
             other => other?,
         }
-        let deadline = after(core.membership_of(handle)?.connections.limit);
+        let deadline = after(core.membership_of(handle)?.connections.options.timeout);
         let key = Key::new(name).ok_or(Code::BadParameter)?;
         // A thread waits in one call at a time, so it has abandoned any earlier call of its own.
         let thread = process::this_thread();

@@ -40,20 +40,21 @@
 //! The process leaves the group as soon as corosync reports that its node has left the cluster,
 //! even while a callback runs: other nodes must not wait for the program's code. Other nodes can
 //! then get the process's locks before the program is notified. From that moment calls fail with
-//! [`Code::NotMember`](crate::Code). Only fencing, or storage that checks the epoch, stops a write
+//! [`Code::NotMember`](crate::Code). Only fencing, or storage that checks a token, stops a write
 //! that the program has begun.
 
 mod callbacks;
 mod calls;
-mod configuration;
+pub(crate) mod configuration;
 mod connections;
 mod core;
 mod effects;
 mod reader;
 mod registration;
 mod reporter;
-mod survey;
+pub(crate) mod survey;
 mod threads;
+mod token_watch;
 
 pub use callbacks::{Callback, Dispatch};
 pub use calls::{Deregistration, Refused};

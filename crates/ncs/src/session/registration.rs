@@ -124,7 +124,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 .any(|handle| handle.membership == Some(membership.id));
             // A test may deregister, and at once register on another node.
             !membership.is_closing
-                && (is_used || membership.connections.endpoint == options.endpoint)
+                && (is_used || membership.connections.options.endpoint == options.endpoint)
         });
         // A new membership may be on another simulated node, to which reports must go from now on.
         // The report of this call fails if a scenario injects an error.

@@ -11,17 +11,19 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use quorate_client::cmap::Map;
 use quorate_client::votequorum::InfoFlags;
-use quorate_client::{Cmap, CsError, Error, ReplyError, Value, VoteQuorum};
+use quorate_client::{Cfg, Cmap, CsError, Error, Options, ReplyError, VoteQuorum};
 
 use super::configuration::{configured_nodes, get_u32};
+use crate::join::connect_with_retry;
 use crate::{Half, JoinCounts, Survey, node_bit};
 
-/// The prefixes of the cmap keys `N.join_count` and `N.ip`, in corosync 3 and corosync 2.
+/// The prefixes of the cmap keys `N.join_count`, in corosync 3 and corosync 2.
 const MEMBER_KEYS: [&str; 2] = ["runtime.members.", "runtime.totem.pg.mrp.srp.members."];
 
 /// The node id with which votequorum is asked about the local node.
-pub(super) const LOCAL_NODE: u32 = 0;
+pub(crate) const LOCAL_NODE: u32 = 0;
 
 /// Asks corosync for each node's votes and join count, and whether half of the votes are enough for
 /// quorum. The machine needs these to tell whether other nodes may have had quorum without this
@@ -33,6 +35,8 @@ pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<
     // Give up early if corosync is busy: while the reader waits for a reply, it can process neither
     // a verdict nor a loss of quorum.
     cmap.check_flow_control()?;
+    // A timeout in `token_watch.rs` can have left the statistics selected.
+    cmap.select_map(Map::ICMAP)?;
     let joins = join_counts(cmap)?;
     let mut votes = BTreeMap::new();
     for node in joins.keys() {
@@ -60,12 +64,13 @@ pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<
         votes,
         expected_votes: local.highest_expected.max(local.total_votes),
         half,
+        has_two_node: has(InfoFlags::TWO_NODE),
     })
 }
 
 /// Reads how often each node has joined since the local corosync started. Nodes that have never
 /// joined are absent.
-fn join_counts(cmap: &Cmap) -> Result<JoinCounts, Error> {
+pub(crate) fn join_counts(cmap: &Cmap) -> Result<JoinCounts, Error> {
     let mut joins = JoinCounts::new();
     for prefix in MEMBER_KEYS {
         for key in cmap.keys(prefix)? {
@@ -90,24 +95,33 @@ fn counted_node(key: &str, prefix: &str) -> Option<u32> {
 /// Returns the IP addresses of the nodes, without asking a name server, which could be silent or
 /// give two processes different answers.
 ///
-/// Corosync has resolved the host name of each node in `joins`. It keeps the address from the node's
-/// first join, so an address in the node list is preferred: a reload may have changed it.
-pub(super) fn addresses(cmap: &Cmap, joins: &JoinCounts) -> Result<BTreeMap<u32, IpAddr>, Error> {
-    let mut addresses = BTreeMap::new();
-    for prefix in MEMBER_KEYS {
-        for &node in joins.keys() {
-            // The value has the form "r(0) ip(10.0.0.1) r(1) ip(10.0.1.1) ".
-            if let Some(Value::Text(links)) = cmap.get(format!("{prefix}{node}.ip"))? {
-                let first = links.split(['(', ')']).nth(3);
-                addresses.extend(first.and_then(|ip| Some((node, ip.parse::<IpAddr>().ok()?))));
-            }
+/// For a host name, the cfg service has the address that corosync uses now; cmap keeps that of the
+/// node's first join. `cfg` stays open, because the program may drop its privileges later.
+pub(super) fn addresses(
+    cmap: &Cmap,
+    cfg: &mut Option<Cfg>,
+    options: &Options,
+    joins: &JoinCounts,
+) -> Result<BTreeMap<u32, IpAddr>, Error> {
+    let configured = configured_nodes(cmap)?;
+    let literal = configured
+        .iter()
+        .filter_map(|it| Some((it.node, it.address?)));
+    let mut addresses = BTreeMap::from_iter(literal);
+    if !configured.is_empty() && addresses.len() == configured.len() {
+        return Ok(addresses);
+    }
+    let cfg = match cfg {
+        Some(cfg) => cfg,
+        None => cfg.insert(connect_with_retry(options, Cfg::connect)?),
+    };
+    for &node in joins.keys() {
+        match cfg.node_addresses(node) {
+            Ok(links) => addresses.extend(links.first().map(|first| (node, *first))),
+            // The node has been removed from the cluster.
+            Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_NOT_EXIST))) => {}
+            Err(error) => return Err(error),
         }
     }
-    let configured = configured_nodes(cmap)?;
-    addresses.extend(
-        configured
-            .iter()
-            .filter_map(|it| Some((it.node, it.address?))),
-    );
     Ok(addresses)
 }

@@ -59,6 +59,7 @@ impl World {
             votes: self.ips.keys().map(|node| (*node, 1)).collect(),
             expected_votes: self.ips.len() as u32,
             half: Half::Inquorate,
+            has_two_node: false,
         };
         self.feed(p, Input::Survey(&survey), None);
     }

@@ -76,6 +76,8 @@ pub(crate) struct Ring {
     pub(crate) nodes: u32,
     /// Whether any node was told that the ring has quorum.
     pub(crate) had_quorum: bool,
+    /// Whether that quorum counts. For one of two nodes, it does once a program has continued there.
+    pub(crate) has_ruled: bool,
     /// Processes that have ended after their node had listed them for this ring.
     pub(crate) listed_dead: BTreeSet<Address>,
     /// The nodes that still get deliveries.
@@ -189,6 +191,7 @@ impl Corosync {
                 Voting::TwoNode => Half::QuorateUnlessRestarted,
                 Voting::Majority | Voting::Device => Half::Inquorate,
             },
+            has_two_node: self.voting == Voting::TwoNode,
         }
     }
 
@@ -197,6 +200,10 @@ impl Corosync {
             stored_number: self.daemon(node).stored_number + 1,
             ..Daemon::default()
         };
+        // The library relies on this ring only with `two_node`.
+        if self.voting == Voting::TwoNode {
+            self.form_ring(node_bit(node));
+        }
     }
 
     pub(crate) fn form_ring(&mut self, nodes: u32) {
@@ -231,6 +238,7 @@ impl Corosync {
             number,
             nodes,
             had_quorum: false,
+            has_ruled: false,
             listed_dead: BTreeSet::new(),
             receivers: nodes,
             missed: Vec::new(),
@@ -328,6 +336,7 @@ impl Corosync {
         }
         let ring = &mut self.rings[stay.ring];
         ring.had_quorum |= item == Item::QuorumResult(true);
+        ring.has_ruled |= ring.had_quorum && (self.voting != Voting::TwoNode || nodes == 0b11);
         ring.receivers = audience;
         if audience != nodes {
             ring.missed.push(item);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use quorate_ncs::{Address, View, node_bit};
 
-use crate::corosync::{Corosync, Stage, Stay, Voting, ids};
+use crate::corosync::{Corosync, Stage, Stay, ids};
 use crate::program::{Observation, Program, ip_of};
 use crate::world::Setup;
 
@@ -68,7 +68,7 @@ impl Past {
     fn since(first: usize, node: u32, corosync: &Corosync, has_node_lists: bool) -> Self {
         let rings = &corosync.rings;
         let drops =
-            |ring: &usize| rings[*ring].had_quorum && rings[*ring].nodes & node_bit(node) == 0;
+            |ring: &usize| rings[*ring].has_ruled && rings[*ring].nodes & node_bit(node) == 0;
         let dropped_by = (first..rings.len()).find(drops);
         let mut past = Self {
             is_dropped: dropped_by.is_some(),
@@ -147,12 +147,7 @@ impl Judge {
     }
 
     fn require(&mut self, holds: bool, guarantee: Guarantee, otherwise: &'static str) {
-        let is_waived = self.setup.voting == Voting::TwoNode
-            && matches!(
-                guarantee,
-                Guarantee::Eviction | Guarantee::OneHolder | Guarantee::Epoch
-            );
-        if !holds && !is_waived {
+        if !holds {
             self.violation.get_or_insert((guarantee, otherwise));
         }
     }
@@ -286,15 +281,35 @@ impl Judge {
         // A ghost delays only the start of a new group, and a side that waits for other sides.
         let may_wait = has_stopped || (has_ghost && !programs.iter().any(can_answer));
         let mut members = Vec::new();
+        // The others cannot get on while one program has yet to hear from Pacemaker.
+        let is_asking = programs.iter().any(|(_, program)| program.is_asking());
         let mut may_stopped_hold = false;
         for &(address, program) in programs {
             if !self.records.contains_key(&address) {
-                self.require(may_wait, Guarantee::Progress, "a registration hangs");
+                self.require(
+                    may_wait || is_asking,
+                    Guarantee::Progress,
+                    "a registration hangs",
+                );
                 continue;
             }
             let past = self.past(address, corosync);
             if program.is_stopped {
-                may_stopped_hold |= !past.is_dropped || self.setup.voting == Voting::TwoNode;
+                may_stopped_hold |= !past.is_dropped;
+            } else if program.awaits_fencing() {
+                let is_superseded = self.records[&address].is_superseded;
+                self.require(
+                    !past.is_dropped,
+                    Guarantee::Eviction,
+                    "a dropped node awaits fencing",
+                );
+                self.require(
+                    !is_superseded,
+                    Guarantee::OneHolder,
+                    "a former holder awaits fencing",
+                );
+            } else if program.is_asking() {
+                may_stopped_hold = true;
             } else if program.has_timer() {
                 self.require(
                     (has_stopped || has_ghost) && !past.is_majority,

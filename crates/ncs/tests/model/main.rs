@@ -10,6 +10,7 @@
 //! step of its synchronization and after each message, and its last deliveries may reach only some
 //! nodes. A history starts with programs on any set of nodes, which compete for one lock. An
 //! *action* starts, kills or stops a program, hands the lock over, or reboots a node. With
+//! `two_node` it can also fence a node, or stop or start Pacemaker (`pacemaker.rs`). With
 //! *ghosts*, corosync can keep a dead process in the group, a history can begin with such processes,
 //! and a new program can get the address of a dead one.
 //!
@@ -29,6 +30,7 @@
 
 mod corosync;
 mod guarantees;
+mod pacemaker;
 mod program;
 mod world;
 
@@ -259,17 +261,23 @@ fn check_random(setup: Setup, histories: u32, random: &mut Rng) {
 
 #[test]
 fn planted_defects_break_guarantees() {
-    for (defect, guarantee) in [
-        (Defect::ClaimsAllVotes, Guarantee::Eviction),
-        (Defect::HidesVotes, Guarantee::Majority),
-        (Defect::HidesJoins, Guarantee::Callbacks),
-        (Defect::TakesNoSurvey, Guarantee::Progress),
+    let two_nodes = Setup {
+        nodes: 2,
+        voting: Voting::TwoNode,
+        ..THREE_NODES
+    };
+    for (setup, defect, guarantee) in [
+        (THREE_NODES, Defect::ClaimsAllVotes, Guarantee::Eviction),
+        (THREE_NODES, Defect::HidesVotes, Guarantee::Majority),
+        (THREE_NODES, Defect::HidesJoins, Guarantee::Callbacks),
+        (THREE_NODES, Defect::TakesNoSurvey, Guarantee::Progress),
+        (two_nodes, Defect::TrustsTwoNode, Guarantee::Eviction),
     ] {
         let beginnings = World::beginnings(Setup {
             defect: Some(defect),
             rings: 4,
             actions: 3,
-            ..THREE_NODES
+            ..setup
         });
         let mut random = Rng::new(1);
         let is_broken = (0..10_000).any(|_| {

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use quorate_ncs::{Address, Code, Config, Effect, Input, Machine, Reason, Request, View};
+use quorate_ncs::{Address, Code, Config, Effect, Input, Machine, Reason, Request, Standing, View};
 
 use crate::corosync::{Corosync, Item, Notice, ids};
 
@@ -35,6 +35,7 @@ pub(crate) enum Defect {
     HidesVotes,
     ClaimsAllVotes,
     TakesNoSurvey,
+    TrustsTwoNode,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -96,6 +97,19 @@ impl Program {
         !self.is_stopped && self.machine.awaits_peers().is_some()
     }
 
+    pub(crate) fn is_asking(&self) -> bool {
+        !self.is_stopped && self.machine.due_standing().is_some()
+    }
+
+    pub(crate) fn awaits_fencing(&self) -> bool {
+        self.machine.awaits_fencing()
+    }
+
+    pub(crate) fn answer(&mut self, standing: Standing, corosync: &mut Corosync) {
+        let ring = self.machine.due_standing().expect("the program asks");
+        self.feed(Input::Standing { ring, standing }, corosync);
+    }
+
     /// Queues a notice of the node's daemon. CPG tells a process nothing before its own join.
     pub(crate) fn receive(&mut self, notice: &Notice) {
         let is_own_join = matches!(notice, Notice::Group { changed, reason: Reason::Join, .. } if *changed == [self.address]);
@@ -130,6 +144,7 @@ impl Program {
                 Some(Defect::HidesVotes) => survey.votes.clear(),
                 Some(Defect::ClaimsAllVotes) => survey.expected_votes = 1,
                 Some(Defect::TakesNoSurvey) => return,
+                Some(Defect::TrustsTwoNode) => survey.has_two_node = false,
                 None => {}
             }
             self.feed(Input::Survey(&survey), corosync);

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
 
-use quorate_ncs::{Address, Input, process_number};
+use quorate_ncs::{Address, Input, Standing, node_bit, process_number};
 
 use crate::corosync::{Corosync, Item, Notice, Voting, ids};
 use crate::guarantees::{Guarantee, Judge, Violation};
+use crate::pacemaker::Pacemaker;
 use crate::program::{Defect, Observation, Program};
 
 /// A cluster, and the bound of its histories.
@@ -45,6 +46,8 @@ pub(crate) enum Event {
     },
     /// The program's wait for other sides ends, however short it was.
     Timeout(Address),
+    /// The program learns its node's standing.
+    Answer(Address, Standing),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,12 +59,17 @@ pub(crate) enum Action {
     Stop(Address),
     HandOver(Address),
     Reboot(u32),
+    /// The other node reboots this one, and records it as down.
+    Fence(u32),
+    /// Pacemaker stops cleanly on a node, or runs on both nodes again.
+    RecordDown(Option<u32>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct World {
     setup: Setup,
     corosync: Corosync,
+    pacemaker: Pacemaker,
     programs: BTreeMap<Address, Arc<Program>>,
     judge: Judge,
 }
@@ -72,6 +80,7 @@ impl World {
         let mut empty = Self {
             setup,
             corosync: Corosync::new(setup.nodes, setup.voting),
+            pacemaker: Pacemaker::default(),
             programs: BTreeMap::new(),
             judge: Judge::new(setup),
         };
@@ -90,6 +99,14 @@ impl World {
         if setup.has_ghosts {
             let haunted: Vec<_> = worlds[1..].iter().map(Self::with_ghosts).collect();
             worlds.extend(haunted);
+        }
+        if setup.voting == Voting::TwoNode {
+            let pacemaker = Pacemaker { down: Some(1) };
+            let halved = worlds
+                .clone()
+                .into_iter()
+                .map(|world| Self { pacemaker, ..world });
+            worlds.extend(halved);
         }
         worlds
     }
@@ -168,6 +185,15 @@ impl World {
                     .extend([false, true].map(|cpg_first| Event::Continue { program, cpg_first }));
             } else if state.has_timer() {
                 actions.push(Event::Timeout(program));
+            } else if state.is_asking() {
+                let standing = self.pacemaker.standing(program.node);
+                if standing != Standing::Undecided || !state.awaits_fencing() {
+                    progress.push(Event::Answer(program, standing));
+                }
+                // A program without root cannot ask.
+                if standing != Standing::Out && !state.awaits_fencing() {
+                    actions.push(Event::Answer(program, Standing::Out));
+                }
             }
         }
         [rings, cuts, actions, progress]
@@ -178,6 +204,17 @@ impl World {
         let daemon = self.corosync.daemon(node);
         let ring = self.corosync.complete_ring(node);
         let is_quorate = ring.is_some_and(|ring| self.corosync.rings[ring].had_quorum);
+        if self.setup.voting == Voting::TwoNode && is_quorate {
+            let is_alone =
+                ring.is_some_and(|ring| self.corosync.rings[ring].nodes == node_bit(node));
+            let is_whole = !is_alone && self.corosync.idle_ring(node).is_some();
+            actions.extend(match self.pacemaker.down {
+                None if is_alone => Some(Action::Fence(3 - node)),
+                None if is_whole => Some(Action::RecordDown(Some(node))),
+                Some(down) if is_whole && down == node => Some(Action::RecordDown(None)),
+                _ => None,
+            });
+        }
         for address in self.addresses_on(node) {
             let Some(program) = self.programs.get(&address) else {
                 // A program gets the address of an earlier one, as after the restart of a container.
@@ -221,9 +258,16 @@ impl World {
             Event::Timeout(program) => {
                 self.with(program, |it, corosync| it.feed(Input::Silence, corosync))
             }
+            Event::Answer(program, standing) => {
+                self.with(program, |it, corosync| it.answer(standing, corosync))
+            }
         }
         let observed = self.run_programs();
         for (address, observation) in &observed {
+            if let Observation::Callback(view, ring) = *observation {
+                let ring = &mut self.corosync.rings[ring];
+                ring.has_ruled |= ring.had_quorum && ring.nodes == view.members;
+            }
             self.judge.observe(*address, *observation, &self.corosync);
         }
         let ended = self.programs.iter().filter(|(_, it)| it.has_ended());
@@ -274,6 +318,11 @@ impl World {
                 }
                 self.corosync.restart(node);
             }
+            Action::Fence(node) => {
+                self.act(Action::Reboot(node));
+                self.pacemaker.down = Some(node);
+            }
+            Action::RecordDown(down) => self.pacemaker.down = down,
         }
     }
 

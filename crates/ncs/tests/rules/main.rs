@@ -112,6 +112,7 @@ fn survey(ring: u64, nodes: &[u32]) -> Survey {
         votes: ones(),
         expected_votes: nodes.len() as u32,
         half: Half::Inquorate,
+        has_two_node: false,
     }
 }
 

@@ -1,0 +1,155 @@
+//! Runs a command without the program's notice.
+//!
+//! `wait` and `SIGCHLD` ignore a child that `clone` has created without an exit signal, but only
+//! until that child executes a program. An orphan would be adopted by the program, if that is a
+//! subreaper or a container's first process. So such a child, the *keeper*, starts the command and
+//! waits for it. The keeper borrows the memory of the calling thread, which is suspended meanwhile.
+
+use std::ffi::{CStr, c_char, c_int, c_uint, c_void};
+use std::mem::MaybeUninit;
+use std::os::fd::{AsRawFd as _, BorrowedFd};
+use std::ptr;
+use std::time::Duration;
+
+const STACK_SIZE: usize = 256 << 10;
+
+/// The keeper's descriptor for `interrupt`, which follows the three standard ones.
+const INTERRUPT: c_int = 3;
+
+struct Job {
+    /// The program's path and its arguments, followed by null.
+    words: Vec<*mut c_char>,
+    interrupt: c_int,
+    milliseconds: c_int,
+}
+
+/// Runs the program at the path `words[0]`, and returns whether it has exited with 0. It gets no
+/// environment and none of this process's descriptors. It is killed after `limit`, or as soon as
+/// `interrupt` is readable.
+pub fn succeeds_unseen(words: &[&CStr], interrupt: BorrowedFd<'_>, limit: Duration) -> bool {
+    let words = words.iter().map(|word| word.as_ptr().cast_mut());
+    let mut job = Job {
+        words: words.chain([ptr::null_mut()]).collect(),
+        interrupt: interrupt.as_raw_fd(),
+        milliseconds: limit.as_millis().try_into().unwrap_or(c_int::MAX),
+    };
+    let mut stack = vec![0_u128; STACK_SIZE / size_of::<u128>()];
+    let top = stack.as_mut_ptr_range().end.cast();
+    let (mut all, mut before) = (MaybeUninit::uninit(), MaybeUninit::uninit());
+    let mut status = -1;
+    // SAFETY: all pointers are to local variables. With `CLONE_VFORK`, the keeper has ended when
+    // `clone` returns. It runs no handler of the program, because it inherits the full mask.
+    unsafe {
+        libc::sigfillset(all.as_mut_ptr());
+        libc::pthread_sigmask(libc::SIG_SETMASK, all.as_ptr(), before.as_mut_ptr());
+        let flags = libc::CLONE_VM | libc::CLONE_VFORK;
+        let keeper = libc::clone(keep, top, flags, ptr::from_mut(&mut job).cast());
+        if keeper > 0 {
+            libc::waitpid(keeper, &mut status, libc::__WCLONE);
+        }
+        libc::pthread_sigmask(libc::SIG_SETMASK, before.as_ptr(), ptr::null_mut());
+    }
+    status == 0
+}
+
+/// Is the keeper's `main`. It may be killed at any moment, so it must not allocate or take a lock.
+extern "C" fn keep(job: *mut c_void) -> c_int {
+    let (mut command, mut status, mut pipe) = (0, -1, [-1; 2]);
+    // SAFETY: `job` belongs to the suspended thread, and the other pointers are to local variables.
+    // The keeper has its own descriptors and signal handlers.
+    unsafe {
+        let job = &*job.cast::<Job>();
+        // If the program ignores this signal, the kernel would discard the command's status.
+        libc::signal(libc::SIGCHLD, libc::SIG_DFL);
+        // The command inherits the pipe, which therefore ends with it.
+        let has_started = replace_descriptors(job.interrupt)
+            && libc::pipe(pipe.as_mut_ptr()) == 0
+            && libc::posix_spawn(
+                &mut command,
+                job.words[0],
+                ptr::null(),
+                ptr::null(),
+                job.words.as_ptr(),
+                [ptr::null_mut()].as_ptr(),
+            ) == 0;
+        if has_started {
+            libc::close(pipe[1]);
+            let mut waits = [pipe[0], INTERRUPT].map(|fd| libc::pollfd {
+                fd,
+                events: libc::POLLIN,
+                revents: 0,
+            });
+            libc::poll(waits.as_mut_ptr(), 2, job.milliseconds);
+            if waits[0].revents == 0 {
+                libc::kill(command, libc::SIGKILL);
+            }
+            libc::waitpid(command, &mut status, 0);
+        }
+    }
+    (status != 0).into()
+}
+
+/// Leaves only /dev/null as the standard descriptors, and `interrupt` as [`INTERRUPT`].
+///
+/// # Safety
+///
+/// Nothing in this process may use any other descriptor afterwards.
+unsafe fn replace_descriptors(interrupt: c_int) -> bool {
+    // SAFETY: the only pointer is to a constant string.
+    unsafe {
+        if libc::dup2(interrupt, INTERRUPT) < 0 {
+            return false;
+        }
+        // Linux has this call since 5.9.
+        if libc::syscall(libc::SYS_close_range, INTERRUPT + 1, c_uint::MAX, 0) != 0 {
+            (INTERRUPT + 1..libc::getdtablesize()).for_each(|fd| _ = libc::close(fd));
+        }
+        libc::fcntl(INTERRUPT, libc::F_SETFD, libc::FD_CLOEXEC);
+        (0..INTERRUPT).all(|fd| {
+            libc::close(fd);
+            libc::open(c"/dev/null".as_ptr(), libc::O_RDWR) == fd
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+    use std::os::fd::AsFd as _;
+    use std::os::unix::net::UnixStream;
+
+    use super::*;
+
+    const LONG: Duration = Duration::from_secs(600);
+
+    fn shell(script: &CStr, limit: Duration, is_interrupted: bool) -> bool {
+        let (interrupt, mut other_end) = UnixStream::pair().unwrap();
+        // SAFETY: the call takes no pointers, and lets a child inherit the descriptor.
+        unsafe { libc::fcntl(other_end.as_raw_fd(), libc::F_SETFD, 0) };
+        if is_interrupted {
+            other_end.write_all(b"x").unwrap();
+        }
+        succeeds_unseen(&[c"/bin/sh", c"-c", script], interrupt.as_fd(), limit)
+    }
+
+    #[test]
+    #[cfg_attr(miri, ignore)]
+    fn status_decides() {
+        assert!(shell(c"exit 0", LONG, false));
+        assert!(!shell(c"exit 1", LONG, false));
+    }
+
+    #[test]
+    #[cfg_attr(miri, ignore)]
+    fn command_inherits_nothing() {
+        let script = c"test -z \"$HOME\" && ! ls -l /proc/$$/fd | grep socket:";
+        assert!(shell(script, LONG, false));
+    }
+
+    #[test]
+    #[cfg_attr(miri, ignore)]
+    fn limit_and_interrupt_kill_the_command() {
+        assert!(!shell(c"exec sleep 600", Duration::from_millis(10), false));
+        assert!(!shell(c"exec sleep 600", LONG, true));
+    }
+}
