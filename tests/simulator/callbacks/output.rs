@@ -58,11 +58,8 @@ fn find_has_last_line_of_aborted_program() {
 fn own_files_keep_their_buffering() {
     let shell = inputs(DAEMON);
     shell.write("lose.py", "import os; print(1); os._exit(0)");
-    for schedule in ["plain", "seeded"] {
-        shell.write(
-            "own.toml",
-            format!("schedule = '{schedule}'\ncluster.nodes = 3"),
-        );
+    for schedule in ["", "schedule = 'seeded'"] {
+        shell.write("own.toml", format!("{schedule}\ncluster.nodes = 3"));
         let run = "quorate run -q --scenario own.toml -- sh -c 'python3 lose.py > own'";
         shell.expect(
             &format!("unset PYTHONUNBUFFERED; {run}; test ! -s own"),

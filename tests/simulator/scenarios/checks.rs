@@ -274,7 +274,10 @@ fn search_finds_history_that_fails_check() {
         "#};
         assert_eq!(found.contains(&step), expected != 0, "{found}");
         let junit = fs::read_to_string(junit).expect("it is written");
-        let failures = format!("tests=\"1\" failures=\"{}\"", u8::from(expected != 0));
+        let failures = format!(
+            "tests=\"1\" skipped=\"0\" failures=\"{}\"",
+            u8::from(expected != 0)
+        );
         assert!(junit.contains(&failures), "{junit}");
         assert_eq!(junit.contains("[[step]]&#10;"), expected != 0, "{junit}");
     }

@@ -288,7 +288,7 @@ fn excess_is_refused_briefly() {
     ] {
         assert_refused(
             &directory,
-            &format!("quorate {words} /dev/zero"),
+            &format!("tr '\\0' x < /dev/zero | quorate {words} /dev/stdin"),
             unreadable(words),
             "the limit of 16 MiB",
         );
@@ -353,7 +353,10 @@ fn long_utf16_log_gives_same_result() {
         directory.write("log", log);
         printed(&directory.run("LANG=C.UTF-8 quorate timeline log --width 1000"))
     };
-    let utf16: Vec<u8> = log.encode_utf16().flat_map(u16::to_be_bytes).collect();
+    let utf16: Vec<u8> = format!("\u{feff}{log}")
+        .encode_utf16()
+        .flat_map(u16::to_be_bytes)
+        .collect();
     let drawn = draw(&utf16);
     assert_eq!(drawn.matches('😀').count(), 400 * 400);
     assert!(drawn == draw(log.as_bytes()));

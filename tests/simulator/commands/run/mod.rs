@@ -98,7 +98,10 @@ fn failed_program_is_reported() {
                 "not ok 1 - node 1: sh: exits successfully\n  ---\n  message: \"it {with}\""
             );
             assert!(tap.contains(&failed), "{tap}");
-            assert!(junit.contains("tests=\"2\" failures=\"1\""), "{junit}");
+            assert!(
+                junit.contains("tests=\"2\" skipped=\"0\" failures=\"1\""),
+                "{junit}"
+            );
             let failed = format!("<failure message=\"it {with}\"/>");
             assert!(junit.contains(&failed), "{junit}");
         }
@@ -230,7 +233,10 @@ fn failed_other_program_sets_exit_status() {
         "{shown}"
     );
     assert_eq!(shown.lines().count(), 1, "{shown}");
-    assert!(report.contains("tests=\"4\" failures=\"1\""), "{report}");
+    assert!(
+        report.contains("tests=\"4\" skipped=\"1\" failures=\"1\""),
+        "{report}"
+    );
     assert!(
         report.contains("name=\"node 2: sh: exits successfully\""),
         "{report}"
