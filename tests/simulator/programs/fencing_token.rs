@@ -1,4 +1,4 @@
-//! The storage of `examples/ncs_worker.c` rejects a dropped node by the epoch of its lock.
+//! The storage of `examples/ncs_worker.c` rejects a dropped node by the token that it has issued.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -48,9 +48,9 @@ fn assert_late_write_rejected(option: &str) {
     assert!(!second.contains("rejected"), "{both}");
 }
 
-/// The epoch of a new cluster is small, which makes it later than the epochs just before the wrap.
+/// The earlier recipe has stored an epoch as the token.
 #[quorate_testkit::test("dropin cc")]
-fn tokens_are_compared_across_the_wrap() {
+fn any_stored_token_has_a_successor() {
     let shell = with_worker();
     let scenario = indoc! {"
         [cluster]
@@ -59,20 +59,28 @@ fn tokens_are_compared_across_the_wrap() {
         at = '5s'
         connected = 1"};
     shell.write("s.toml", scenario);
-    for (stored, is_accepted) in [(1, true), (u32::MAX, true), (1 << 30, false)] {
-        let record = [stored, 7].map(u32::to_ne_bytes).concat();
-        shell.write("count", &record);
+    for stored in [1, 1 << 30, u32::MAX] {
+        shell.write("count", [stored, 7].map(u32::to_ne_bytes).concat());
         let script = "quorate run -q --stop-at-end --scenario s.toml -- ./worker count";
-        let output = shell.expect(script, 0, &[]);
-        if is_accepted {
-            assert!(counts(&output).starts_with(&[7, 8]), "{output}");
-        } else {
-            // The worker tries once a second, and the run lasts ten virtual seconds.
-            let attempts = output.matches("is rejected").count();
-            assert!((1..=11).contains(&attempts), "{attempts} attempts");
-            assert_eq!(fs::read(shell.path("count")).expect("a file"), record);
-        }
+        let output = shell.expect(
+            script,
+            0,
+            &[&format!("stored {} 8", stored.wrapping_add(1))],
+        );
+        assert!(!output.contains("is rejected"), "{output}");
     }
+}
+
+/// The lock passes on before a node leaves cleanly, so both holders have the same epoch.
+#[quorate_testkit::test("dropin cc")]
+fn late_write_after_clean_stop_is_rejected() {
+    let shell = with_worker();
+    shell.write("s.toml", include_str!("fencing_token/clean-stop.toml"));
+    shell.expect(
+        "quorate run -q --scenario s.toml",
+        0,
+        &["token 1 is rejected"],
+    );
 }
 
 #[quorate_testkit::test("dropin cc")]
@@ -96,12 +104,13 @@ fn guide_scenario_prints_what_the_guide_shows() {
 }
 
 #[quorate_testkit::test("dropin cc")]
-fn steps_of_guide_recover_from_epoch_that_went_back() {
+fn holder_is_accepted_after_the_epoch_has_gone_back() {
     let shell = with_worker();
-    shell.write("s.toml", include_str!("fencing_token/recovery.toml"));
+    shell.write("s.toml", include_str!("fencing_token/earlier-epoch.toml"));
     shell.write(
         "corosync.conf",
         include_str!("../../../tests/ncs_guarantees/clusters/two-device.conf"),
     );
-    shell.expect("quorate run -q --scenario s.toml", 0, &["is rejected"]);
+    let output = shell.expect("quorate run -q --scenario s.toml", 0, &[]);
+    assert!(!output.contains("is rejected"), "{output}");
 }

@@ -1,7 +1,8 @@
 /*
  * examples/ncs_worker.c, which also prints the result of NCS_Query_Epoch before each access to its
- * storage, and each record that the storage accepts.
+ * storage, and each record that the storage accepts. An access waits while the file $HELD_UP exists.
  */
+#include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -19,6 +20,8 @@ static int checked_flock(int fd, int operation)
 	UINT32 epoch, nodes;
 
 	puts(NCS_Query_Epoch(group, &epoch, &nodes) == NCS_SUCCESS ? "query succeeds" : "query fails");
+	while (getenv("HELD_UP") && access(getenv("HELD_UP"), F_OK) == 0)
+		usleep(100000);
 	return flock(fd, operation);
 }
 
