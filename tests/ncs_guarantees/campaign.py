@@ -55,8 +55,8 @@ def parse_arguments() -> argparse.Namespace:
 
 
 def needs_simulation(scenario: Path) -> bool:
-    """Whether the scenario names something that --real cannot do: triggers, injected faults or dead members."""
-    return any(key in scenario.read_text() for key in ("on_event", "[[fault]]", "dead-members"))
+    """Whether the scenario names something that --real cannot do or log, such as triggers or dead members."""
+    return any(key in scenario.read_text() for key in ("on_event", "[[fault]]", "dead-members", "quorumtool -e"))
 
 
 def build(work: Path, library: Path) -> None:

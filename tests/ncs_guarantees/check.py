@@ -50,7 +50,9 @@ def main(config: str, path: str) -> int:
     registrations = [registration for process in processes for registration in process.registrations]
     # Only the simulation logs corosync's own messages.
     tolerance = SIMULATED if '"event":"multicast"' in log else REAL
-    judge = Judge(Cluster(events), registrations, nodes_by_address(config), tolerance)
+    with open(config) as file:
+        cluster = Cluster(events, has_two_node="two_node: 1" in file.read())
+    judge = Judge(cluster, registrations, nodes_by_address(config), tolerance)
     judge.looks = [look for process in processes for look in process.looks]
     judge.check(events)
 

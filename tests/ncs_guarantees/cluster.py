@@ -68,6 +68,8 @@ class Visit:
     next: Visit | None = None
     # When corosync reported quorum (True) or no quorum (False).
     reports: list[tuple[float, bool]] = field(default_factory=list)
+    # Whether only two_node has given quorum to the node, which then counts as none.
+    is_doubtful: bool = False
 
     def quorate_since(self) -> float:
         return min((time for time, quorate in self.reports if quorate), default=inf)
@@ -125,7 +127,8 @@ def sort_rings(events: list[Event]) -> list[Event]:
 
 
 class Cluster:
-    def __init__(self, events: list[Event]) -> None:
+    def __init__(self, events: list[Event], has_two_node: bool) -> None:
+        self._has_two_node = has_two_node
         self.end: float = events[-1]["time"]
         self.visits: dict[int, list[Visit]] = defaultdict(list)
         # Each report of quorum on any node, in order.
@@ -154,10 +157,14 @@ class Cluster:
             # A report names only the size of its ring, and a real node's report can follow the next ring in the log.
             fitting = (visit for visit in reversed(self.visits[node]) if len(visit.ring.members) == event["members"])
             visit = next(fitting, self._current[node])
-            visit.reports.append((time, event["quorate"]))
+            # No Pacemaker runs, so one of two nodes continues only after `corosync-quorumtool -e 1`.
+            is_doubtful = self._has_two_node and event["quorate"] and event["members"] == 1 and event["expected"] > 1
+            is_quorate = event["quorate"] and not is_doubtful
+            visit.is_doubtful |= is_doubtful
+            visit.reports.append((time, is_quorate))
             visit.ring.reported_on.add(node)
             visit.ring.expected_votes = max(visit.ring.expected_votes, event["expected"])
-            if event["quorate"]:
+            if is_quorate:
                 self.quorums.append((time, visit.ring))
         elif kind == "fault" and "client" not in event:
             self._add_fault(event["text"], time, node)
@@ -172,6 +179,10 @@ class Cluster:
                 self._voteless_since.setdefault(int(match[1]), time)
             elif match := re.fullmatch(r"setexpected (\d+)", event["request"]):
                 self._expected_votes.append((time, int(match[1])))
+                # The log has no new report, because corosync has had quorum all along.
+                if match[1] == "1" and (lone := self._current.get(node)) and lone.is_doubtful:
+                    lone.reports.append((time, True))
+                    self.quorums.append((time, lone.ring))
         elif kind in ("partitioned", "reload"):
             self._failures.append(time)
         elif kind in ("started", "paused", "resumed", "leaving", "stopped", "killed"):

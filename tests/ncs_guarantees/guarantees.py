@@ -188,7 +188,9 @@ class Judge:
             if all(ring.members & rival.members for ring in own):
                 yield "1-not-evicted", f"although {rival} had quorum without its node"
                 return
-        if has_lost_quorum(path, Span(max(span.start, who.callbacks[0].time + self.lag), span.end)):
+        # A process may be too late to ask about a lone ring of two nodes.
+        certain = [visit for visit in path if not visit.is_doubtful]
+        if has_lost_quorum(certain, Span(max(span.start, who.callbacks[0].time + self.lag), span.end)):
             yield "1-not-evicted", "although its node had lost quorum"
 
     def change_problems(self, path: list[Visit], old: Callback, new: Callback, is_vague: bool) -> Iterator[Problem]:

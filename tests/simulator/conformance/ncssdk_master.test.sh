@@ -19,7 +19,7 @@ int main(void)
     return NCS_Register("master", print, &handle) != NCS_SUCCESS || pause();
 }
 EOF
-printf '192.0.2.%s\n' '9 host1' '7 host2' '6 host3' '8 host4' > hosts
+printf '192.0.2.%s\n' '9 host1' '7 host2' '6 host3' '8 host4' '20 host5' > hosts
 conf() { TOTEM='token: 1000;token_coefficient: 0' NODE='ring0_addr: host%' corosync_conf "$@"; }
 conf 1 2 3 > three.conf
 
@@ -43,9 +43,10 @@ EOF
     done
 }
 
-case_numeric_address_precedes_first_address_that_corosync_still_publishes() {
+# cmap still publishes the address of the node's first join.
+replaced_by() {
     conf 1 2 > two.conf
-    sed 's/host3/192.0.2.20/' three.conf > renumbered.conf
+    sed "s/host3/$1/" three.conf > renumbered.conf
     cat > renumbered.toml << 'EOF'
 cluster = { config = "three.conf", hosts = "hosts", other_machine = true }
 program = [{ nodes = [2], command = "exec ./master > master-2" }]
@@ -62,3 +63,5 @@ step = [
 EOF
     passes quorate run -q --scenario renumbered.toml
 }
+case_replaced_node_has_its_numeric_address() { replaced_by 192.0.2.20; }
+case_replaced_node_has_the_address_of_its_host_name() { replaced_by host5; }

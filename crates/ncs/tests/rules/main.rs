@@ -7,6 +7,7 @@ mod group;
 mod merges;
 mod nodes;
 mod starts;
+mod two_node;
 
 use quorate_ncs::{
     Address, Code, Config, Effect, Half, Input, Machine, Reason, Request, Survey, View,

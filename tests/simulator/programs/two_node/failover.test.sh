@@ -1,0 +1,118 @@
+#!/bin/bash
+# With two_node, a lone node grants libncssdk's locks only once the other node is known to be down.
+# requires: user-namespaces cc corosync ip pacemakerd corosync-quorumtool pgrep
+quorate export sdk
+cc -w holder.c -Isdk/include -Lsdk/lib -Wl,-rpath,"$PWD/sdk/lib" -lncssdk -o holder
+
+# scenario HOLDER STEPS writes a scenario in which node $HOLDER has the lock before the steps.
+# With $PACEMAKER set, the nodes have Pacemaker, and node 1 wins a fencing race.
+scenario() {
+    cat << END
+invariant = "test ! -e \$QUORATE_SHARED_DIR/wrong"
+$SETTINGS
+cluster = { nodes = 2, quorum = { two_node = 1 } }
+expect = { violations = "any", allow = ["lost-connection", "unread-events"] }
+step = [
+    ${PACEMAKER:+$(online)}
+    { node = $1, check = "touch \$QUORATE_NODE_DIR/go" }, $(state "$1" holds)
+    { node = $((3 - $1)), check = "touch \$QUORATE_NODE_DIR/go" }, $(state $((3 - $1)) waits)
+    $2
+]
+[[program]]
+name = "holder"
+command = "until test -e \$QUORATE_NODE_DIR/go; do sleep 0.2; done; exec $WRAPPER ./holder"
+END
+    test -z "$PACEMAKER" || cat << END
+[[program]]
+name = "pacemaker"
+command = "mkdir -p /var/lib/pacemaker/cib /var/lib/pacemaker/cores /var/log/pacemaker; cp -n cib.xml /var/lib/pacemaker/cib; exec pacemakerd"
+private = ["/run", "/var/lib/pacemaker", "/var/log"]
+users = ["hacluster"]
+END
+}
+check() { echo "{ node = $1, check = '''$2''', within = '2m' },"; }
+state() { check "$1" "grep $2 \$QUORATE_SHARED_DIR/state$1"; }
+online() { check 1 "cibadmin -Q --xpath \"/cib/status[count(node_state[@expected='member']) = 2]\""; }
+split='{ partition = [[1], [2]] },'
+
+run() {
+    scenario "$1" "$2" > s.toml
+    passes quorate run --stop-at-end --timeout 5m --scenario s.toml "${@:3}"
+}
+
+without_pacemaker() {
+    run 2 "$split $(state 1 refused) $(state 2 refused)
+        $(check 1 'quorate status --locks | grep "corosync-quorumtool -e 1"')
+        $(check 1 'corosync-quorumtool -e 1') $(state 1 holds) $(state 2 refused)
+        { heal = true }, $(state 2 waits) $(state 1 holds)
+        $split $(state 1 refused) $(state 2 refused)" "$@"
+}
+case_administrator_decides_without_pacemaker() { without_pacemaker; }
+case_administrator_decides_on_real_daemons() { without_pacemaker --real; }
+
+fenced() { PACEMAKER=1 run 2 "$split $(state 1 holds)" "$@"; }
+case_standby_waits_for_fencing() { fenced; }
+
+case_standby_waits_for_fencing_with_a_seeded_schedule() { SETTINGS='schedule = "seeded"' fenced --seed 1; }
+
+# QUORATE_FAILOVERS repeats these two, each time on a new cluster.
+case_splits_fail_over_on_real_daemons() {
+    for round in $(seq "${QUORATE_FAILOVERS:-1}"); do
+        holder=$((2 - round % 2)) standby=$((1 + round % 2))
+        sed -i "s/node[12]:20s;node[12]:3s/node$standby:20s;node$holder:3s/" cib.xml
+        PACEMAKER=1 run $holder "$split $(state $standby holds)" --real
+    done
+}
+
+case_power_cuts_fail_over_on_real_daemons() {
+    sed -i 's/node1:20s;node2:3s/1s/' cib.xml
+    for round in $(seq "${QUORATE_FAILOVERS:-1}"); do
+        PACEMAKER=1 run $((2 - round % 2)) "{ power_off = $((2 - round % 2)) }, $(state $((1 + round % 2)) holds)" --real
+    done
+}
+
+case_holder_that_wins_keeps_its_lock() {
+    PACEMAKER=1 run 1 "$split $(check 1 'quorate status --locks | grep "epoch.*master node 1"')"
+    lacks 'holder: evicted'
+}
+
+break_fencing() { sed -i '/<primitive/,/<\/primitive>/d' cib.xml; }
+undecided() { check "$1" 'quorate status --locks | grep "stonith_admin --confirm"'; }
+
+case_failed_fencing_keeps_the_holder_until_the_split_heals() {
+    break_fencing
+    PACEMAKER=1 run 2 "$split $(undecided 1) $(undecided 2)
+        { after = '5s', heal = true }, $(check 2 'quorate status --locks | grep "holder: node 2"')"
+    lacks 'node 2     holder: evicted'
+}
+
+case_confirmation_ends_the_wait() {
+    break_fencing
+    PACEMAKER=1 run 2 "{ power_off = 2 }, $(undecided 1) $(state 1 waits)
+        $(check 1 'stonith_admin --confirm node2') $(state 1 holds)"
+}
+
+case_clean_stop_of_the_standby_keeps_the_holder() {
+    PACEMAKER=1 run 1 "{ signal = { node = 2, signal = 'TERM', program = 'pacemaker' } },
+        $(check 2 '! pgrep pacemakerd') { leave = 2 },
+        $(check 1 'quorate status --locks | grep "epoch.*master node 1"')"
+    lacks 'node 1     holder: evicted'
+}
+
+# A program that finds no cibadmin is in the same position as one without root.
+with_alert() {
+    sed -i "s|</configuration>|<alerts><alert id='ncssdk' path='$SOURCE/examples/ncs-alert.sh'/></alerts>&|" cib.xml
+    WRAPPER="unshare --mount sh -c 'mount -t tmpfs none /usr/sbin; exec \$0'" PACEMAKER=1 run 2 "$1" --real
+}
+
+case_alert_lets_a_program_without_root_fail_over() {
+    with_alert "$split $(state 1 holds)"
+    has 'node 1     holder: evicted'
+}
+
+case_alert_ignores_failed_fencing() {
+    sed -i 's|type="fence_quorate"|type="fence_missing"|; s|name="pcmk_delay_base" value="[^"]*"|name="pcmk_host_list" value="node1 node2"|' cib.xml
+    with_alert "$split $(check 1 'stonith_admin --history node2 --verbose | grep -i fail') $(check 1 'pgrep -f ncs-aler[t]')
+        { after = '5s', node = 1, check = 'corosync-quorumtool -s | grep \"Expected votes: *2\"' }, $(state 1 refused)
+        { power_off = [1, 2] }"
+}
