@@ -64,6 +64,8 @@ CLIENTS := $(call libraries_with,client)
 LIBRARIES := $(DROPIN) $(CONTROL)
 STATIC_LIBRARIES := $(patsubst %,$(BUILD)/lib/%.a,$(call name,$(DROPIN)))
 NCSSDK := $(filter $(BUILD)/lib/libncssdk.%,$(DROPIN))
+NCS_LOCK := $(BUILD)/bin/ncs_lock
+NCS_ALERT = $(PREFIX)/share/quorate/ncs-alert.sh
 PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcorosync_common.pc corosync.pc ncssdk.pc quorate.pc
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 
@@ -72,7 +74,7 @@ HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.
 
 all: libraries command manual ## build everything
 
-dropin: $(DROPIN) $(STATIC_LIBRARIES) $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build only the client libraries and libncssdk
+dropin: $(DROPIN) $(STATIC_LIBRARIES) $(NCS_LOCK) $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build only the client libraries, libncssdk and ncs_lock
 
 libraries: dropin $(CONTROL)
 
@@ -105,6 +107,11 @@ $(STATIC_LIBRARIES): $(BUILD)/lib/%.a: $(STATICLIB) abi/%.map
 	rm -f $@
 	$(AR) rcs $@ $@.o
 	rm -f $@.o $@.names
+
+# It contains libncssdk, so that it runs under any prefix without a run path.
+$(NCS_LOCK): examples/ncs_lock.c $(BUILD)/lib/libncssdk.a
+	@mkdir -p $(@D)
+	$(CC) -O2 -Iinclude $(CPPFLAGS) $(CFLAGS) -o $@ $^ -lpthread -ldl -Wl,--gc-sections $(STRIP_DEBUG) $(LDFLAGS)
 
 # The command, and the library that redirects programs to its simulated nodes.
 command: FORCE
@@ -166,17 +173,19 @@ install_libraries = $(INSTALL) -m 755 $(1) $(DESTDIR)$(LIBDIR) && \
 install_pkgconfig = $(foreach pc,$(1),$(call pkgconfig,pkgconfig/$(pc).in,$(DESTDIR)$(PKGCONFIGDIR)/$(pc));)
 
 install: ## install the results of make, which replace corosync's libraries
-	@$(call require,$(LIBRARIES) $(STATIC_LIBRARIES))
+	@$(call require,$(LIBRARIES) $(STATIC_LIBRARIES) $(NCS_LOCK))
 	@$(MAKE) --no-print-directory install-command
 	@$(MAKE) --no-print-directory install-dropin
 
 install-dropin: ## install only the results of make dropin, with their headers and manual pages
-	@$(call require,$(DROPIN) $(STATIC_LIBRARIES))
+	@$(call require,$(DROPIN) $(STATIC_LIBRARIES) $(NCS_LOCK))
 	$(INSTALL) -d $(addprefix $(DESTDIR),$(LIBDIR) $(INCLUDEDIR)/corosync $(PKGCONFIGDIR))
 	$(INSTALL) -m 644 $(STATIC_LIBRARIES) $(DESTDIR)$(LIBDIR)
 	$(call install_libraries,$(DROPIN))
 	$(INSTALL) -m 644 $(HEADERS) $(DESTDIR)$(INCLUDEDIR)/corosync
 	$(INSTALL) -m 644 include/ncssdk.h $(DESTDIR)$(INCLUDEDIR)
+	$(INSTALL) -D -m 755 $(NCS_LOCK) $(DESTDIR)$(BINDIR)/ncs_lock
+	$(INSTALL) -D -m 755 examples/ncs-alert.sh $(DESTDIR)$(NCS_ALERT)
 	@$(call pages,$(DESTDIR)$(MANDIR),$(filter-out $(COMMAND_PAGES),$(wildcard man/*.?)))
 	$(call install_pkgconfig,$(filter-out quorate.pc,$(PKGCONFIG)))
 	@$(if $(DESTDIR),,packaging/check-precedence.sh $(LIBDIR) $(foreach library,$(DROPIN),$(call soname,$(library))))
@@ -197,7 +206,8 @@ install-command: ## install only the command and libquorate; corosync's librarie
 uninstall: ## remove the installed files, and none of corosync's
 	rm -f $(DESTDIR)$(BINDIR)/quorate $(DESTDIR)$(PRIVATELIBDIR)/libquorate_preload.so
 	rm -f $(addprefix $(DESTDIR),$(BASH_COMPLETION) $(ZSH_COMPLETION) $(FISH_COMPLETION))
-	rmdir $(DESTDIR)$(PRIVATELIBDIR) 2>/dev/null || true
+	rm -f $(DESTDIR)$(BINDIR)/ncs_lock $(DESTDIR)$(NCS_ALERT)
+	rmdir $(DESTDIR)$(PRIVATELIBDIR) $(dir $(DESTDIR)$(NCS_ALERT)) 2>/dev/null || true
 	@packaging/uninstall.sh \
 		$(addprefix $(DESTDIR)$(LIBDIR)/,$(notdir $(STATIC_LIBRARIES) $(LIBRARIES)) \
 			$(foreach library,$(LIBRARIES),$(call links,$(library)))) \

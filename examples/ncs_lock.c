@@ -4,29 +4,14 @@
  *   cc ncs_lock.c $(pkg-config --cflags --libs ncssdk) -o ncs_lock
  *   ./ncs_lock KEY COMMAND [ARGUMENT...]
  *
- * The command gets the fencing token in NCS_TOKEN. It runs in a process group of its own, so it can
- * write to the terminal, but is stopped with a message if it reads there. The lock is released only
- * after these processes have ended:
- * - When the command ends, its group gets ten seconds to finish, as the gzip of >(gzip) needs. The
- *   rest then gets SIGTERM, and SIGKILL ten seconds later. A daemon that has left the group stays.
- * - At SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1 or SIGUSR2, all descendants of the command get
- *   SIGTERM, and SIGKILL ten seconds later. Without /proc, only its group does.
- * - When the node leaves the cluster (Members == 0), they get SIGKILL at once. The cluster does not
- *   wait for that before it passes the lock on, so your storage must check the token. Stop ncs_lock
- *   before you stop corosync, or the next holder can get the same token.
- * The status is 128 + N if signal N has cut the command or its output short, 127 if the command
- * cannot start, and 125 if ncs_lock fails. After a SIGINT, ncs_lock dies of that signal.
+ * The lock is held until the command and its jobs have ended. `man ncs_lock` has the details.
  *
- * ncs_lock has two processes. The first holds the lock. Its child, the supervisor, starts the command
- * and adopts the command's orphans. So the supervisor's descendants are exactly the job, without
- * any child that ncs_lock has inherited from a shell, such as the cat of > >(cat).
+ * ncs_lock has two processes. The first holds the lock. Its child, the watcher, starts the command
+ * and adopts the command's orphans. So the watcher's descendants are exactly the job, without any
+ * child that ncs_lock has inherited from a shell, such as the cat of > >(cat).
  *
- * What ncs_lock cannot do:
- * - After its own SIGKILL, or another fatal signal, the lock is free before the command has ended,
- *   and the next holder can get the same token. So never kill ncs_lock without its command.
- * - With two_node, both nodes get the lock when the network splits, and their tokens can be equal.
- *   Use three nodes, or let Pacemaker start ncs_lock on one node after fencing the other.
- * - It does not notice that a process under timeout(1) is stopped for reading from the terminal.
+ * Both stay in the command's process group. A signal that reaches the watcher is therefore one that
+ * this group has got too, from a terminal, timeout(1) or systemd, and must not be repeated there.
  */
 #include <err.h>
 #include <glob.h>
@@ -43,18 +28,20 @@
 
 #include <ncssdk.h>
 
-enum { OWN_FAILURE = 125, CANNOT_START = 127, MAX_KEY = 32, GRACE_SECONDS = 10, MAX_PROCESSES = 65536 };
+enum { OWN_FAILURE = 125, CANNOT_START = 127, NONE = -1 };
+enum { MAX_KEY = 32, MAX_PROCESSES = 65536, MAX_PID = 1 << 22 };
 
-/* The signal that tells the supervisor that the lock is lost. */
+/* These signals tell the watcher that the lock is lost, and that the first process has got a signal. */
 #define LOCK_LOST SIGRTMIN
+#define PASSED_ON (SIGRTMIN + 1)
 
 static sigset_t caught, original_mask;
 static bool is_evicted, is_interrupted;
 
-/* The supervisor's state. A scope is P_PID for the command, P_PGID for its group, or P_ALL. */
+/* The watcher's state. */
 static pid_t command;
-static int command_status = -1; /* As from waitpid(), once the command has ended. */
-static idtype_t widest_scope = P_ALL;
+static int command_status = -1;     /* As from waitpid(), once the command has ended. */
+static bool is_awaited[MAX_PID + 1]; /* By session: our own, and those that we have told to end. */
 
 /* Called by ncs_dispatch(), on this program's only thread. */
 static void epoch_changed(NCS_HANDLE handle, UINT32 epoch, UINT32 members, UINT32 failed, UINT32 master)
@@ -63,7 +50,7 @@ static void epoch_changed(NCS_HANDLE handle, UINT32 epoch, UINT32 members, UINT3
     is_evicted = members == 0;
 }
 
-/* Waits for the lock, also through times without quorum or corosync. Returns the fencing token. */
+/* Waits for the lock, also through times without quorum or corosync. Returns the epoch. */
 static UINT32 acquire(const char *key, NCS_HANDLE *handle)
 {
     for (;; sleep(1)) {
@@ -93,8 +80,8 @@ static void catch_signals(void)
     signal(SIGCHLD, SIG_DFL);
     sigemptyset(&caught);
     sigaddset(&caught, SIGCHLD);
-    sigaddset(&caught, SIGALRM);
     sigaddset(&caught, LOCK_LOST);
+    sigaddset(&caught, PASSED_ON);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
         /* A signal that the caller ignores, as nohup does, stays ignored. */
         if (sigaction(numbers[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
@@ -103,82 +90,125 @@ static void catch_signals(void)
     sigprocmask(SIG_BLOCK, &caught, &original_mask);
 }
 
-/* Reaps all children that have ended, and tells whether none is left in the scope. */
-static bool has_ended(idtype_t scope)
+/* Reaps the children that have ended, and tells whether there were any. */
+static bool reap(void)
 {
-    siginfo_t info;
-    pid_t child;
+    bool has_reaped = false;
     int status;
 
-    while ((child = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
-        if (child == command && WIFSTOPPED(status))
-            warnx("the command is stopped; if it needs input, use a pipe, as it cannot read from the terminal");
-        else if (child == command)
+    for (pid_t child; (child = waitpid(-1, &status, WNOHANG)) > 0; has_reaped = true) {
+        if (child == command)
             command_status = status;
     }
-    return waitid(scope, command, &info, WEXITED | WNOHANG | WNOWAIT) < 0;
+    return has_reaped;
 }
 
-/* Returns 0 once the scope has ended, or else the first signal that arrives. */
-static int await_end(idtype_t scope)
+/* Reads the numbers in a file of each of a process's threads. Returns how many are not 0. */
+static size_t read_numbers(pid_t process, const char *name, int *numbers, size_t room)
 {
-    /* No signal tells that a daemon has left the group, so look again and again. */
-    const struct timespec interval = {.tv_nsec = 50000000};
+    char pattern[64];
+    glob_t threads = {0};
+    size_t count = 0;
 
-    while (!has_ended(scope)) {
-        int received = sigtimedwait(&caught, NULL, scope == P_PGID ? &interval : NULL);
+    snprintf(pattern, sizeof(pattern), "/proc/%d/task/*/%s", process, name);
+    glob(pattern, 0, NULL, &threads);
+    for (size_t thread = 0; thread < threads.gl_pathc; thread++) {
+        FILE *file = fopen(threads.gl_pathv[thread], "re");
 
-        if (received > 0 && received != SIGCHLD)
-            return received;
+        while (file && count < room && fscanf(file, "%d", &numbers[count]) == 1)
+            count += numbers[count] != 0;
+        if (file)
+            fclose(file);
     }
-    return 0;
+    globfree(&threads);
+    return count;
 }
 
-/* Lists the processes first, so that the signal spares what their handlers start. */
-static void send_to(idtype_t scope, int number)
+/* Signals the descendants outside the process group `spared`, and tells whether any is awaited.
+ * Lists them first, so that the signal spares what their handlers start. */
+static bool signal_job(int number, pid_t spared)
 {
     static pid_t found[MAX_PROCESSES];
     size_t count = 1;
+    bool is_working = false;
+    int memory;
 
     found[0] = getpid();
-    for (size_t i = 0; scope == P_ALL && i < count; i++) {
-        char pattern[64];
-        glob_t threads = {0};
-
-        snprintf(pattern, sizeof(pattern), "/proc/%d/task/*/children", found[i]);
-        glob(pattern, 0, NULL, &threads);
-        for (size_t thread = 0; thread < threads.gl_pathc; thread++) {
-            FILE *children = fopen(threads.gl_pathv[thread], "re");
-
-            while (children && count < MAX_PROCESSES && fscanf(children, "%d", &found[count]) == 1)
-                count++;
-            if (children)
-                fclose(children);
-        }
-        globfree(&threads);
-    }
-    kill(-command, number);
+    for (size_t i = 0; i < count; i++)
+        count += read_numbers(found[i], "children", found + count, MAX_PROCESSES - count);
     for (size_t i = 1; i < count; i++) {
-        if (getpgid(found[i]) != command)
+        pid_t session = getsid(found[i]);
+
+        if (session < 0)
+            continue;
+        is_awaited[session] |= number == SIGTERM || number == SIGKILL;
+        /* A daemon may never reap its zombies, which have no memory. */
+        is_working = is_working || (is_awaited[session] && read_numbers(found[i], "statm", &memory, 1));
+        if (getpgid(found[i]) != spared)
             kill(found[i], number);
     }
+    return is_working;
 }
 
-/* Ends a scope because of the signal `received`: by SIGTERM unless the lock is lost, then by SIGKILL. */
-static void end(idtype_t scope, int received)
+static void end_job(int number, pid_t spared)
 {
-    if (received != LOCK_LOST) {
-        send_to(scope, SIGTERM);
-        send_to(scope, SIGCONT); /* A stopped process could not handle SIGTERM. */
-        alarm(GRACE_SECONDS);
-        while ((received = await_end(scope)) && received != SIGALRM) {
-            if (scope != widest_scope || received == LOCK_LOST)
-                end(widest_scope, received);
+    /* The command may have succeeded while its jobs have not finished their output. */
+    if (command_status == 0)
+        command_status = W_EXITCODE(0, number);
+    signal_job(number, spared);
+    signal_job(SIGCONT, NONE); /* A stopped process could not handle SIGTERM. */
+}
+
+/* Tells whether the watcher soon gets a signal too. systemd signals a unit's first process first. */
+static bool is_signalled_too(int number)
+{
+    const struct timespec patience = {.tv_nsec = 200000000};
+    sigset_t same;
+
+    sigemptyset(&same);
+    sigaddset(&same, number);
+    sigaddset(&same, LOCK_LOST);
+    int received = sigtimedwait(&same, NULL, &patience);
+    return received > 0 && raise(received) == 0;
+}
+
+/* Reacts to signals until the command and its jobs have ended. */
+static void watch(void)
+{
+    /* No signal tells that a daemon has left the session, so look again and again. */
+    const struct timespec interval = {.tv_nsec = 50000000};
+    bool is_lost = false, is_from_keyboard = false;
+    sigset_t seen;
+    siginfo_t info;
+
+    sigemptyset(&seen);
+    /* A child that ends during the search hides the orphans that it leaves, so reap afterwards. */
+    while (command_status < 0 || signal_job(0, NONE) || reap()) {
+        int received = sigtimedwait(&caught, &info, command_status < 0 && !is_lost ? NULL : &interval);
+        int ending = received == PASSED_ON ? info.si_value.sival_int : received;
+
+        is_lost |= received == LOCK_LOST;
+        if (received == SIGTSTP || received == SIGTTIN || received == SIGTTOU || received == SIGCONT) {
+            /* The first process cannot notice an eviction while the terminal has stopped it. */
+            signal_job(received == SIGCONT ? SIGCONT : SIGSTOP, getpgrp());
+        } else if (received == PASSED_ON && !sigismember(&seen, ending) && !is_signalled_too(ending)) {
+            reap();
+            end_job(SIGTERM, NONE);
+            sigaddset(&seen, ending);
+        } else if (received > 0 && received != SIGCHLD && received != PASSED_ON && !sigismember(&seen, ending)) {
+            end_job(is_lost ? SIGKILL : SIGTERM, is_lost ? NONE : getpgrp());
+            sigaddset(&seen, ending);
+            is_from_keyboard |= received == SIGINT || received == SIGQUIT;
+        } else if (is_lost) {
+            end_job(SIGKILL, NONE); /* A process may fork just before it is killed. */
+        }
+        reap();
+        /* A shell's background jobs ignore the signals of the keyboard. */
+        if (is_from_keyboard && command_status >= 0) {
+            signal_job(SIGTERM, NONE);
+            is_from_keyboard = false;
         }
     }
-    /* A process may fork just before it is killed. */
-    for (; !has_ended(scope); usleep(10000))
-        send_to(scope, SIGKILL);
 }
 
 static int exit_status(int status)
@@ -186,44 +216,32 @@ static int exit_status(int status)
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
-/* The supervisor's main function. */
-static int supervise(char **words)
+/* The watcher's main function. `name` is that of this program. */
+static int run_watcher(char *name, char **words)
 {
-    char own_children[64];
+    const int stops[] = {SIGTSTP, SIGTTIN, SIGTTOU, SIGCONT};
 
-    /* This path is also missing if /proc belongs to another PID namespace. */
-    snprintf(own_children, sizeof(own_children), "/proc/self/task/%d/children", getpid());
-    if (access(own_children, R_OK) < 0)
-        widest_scope = P_PGID;
+    for (size_t i = 0; i < sizeof(stops) / sizeof(*stops); i++)
+        sigaddset(&caught, stops[i]);
+    sigprocmask(SIG_BLOCK, &caught, NULL);
     if (prctl(PR_SET_CHILD_SUBREAPER, 1) < 0 || prctl(PR_SET_PDEATHSIG, LOCK_LOST) < 0)
         err(OWN_FAILURE, "cannot prepare for %s", words[0]);
+    /* With the same name, `pkill -9 ncs_lock` would leave nobody to end the command. */
+    prctl(PR_SET_NAME, "watcher");
     command = fork();
-    if (command == 0 && setpgid(0, 0) == 0 && sigprocmask(SIG_SETMASK, &original_mask, NULL) == 0)
+    if (command == 0 && sigprocmask(SIG_SETMASK, &original_mask, NULL) == 0)
         execvp(words[0], words);
     if (command <= 0)
         err(CANNOT_START, "cannot start %s", words[0]);
-    setpgid(command, command); /* The child may not have run yet. */
-    signal(SIGPIPE, SIG_IGN);  /* Or a message that nobody reads would release the lock. */
-
-    int received = await_end(P_PID);
-    if (!received) {
-        alarm(GRACE_SECONDS);
-        received = await_end(P_PGID);
-    }
-    if (received == SIGALRM) {
-        warnx("ending the processes that the command has left behind");
-        end(P_PGID, received);
-    } else if (received) {
-        /* The command may have succeeded while its group has not finished the output. */
-        if (!has_ended(P_PGID) && command_status == 0)
-            command_status = W_EXITCODE(0, received == LOCK_LOST ? SIGKILL : SIGTERM);
-        end(widest_scope, received);
-    }
+    size_t room = strlen(name) + 1;
+    snprintf(memset(name, 0, room), room, "watcher");
+    is_awaited[getsid(0)] = true;
+    watch();
     return exit_status(command_status);
 }
 
-/* Passes signals and an eviction on to the supervisor. Returns its status, once it has ended. */
-static int hold_lock(pid_t supervisor, int signals, int callbacks)
+/* Passes signals and an eviction on to the watcher. Returns its status, once it has ended. */
+static int hold_lock(pid_t watcher, int signals, int callbacks)
 {
     struct pollfd inputs[] = {{.fd = signals, .events = POLLIN}, {.fd = callbacks, .events = POLLIN}};
     struct signalfd_siginfo received;
@@ -233,13 +251,13 @@ static int hold_lock(pid_t supervisor, int signals, int callbacks)
         poll(inputs, 2, -1);
         ncs_dispatch(0, NCS_DISPATCH_ALL);
         if (is_evicted)
-            kill(supervisor, LOCK_LOST);
+            kill(watcher, LOCK_LOST);
         if (read(signals, &received, sizeof(received)) < 0)
             continue;
         is_interrupted |= received.ssi_signo == SIGINT;
         if (received.ssi_signo != SIGCHLD)
-            kill(supervisor, received.ssi_signo);
-        else if (waitpid(supervisor, &status, WNOHANG) > 0)
+            sigqueue(watcher, PASSED_ON, (union sigval){.sival_int = received.ssi_signo});
+        else if (waitpid(watcher, &status, WNOHANG) > 0)
             return exit_status(status);
     }
 }
@@ -247,11 +265,15 @@ static int hold_lock(pid_t supervisor, int signals, int callbacks)
 int main(int argc, char **argv)
 {
     NCS_HANDLE handle;
-    char token[16];
+    char token[16], own_children[64];
     int callbacks;
 
     if (argc < 3 || !*argv[1] || strlen(argv[1]) > MAX_KEY)
         errx(OWN_FAILURE, "usage: ncs_lock KEY COMMAND [ARGUMENT...], with a KEY of 1 to 32 bytes");
+    /* This path is also missing if /proc belongs to another PID namespace. */
+    snprintf(own_children, sizeof(own_children), "/proc/self/task/%d/children", getpid());
+    if (access(own_children, R_OK) < 0)
+        err(OWN_FAILURE, "cannot follow the command's jobs without %s", own_children);
     if (ncs_fd_get(0, &callbacks) != NCS_SUCCESS)
         errx(OWN_FAILURE, "cannot get a descriptor for the callbacks");
     snprintf(token, sizeof(token), "%u", acquire(argv[1], &handle));
@@ -260,13 +282,13 @@ int main(int argc, char **argv)
     int signals = signalfd(-1, &caught, SFD_CLOEXEC | SFD_NONBLOCK);
     if (signals < 0 || setenv("NCS_TOKEN", token, 1) < 0)
         err(OWN_FAILURE, "cannot prepare for %s", argv[2]);
-    pid_t supervisor = fork();
-    if (supervisor < 0)
+    pid_t watcher = fork();
+    if (watcher < 0)
         err(CANNOT_START, "cannot start %s", argv[2]);
-    if (supervisor == 0)
-        _exit(supervise(argv + 2));
+    if (watcher == 0)
+        _exit(run_watcher(argv[0], argv + 2));
 
-    int status = hold_lock(supervisor, signals, callbacks);
+    int status = hold_lock(watcher, signals, callbacks);
     if (is_evicted)
         warnx("this node has left the cluster, and has lost the lock '%s'", argv[1]);
     NCS_Deregister(handle); /* Releases the lock. */

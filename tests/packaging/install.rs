@@ -34,7 +34,8 @@ fn shadowed_libraries_get_warning_with_working_advice() {
     assert_eq!(shell.read("second"), "");
 }
 
-const INSTALLED: [&str; 55] = [
+const INSTALLED: [&str; 57] = [
+    "bin/ncs_lock",
     "bin/quorate",
     "include/corosync/cfg.h",
     "include/corosync/cmap.h",
@@ -89,6 +90,7 @@ const INSTALLED: [&str; 55] = [
     "lib/quorate/libquorate_preload.so",
     "share/bash-completion/completions/quorate",
     "share/fish/vendor_completions.d/quorate.fish",
+    "share/quorate/ncs-alert.sh",
     "share/zsh/site-functions/_quorate",
 ];
 

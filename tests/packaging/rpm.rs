@@ -13,7 +13,13 @@ use crate::{files_below, notices, output_of};
 const FILES: [(&str, &[&str]); 5] = [
     (
         "ncssdk",
-        &["/usr/lib64/libncssdk.so.1", "/usr/lib64/libncssdk.so.1.0.0"],
+        &[
+            "/usr/bin/ncs_lock",
+            "/usr/lib64/libncssdk.so.1",
+            "/usr/lib64/libncssdk.so.1.0.0",
+            "/usr/share/quorate",
+            "/usr/share/quorate/ncs-alert.sh",
+        ],
     ),
     (
         "ncssdk-devel",

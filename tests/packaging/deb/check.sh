@@ -48,7 +48,7 @@ cluster_has_quorum() {
 switch_back() {
     local before
     before=$(others)
-    inside apt-get -qq purge --autoremove 'libquorate-*' libncssdk1 libncssdk-dev quorate > /dev/null
+    inside apt-get -qq purge --autoremove 'libquorate-*' libncssdk1 libncssdk-dev ncssdk-tools quorate > /dev/null
     expect "no other package is removed" "$(comm -23 <(sort <<< "$before") <(others | sort) | xargs)" ""
     expect "all originals are back" "$(libraries)" "$original"
     expect "nothing is left" "$(find "$root/usr" "$root/etc" -name '*quorate*' ! -name 'quorum_getquorate.*' -o -name '*ncssdk*')" ""

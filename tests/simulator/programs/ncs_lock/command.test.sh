@@ -1,5 +1,6 @@
 #!/bin/bash
 # ncs_lock holds its lock until its command and all that this has started have ended.
+# requires: pgrep
 # shellcheck disable=SC2016 # The commands are expanded on the nodes.
 quorate export sdk
 cc -Wall -Wextra -Werror "$SOURCE/examples/ncs_lock.c" -Isdk/include -Lsdk/lib -Wl,-rpath,"$PWD/sdk/lib" \
@@ -10,6 +11,7 @@ cc -Wall -Wextra -Werror "$SOURCE/examples/ncs_lock.c" -Isdk/include -Lsdk/lib -
 in_order() {
     rm -f order
     passes quorate run -q --pace idle -- bash -c 'trap "" HUP
+        tree() { echo $1; for child in $(pgrep -P $1); do tree $child; done; }
         ./ncs_lock job bash -c "$0" & first=$!
         sleep 1; ./ncs_lock job sh -c "echo second >> order" & second=$!
         sleep 1; eval "$1"; wait $second; wait $first; status=$?
@@ -18,7 +20,8 @@ in_order() {
     test "$(xargs < order)" = "$3" || { echo "$1: $(xargs < order), expected $3"; false; }
 }
 echo 'trap "sleep 3; echo worker >> order; exit" TERM; while :; do sleep 1; done' > worker
-echo 'trap "" TERM; sleep 8; echo stubborn >> order; sleep 8; echo late >> order' > stubborn
+echo 'trap "" TERM; sleep 15; echo stubborn >> order' > stubborn
+echo 'trap "sleep 12 && echo cleaned >> order" EXIT; sleep 60' > cleans
 
 case_command_gets_token_and_gives_its_status() {
     exits 7 quorate run -q -- ./ncs_lock job sh -c 'echo "token $NCS_TOKEN"; exit 7'
@@ -38,22 +41,36 @@ case_ignored_signal_stays_ignored() {
 }
 
 case_slow_reader_of_output_is_awaited_until_signal() {
-    in_order 'echo output > >(sleep 9; cat >> order)' : 'output second status 0'
-    lacks 'left behind'
+    in_order 'echo output > >(sleep 25; cat >> order)' : 'output second status 0'
     in_order 'echo output > >(sleep 9; cat >> order)' 'kill $first' 'second SIGTERM'
 }
 
-case_leftovers_are_terminated_and_then_killed() {
-    in_order 'sh worker & exit 3' : 'worker second status 3'
-    has 'left behind'
-    in_order '(trap "" TERM; sleep 5; exec sh stubborn) &' : 'stubborn second status 0'
-    in_order 'setsid sh worker & (trap "" TERM; sleep 60) &' 'sleep 10; kill $first' 'worker second status 0'
+case_jobs_keep_the_lock_after_the_command() {
+    for wrapper in '' 'timeout 1h'; do
+        in_order "$wrapper sh stubborn & exit 3" : 'stubborn second status 3'
+    done
+    in_order 'sh stubborn & exec setsid --fork sleep 100' : 'stubborn second status 0'
 }
 
 case_daemon_outlives_lock() {
     in_order '(sleep 3; exec setsid sh -c "sleep 2; echo daemon >> order") &' : 'second status 0 daemon'
-    lacks 'left behind'
-    in_order 'setsid sh -c "sleep 5; echo daemon >> order" & sleep 3; kill 0' : 'second SIGTERM daemon'
+    # This daemon never reaps the child that it has left in the session.
+    in_order '(sleep 3 & exec setsid sleep 20) &' 'sleep 5; echo later >> order' 'second later status 0'
+}
+
+case_clean_up_gets_one_signal_and_its_time() {
+    in_order 'bash cleans' 'kill $first' 'cleaned second SIGTERM'
+    # As systemd does, this signals each process.
+    in_order 'exec bash cleans' 'for p in $(tree $first); do kill $p; done' 'cleaned second SIGTERM'
+}
+
+case_signal_for_the_group_reaches_other_groups() {
+    in_order 'timeout 1h bash worker & trap "" TERM; sleep 9; echo first >> order' \
+        'kill $first $(pgrep -P $first)' 'worker first second status 0'
+}
+
+case_command_that_ends_well_at_a_signal_gives_its_status() {
+    in_order 'trap "exit 0" TERM; sleep 60 & wait' 'kill $first' 'second status 0'
 }
 
 case_signal_ends_jobs_in_any_group_or_session() {
@@ -64,11 +81,14 @@ case_signal_ends_jobs_in_any_group_or_session() {
 }
 
 case_signal_ends_stopped_command() {
-    in_order 'sh worker & sleep 0.5; kill -STOP 0' 'kill -USR1 $first' 'worker second SIGTERM'
+    in_order 'sh worker & sleep 0.5; kill -STOP $! $$' 'kill -USR1 $first' 'worker second SIGTERM'
 }
 
 case_sigkill_of_ncs_lock_kills_job() {
-    in_order 'sh stubborn; :' 'kill -KILL $first' 'second SIGKILL'
+    in_order 'timeout 1h sh stubborn; :' 'kill -KILL $first' 'second SIGKILL'
+    for option in '' --full; do
+        in_order 'sh stubborn; :' "pkill -KILL $option --parent \$first ncs_lock; kill -KILL \$first" 'second SIGKILL'
+    done
 }
 
 case_orphan_is_reaped() {
@@ -85,11 +105,9 @@ case_inherited_reader_and_its_orphan_are_spared() {
     test -e spared
 }
 
-case_daemon_that_cannot_be_found_without_proc_is_not_awaited() {
-    passes quorate run -q --pace idle -- bash -c '
-        unshare --map-root-user --mount sh -c "mount -t tmpfs none /proc; exec ./ncs_lock job sh -c \"setsid sleep 60 & sleep 60\"" &
-        sleep 5; kill $!; wait $!; echo "$(kill -l $?) after $SECONDS s"'
-    has 'TERM after 5 s'
+case_missing_proc_is_named() {
+    breaks unshare --map-root-user --mount sh -c 'mount -t tmpfs none /proc; exec ./ncs_lock job true'
+    has "cannot follow the command's jobs without /proc"
 }
 
 case_loss_of_quorum_kills_stubborn_job_in_second_group_at_once() {
