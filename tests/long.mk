@@ -38,6 +38,10 @@ check-ncs-search: $(NCSSDK) command
 check-ncs-real: $(NCSSDK) command
 	$(NCS_CAMPAIGN) --real --runs 50 --jobs 5
 
+# Fail a lock over between two real nodes with Pacemaker, in 30 splits and 30 power cuts.
+check-ncs-two-node:
+	QUORATE_FAILOVERS=30 $(CARGO) test --workspace --test sim -- _fail_over_on_real_daemons
+
 RELEASED_NCSSDK := $(LAST_RELEASE)/build/lib/libncssdk.so.1.0.0
 
 $(RELEASED_NCSSDK): | $(LAST_RELEASE)/Makefile
@@ -53,7 +57,7 @@ LONG_GROUPS := both timed edits rows virtual-time replicated pacemaker races ins
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
 LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories long-postgresql \
 	instrumented msrv outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade \
-	deb booted
+	ncs-two-node deb booted
 .PHONY: $(LONG_PARTS:%=check-%)
 
 check-long: deps ## run all long checks, one part after another
