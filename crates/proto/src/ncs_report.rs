@@ -91,8 +91,7 @@ pub enum ReportKind {
 }
 
 impl Report {
-    /// Parses a line of the FIFO, without its newline. Returns `None` if the line is malformed, or
-    /// is a kind of report that a later release has added.
+    /// Parses a line of the FIFO, without its newline. Returns `None` if the line is malformed.
     #[must_use]
     pub fn parse(line: &str) -> Option<Self> {
         let fields = Vec::from_iter(line.split('\t'));

@@ -68,17 +68,6 @@ fn step_runs_before_its_call_returns() {
     }
 }
 
-/// Without its socket, the library behaves like that of an earlier release.
-#[quorate_testkit::test("cc")]
-fn library_that_does_not_ask_causes_warning() {
-    let script = "quorate run -q --scenario sdk.toml --tap - -- sh -c 'rm $QUORATE_RUN_DIR/NCS_Lock; exec ./program'";
-    program().expect(
-        script,
-        134,
-        &["faults and on_call for NCS_Lock on node 1 # SKIP"],
-    );
-}
-
 #[quorate_testkit::test("cc")]
 fn impossible_fault_is_refused() {
     let shell = inputs("");

@@ -74,8 +74,7 @@ impl Reporter {
     /// Writes a report to the simulator. `kind` builds it, and is not called on a real corosync.
     pub(super) fn send(&self, kind: impl FnOnce() -> ReportKind) {
         if let Some(run_dir) = &self.0 {
-            // Ignore errors: the program must keep working if the simulator has ended or is an
-            // earlier version.
+            // Ignore errors: the program must keep working if the simulator has ended.
             let _ = write(run_dir, kind());
         }
     }

@@ -138,7 +138,6 @@ impl SimDaemons {
                         process.evicted_at = None;
                     }
                     self.counters.ncs_return(node, &result);
-                    self.sdk_calls.returned(node, &call.function);
                     self.cluster
                         .record_on(node, LogEvent::NcsReturn { call, result });
                 }

@@ -28,7 +28,7 @@ use quorate_cluster::Cluster;
 /// The watched functions, their sockets, and the callers that wait for permission to begin a call.
 #[derive(Debug, Default)]
 pub(crate) struct SdkCalls {
-    watched: Vec<WatchedCall>,
+    watched: Vec<Call>,
     sockets: Vec<(Call, UnixListener)>,
     /// The calls to which the faults and `on_call` steps have not yet been applied, the oldest
     /// first.
@@ -39,15 +39,6 @@ pub(crate) struct SdkCalls {
     /// The pid of the program that was answered last. The answer wakes that program, so the
     /// scheduler takes this value and waits for it to block again.
     pub(crate) woken: Option<u32>,
-}
-
-/// Counts the calls of one watched function on one node. If more calls have returned than have
-/// asked for permission to begin, the program uses a library that does not ask.
-#[derive(Debug)]
-struct WatchedCall {
-    call: Call,
-    asked: u64,
-    returned: u64,
 }
 
 impl SdkCalls {
@@ -65,19 +56,6 @@ impl SdkCalls {
     pub(crate) fn are_waiting(&self) -> bool {
         self.decided.is_some() || !self.undecided.is_empty()
     }
-
-    /// Counts libncssdk's report that a call of `function` on a node has returned, if the function
-    /// is watched.
-    pub(crate) fn returned(&mut self, node: NodeId, function: &str) {
-        if let Some(watched) = self.find(node, function) {
-            watched.returned += 1;
-        }
-    }
-
-    fn find(&mut self, node: NodeId, function: &str) -> Option<&mut WatchedCall> {
-        let mut all = self.watched.iter_mut();
-        all.find(|watched| watched.call.node == node && watched.call.function.name == function)
-    }
 }
 
 impl SimDaemons {
@@ -88,12 +66,7 @@ impl SimDaemons {
     ///
     /// If a socket cannot be created.
     pub fn watch_sdk_calls(&mut self, calls: Vec<Call>) -> Result<(), DaemonError> {
-        let watched = calls.into_iter().map(|call| WatchedCall {
-            call,
-            asked: 0,
-            returned: 0,
-        });
-        self.sdk_calls.watched = watched.collect();
+        self.sdk_calls.watched = calls;
         let nodes = Vec::from_iter(self.cluster.known_nodes());
         nodes
             .into_iter()
@@ -102,7 +75,7 @@ impl SimDaemons {
 
     /// Creates a socket in the node's directory for each function that is watched on that node.
     pub(crate) fn listen_for_sdk_calls(&mut self, node: NodeId) -> Result<(), DaemonError> {
-        let calls = self.sdk_calls.watched.iter().map(|watched| watched.call);
+        let calls = self.sdk_calls.watched.iter().copied();
         for call in calls.filter(|call| call.node == node) {
             let path = self.run_dir(node);
             let socket = listen(&path, call.function.name);
@@ -111,14 +84,6 @@ impl SimDaemons {
             self.sdk_calls.sockets.push((call, socket));
         }
         Ok(())
-    }
-
-    /// Returns the watched functions whose calls have bypassed the faults and `on_call` steps. That
-    /// happens with the library of an earlier release, which does not ask for permission.
-    pub fn missed_sdk_calls(&self) -> impl Iterator<Item = Call> {
-        let watched = self.sdk_calls.watched.iter();
-        let missed = watched.filter(|watched| watched.returned > watched.asked);
-        missed.map(|watched| watched.call)
     }
 
     /// Returns the scenario's faults for libncssdk that have not applied to any call.
@@ -148,9 +113,6 @@ impl SimDaemons {
         let Some((call, caller)) = self.sdk_calls.undecided.pop_front() else {
             return Ok(false);
         };
-        if let Some(watched) = self.sdk_calls.find(call.node, call.function.name) {
-            watched.asked += 1;
-        }
         // Record what the program has done before this call, ahead of any step that the call
         // triggers.
         self.handle_ncs_reports();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_control_protocol::WARNINGS;
 use quorate_daemon::{ClientProcess, NewProcess, Overflow, SimDaemons};
 use quorate_ipc::server::Shortage;
-use quorate_scenario::fault::{Call, Fault};
+use quorate_scenario::fault::Fault;
 use quorate_scenario::{Allowed, Check};
 use quorate_schedule::{Activity, ActivityKind, Findings as _, process};
 
@@ -176,11 +176,6 @@ pub(crate) fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
                 .unused_sdk_faults()
                 .map(|fault| unused_sdk_fault(fault, now)),
         );
-        checks.extend(
-            daemons
-                .missed_sdk_calls()
-                .map(|call| missed_sdk_call(call, now)),
-        );
     }
     checks
 }
@@ -194,17 +189,6 @@ fn oversized_group(group: &[u8], now: Duration) -> Check {
         now,
         "a real corosync corrupts its heap when its node joins a cluster with such a group; \
          let at most 128 processes join one group",
-    )
-}
-
-/// Warns that faults and `on_call` steps have missed a call, because the program has the libncssdk
-/// of an earlier release.
-fn missed_sdk_call(Call { node, function }: Call, now: Duration) -> Check {
-    Check::skipped(
-        format!("faults and on_call for {} on node {node}", function.name),
-        now,
-        "the program has the libncssdk of an earlier release, which does not wait for them; run \
-         'quorate export' again, or link the program again",
     )
 }
 
