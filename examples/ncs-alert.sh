@@ -16,7 +16,9 @@ for _ in $(seq 40); do
     done
     own=$(echo "$quorum" | sed -n 's/^Node ID: *//p')
     other=$(corosync-cmapctl nodelist.node. | sed -n 's/.*\.nodeid (u32) = //p' | grep -vx "$own")
-    if cibadmin --query --xpath "/cib/status/node_state[@id='$other' and @expected='down']" > /dev/null 2>&1; then
+    # If both Pacemakers are stopping, each records the other node as down.
+    runs="node_state[@id='$own' and @expected='member' and not(.//nvpair[@name='shutdown' and @value!='0'])]"
+    if cibadmin --query --xpath "/cib/status[$runs]/node_state[@id='$other' and @expected='down']" > /dev/null 2>&1; then
         exec corosync-quorumtool -e 1
     fi
     sleep 0.5

@@ -40,7 +40,9 @@ check-ncs-real: $(NCSSDK) command
 
 # Fail a lock over between two real nodes with Pacemaker, in 30 splits and 30 power cuts.
 check-ncs-two-node:
-	QUORATE_FAILOVERS=30 $(CARGO) test --workspace --test sim -- _fail_over_on_real_daemons
+	for round in $$(seq 30); do \
+		QUORATE_HOLDER=$$((1 + round % 2)) $(CARGO) test --workspace --test sim -- _fail_over_on_real_daemons || exit; \
+	done
 
 RELEASED_NCSSDK := $(LAST_RELEASE)/build/lib/libncssdk.so.1.0.0
 

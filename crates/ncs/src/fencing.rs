@@ -40,21 +40,23 @@ pub(crate) fn standing(
     let Some(cibadmin) = cibadmin.filter(|_| endpoint.is_local_machine(socket)) else {
         return Ok(Standing::Out);
     };
-    let records = |condition: &str| {
-        let path = format!("/cib[status[{condition}]]/configuration/nodes");
-        let words = [cibadmin, "--query", "--xpath", &path]
-            .map(|word| CString::new(word).unwrap_or_default());
-        let words = words.each_ref().map(CString::as_c_str);
-        process::succeeds_unseen(&words, events, TIME_TO_ANSWER)
-    };
     let own = info.node.0;
     let is_other_down = others_are_down(own, cmap)?;
-    // The other node takes this one for down, without fencing it, unless Pacemaker runs here.
+    // Unless Pacemaker runs here and is not stopping, the other node may take this one for down
+    // without fencing it.
     let needs_fencing = format!(
         "node_state[@id='{own}' and @expected='member' \
          and not(.//nvpair[@name='shutdown' and @value!='0'])]"
     );
-    let standing = if records(&format!("{needs_fencing} and not({is_other_down})")) {
+    let records = |condition: &str| {
+        let node = format!("configuration/nodes/node[@id='{own}']");
+        let path = format!("/cib[status[{needs_fencing} and {condition}]]/{node}");
+        let words = [cibadmin, "--query", "--xpath", &path]
+            .map(|word| CString::new(word).unwrap_or_default());
+        let words = words.each_ref().map(CString::as_c_str);
+        process::prints_unseen(&words, events, TIME_TO_ANSWER)
+    };
+    let standing = if records(&format!("not({is_other_down})")) {
         Standing::Undecided
     } else if records(&is_other_down) {
         Standing::Confirmed

@@ -6,8 +6,10 @@
 //! waits for it. The keeper borrows the memory of the calling thread, which is suspended meanwhile.
 
 use std::ffi::{CStr, c_char, c_int, c_uint, c_void};
+use std::io::Read as _;
 use std::mem::MaybeUninit;
 use std::os::fd::{AsRawFd as _, BorrowedFd};
+use std::os::unix::net::UnixStream;
 use std::ptr;
 use std::time::Duration;
 
@@ -16,53 +18,65 @@ const STACK_SIZE: usize = 256 << 10;
 /// The keeper's descriptor for `interrupt`, which follows the three standard ones.
 const INTERRUPT: c_int = 3;
 
+type Main = extern "C" fn(*mut c_void) -> c_int;
+
+unsafe extern "C" {
+    /// ThreadSanitizer takes each call of the usual name for a fork, and aborts.
+    #[cfg_attr(target_env = "gnu", link_name = "__clone")]
+    fn clone(main: Main, stack: *mut c_void, flags: c_int, argument: *mut c_void, ...) -> c_int;
+}
+
 struct Job {
     /// The program's path and its arguments, followed by null.
     words: Vec<*mut c_char>,
+    output: c_int,
     interrupt: c_int,
     milliseconds: c_int,
 }
 
-/// Runs the program at the path `words[0]`, and returns whether it has exited with 0. It gets no
+/// Runs the program at the path `words[0]`, and returns whether it has printed anything. It gets no
 /// environment and none of this process's descriptors. It is killed after `limit`, or as soon as
 /// `interrupt` is readable.
-pub fn succeeds_unseen(words: &[&CStr], interrupt: BorrowedFd<'_>, limit: Duration) -> bool {
+///
+/// Its exit status would be lost if this process ignores `SIGCHLD`.
+pub fn prints_unseen(words: &[&CStr], interrupt: BorrowedFd<'_>, limit: Duration) -> bool {
+    let Ok((mut printed, output)) = UnixStream::pair() else {
+        return false;
+    };
     let words = words.iter().map(|word| word.as_ptr().cast_mut());
     let mut job = Job {
         words: words.chain([ptr::null_mut()]).collect(),
+        output: output.as_raw_fd(),
         interrupt: interrupt.as_raw_fd(),
         milliseconds: limit.as_millis().try_into().unwrap_or(c_int::MAX),
     };
     let mut stack = vec![0_u128; STACK_SIZE / size_of::<u128>()];
     let top = stack.as_mut_ptr_range().end.cast();
     let (mut all, mut before) = (MaybeUninit::uninit(), MaybeUninit::uninit());
-    let mut status = -1;
     // SAFETY: all pointers are to local variables. With `CLONE_VFORK`, the keeper has ended when
     // `clone` returns. It runs no handler of the program, because it inherits the full mask.
     unsafe {
         libc::sigfillset(all.as_mut_ptr());
         libc::pthread_sigmask(libc::SIG_SETMASK, all.as_ptr(), before.as_mut_ptr());
         let flags = libc::CLONE_VM | libc::CLONE_VFORK;
-        let keeper = libc::clone(keep, top, flags, ptr::from_mut(&mut job).cast());
+        let keeper = clone(keep, top, flags, ptr::from_mut(&mut job).cast());
         if keeper > 0 {
-            libc::waitpid(keeper, &mut status, libc::__WCLONE);
+            libc::waitpid(keeper, ptr::null_mut(), libc::__WCLONE);
         }
         libc::pthread_sigmask(libc::SIG_SETMASK, before.as_ptr(), ptr::null_mut());
     }
-    status == 0
+    printed.set_nonblocking(true).is_ok() && printed.read_exact(&mut [0]).is_ok()
 }
 
 /// Is the keeper's `main`. It may be killed at any moment, so it must not allocate or take a lock.
 extern "C" fn keep(job: *mut c_void) -> c_int {
-    let (mut command, mut status, mut pipe) = (0, -1, [-1; 2]);
+    let (mut command, mut pipe) = (0, [-1; 2]);
     // SAFETY: `job` belongs to the suspended thread, and the other pointers are to local variables.
-    // The keeper has its own descriptors and signal handlers.
+    // The keeper has its own descriptors.
     unsafe {
         let job = &*job.cast::<Job>();
-        // If the program ignores this signal, the kernel would discard the command's status.
-        libc::signal(libc::SIGCHLD, libc::SIG_DFL);
         // The command inherits the pipe, which therefore ends with it.
-        let has_started = replace_descriptors(job.interrupt)
+        let has_started = replace_descriptors(job)
             && libc::pipe(pipe.as_mut_ptr()) == 0
             && libc::posix_spawn(
                 &mut command,
@@ -83,29 +97,31 @@ extern "C" fn keep(job: *mut c_void) -> c_int {
             if waits[0].revents == 0 {
                 libc::kill(command, libc::SIGKILL);
             }
-            libc::waitpid(command, &mut status, 0);
+            libc::waitpid(command, ptr::null_mut(), 0);
         }
     }
-    (status != 0).into()
+    0
 }
 
-/// Leaves only /dev/null as the standard descriptors, and `interrupt` as [`INTERRUPT`].
+/// Leaves only the job's output, its [`INTERRUPT`], and /dev/null as input and for errors.
 ///
 /// # Safety
 ///
 /// Nothing in this process may use any other descriptor afterwards.
-unsafe fn replace_descriptors(interrupt: c_int) -> bool {
+unsafe fn replace_descriptors(job: &Job) -> bool {
     // SAFETY: the only pointer is to a constant string.
     unsafe {
-        if libc::dup2(interrupt, INTERRUPT) < 0 {
+        // The originals may have any of the numbers that are about to be replaced.
+        let [output, interrupt] =
+            [job.output, job.interrupt].map(|fd| libc::fcntl(fd, libc::F_DUPFD, INTERRUPT + 1));
+        if libc::dup2(output, 1) < 0 || libc::dup3(interrupt, INTERRUPT, libc::O_CLOEXEC) < 0 {
             return false;
         }
         // Linux has this call since 5.9.
         if libc::syscall(libc::SYS_close_range, INTERRUPT + 1, c_uint::MAX, 0) != 0 {
             (INTERRUPT + 1..libc::getdtablesize()).for_each(|fd| _ = libc::close(fd));
         }
-        libc::fcntl(INTERRUPT, libc::F_SETFD, libc::FD_CLOEXEC);
-        (0..INTERRUPT).all(|fd| {
+        [0, 2].into_iter().all(|fd| {
             libc::close(fd);
             libc::open(c"/dev/null".as_ptr(), libc::O_RDWR) == fd
         })
@@ -116,7 +132,6 @@ unsafe fn replace_descriptors(interrupt: c_int) -> bool {
 mod tests {
     use std::io::Write as _;
     use std::os::fd::AsFd as _;
-    use std::os::unix::net::UnixStream;
 
     use super::*;
 
@@ -129,20 +144,21 @@ mod tests {
         if is_interrupted {
             other_end.write_all(b"x").unwrap();
         }
-        succeeds_unseen(&[c"/bin/sh", c"-c", script], interrupt.as_fd(), limit)
+        prints_unseen(&[c"/bin/sh", c"-c", script], interrupt.as_fd(), limit)
     }
 
     #[test]
     #[cfg_attr(miri, ignore)]
-    fn status_decides() {
-        assert!(shell(c"exit 0", LONG, false));
-        assert!(!shell(c"exit 1", LONG, false));
+    fn output_decides() {
+        assert!(shell(c"echo found", LONG, false));
+        assert!(!shell(c"echo missing >&2", LONG, false));
     }
 
     #[test]
     #[cfg_attr(miri, ignore)]
     fn command_inherits_nothing() {
-        let script = c"test -z \"$HOME\" && ! ls -l /proc/$$/fd | grep socket:";
+        let script =
+            c"test -z \"$HOME\" && test $(ls -l /proc/$$/fd | grep -c socket:) = 1 && echo";
         assert!(shell(script, LONG, false));
     }
 

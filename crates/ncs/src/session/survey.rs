@@ -10,8 +10,8 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::OnceLock;
 
-use quorate_client::cmap::Map;
 use quorate_client::votequorum::InfoFlags;
 use quorate_client::{Cfg, Cmap, CsError, Error, Options, ReplyError, VoteQuorum};
 
@@ -35,8 +35,6 @@ pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<
     // Give up early if corosync is busy: while the reader waits for a reply, it can process neither
     // a verdict nor a loss of quorum.
     cmap.check_flow_control()?;
-    // A timeout in `token_watch.rs` can have left the statistics selected.
-    cmap.select_map(Map::ICMAP)?;
     let joins = join_counts(cmap)?;
     let mut votes = BTreeMap::new();
     for node in joins.keys() {
@@ -99,7 +97,7 @@ fn counted_node(key: &str, prefix: &str) -> Option<u32> {
 /// node's first join. `cfg` stays open, because the program may drop its privileges later.
 pub(super) fn addresses(
     cmap: &Cmap,
-    cfg: &mut Option<Cfg>,
+    cfg: &OnceLock<Cfg>,
     options: &Options,
     joins: &JoinCounts,
 ) -> Result<BTreeMap<u32, IpAddr>, Error> {
@@ -111,9 +109,12 @@ pub(super) fn addresses(
     if !configured.is_empty() && addresses.len() == configured.len() {
         return Ok(addresses);
     }
-    let cfg = match cfg {
+    let cfg = match cfg.get() {
         Some(cfg) => cfg,
-        None => cfg.insert(connect_with_retry(options, Cfg::connect)?),
+        None => {
+            let connected = connect_with_retry(options, Cfg::connect)?;
+            cfg.get_or_init(|| connected)
+        }
     };
     for &node in joins.keys() {
         match cfg.node_addresses(node) {

@@ -6,14 +6,41 @@
 use std::time::{Duration, Instant};
 
 use quorate_client::cmap::Map;
-use quorate_client::{Cmap, Endpoint, Error, Value};
+use quorate_client::{Cmap, Endpoint, Error, Options, Value};
 
 use super::configuration::get_u32;
+use crate::join::connect_with_retry;
 
 const TOKENS: &str = "stats.srp.orf_token_rx";
 const TOKENS_OF_COROSYNC_2: &str = "runtime.totem.pg.mrp.srp.orf_token_rx";
 
 const INTERVAL: Duration = Duration::from_secs(1);
+
+/// A connection for reading how many tokens corosync has received. The other connection to cmap
+/// cannot change its map while a list of keys is open, which a timeout can leave behind.
+pub(super) struct TokenCounter {
+    pub(super) cmap: Cmap,
+    key: &'static str,
+}
+
+impl TokenCounter {
+    /// Returns `None` if corosync always forms a ring: with knet, and on a simulated node.
+    pub(super) fn connect(options: &Options, cmap: &Cmap) -> Result<Option<Self>, Error> {
+        if matches!(options.endpoint, Endpoint::RunDir(_)) {
+            return Ok(None);
+        }
+        let key = match cmap.get("totem.transport")? {
+            _ if cmap.get(TOKENS_OF_COROSYNC_2)?.is_some() => TOKENS_OF_COROSYNC_2,
+            Some(Value::Text(transport)) if transport != "knet" => TOKENS,
+            _ => return Ok(None),
+        };
+        let cmap = connect_with_retry(options, Cmap::connect)?;
+        if key == TOKENS {
+            cmap.select_map(Map::STATS)?;
+        }
+        Ok(Some(Self { cmap, key }))
+    }
+}
 
 pub(super) struct TokenWatch {
     checked: Instant,
@@ -25,22 +52,12 @@ pub(super) struct TokenWatch {
 }
 
 impl TokenWatch {
-    /// Returns `None` if corosync always forms a ring: with knet, and on a simulated node.
-    pub(super) fn new(endpoint: &Endpoint, cmap: &Cmap) -> Option<Self> {
-        if matches!(endpoint, Endpoint::RunDir(_)) {
-            return None;
-        }
-        let has_knet = match cmap.get("totem.transport") {
-            Ok(Some(Value::Text(name))) => name == "knet",
-            // Knet is the default since corosync 3.
-            Ok(None) => matches!(cmap.get(TOKENS_OF_COROSYNC_2), Ok(None)),
-            _ => false,
-        };
-        (!has_knet).then(|| Self {
+    pub(super) fn new() -> Self {
+        Self {
             checked: Instant::now(),
             tokens: 0,
             missed_checks: 0,
-        })
+        }
     }
 
     pub(super) fn until_check(&self) -> Duration {
@@ -49,14 +66,20 @@ impl TokenWatch {
 
     /// Returns whether the token has been missing for twice the time in which a ring forms. An idle
     /// ring passes the token on too, several times in each token timeout.
-    pub(super) fn is_overdue(&mut self, cmap: &Cmap) -> Result<bool, Error> {
+    pub(super) fn is_overdue(
+        &mut self,
+        counter: &TokenCounter,
+        cmap: &Cmap,
+    ) -> Result<bool, Error> {
         if !self.until_check().is_zero() {
             return Ok(false);
         }
         self.checked = Instant::now();
         cmap.check_flow_control()?;
-        let tokens = received_tokens(cmap)?;
-        if std::mem::replace(&mut self.tokens, tokens) != tokens || tokens == 0 {
+        let Some(Value::U64(tokens)) = counter.cmap.get(counter.key)? else {
+            return Ok(false);
+        };
+        if std::mem::replace(&mut self.tokens, tokens) != tokens {
             self.missed_checks = 0;
             return Ok(false);
         }
@@ -71,18 +94,4 @@ impl TokenWatch {
         // The first missed check may be less than one interval after the last token.
         Ok(INTERVAL * (self.missed_checks - 1) / 2 >= to_form_ring)
     }
-}
-
-/// Returns 0 if corosync does not count its tokens. An error can leave the statistics selected.
-fn received_tokens(cmap: &Cmap) -> Result<u64, Error> {
-    let mut count = cmap.get(TOKENS_OF_COROSYNC_2)?;
-    if count.is_none() {
-        cmap.select_map(Map::STATS)?;
-        count = cmap.get(TOKENS)?;
-        cmap.select_map(Map::ICMAP)?;
-    }
-    Ok(match count {
-        Some(Value::U64(count)) => count,
-        _ => 0,
-    })
 }

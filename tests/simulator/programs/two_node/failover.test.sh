@@ -25,8 +25,8 @@ END
     test -z "$PACEMAKER" || cat << END
 [[program]]
 name = "pacemaker"
-command = "mkdir -p /var/lib/pacemaker/cib /var/lib/pacemaker/cores /var/log/pacemaker; cp -n cib.xml /var/lib/pacemaker/cib; exec pacemakerd"
-private = ["/run", "/var/lib/pacemaker", "/var/log"]
+command = "mkdir -p /var/lib/pacemaker/cib /var/lib/pacemaker/cores /var/log/pacemaker; install slow.sh /usr/lib/ocf/resource.d/slow/agent; cp -n cib.xml /var/lib/pacemaker/cib; exec pacemakerd"
+private = ["/run", "/var/lib/pacemaker", "/var/log", "/usr/lib/ocf/resource.d/slow"]
 users = ["hacluster"]
 END
 }
@@ -55,20 +55,18 @@ case_standby_waits_for_fencing() { fenced; }
 
 case_standby_waits_for_fencing_with_a_seeded_schedule() { SETTINGS='schedule = "seeded"' fenced --seed 1; }
 
-# QUORATE_FAILOVERS repeats these two, each time on a new cluster.
+# `make check-ncs-two-node` repeats these two, and lets the nodes take turns.
+holder=${QUORATE_HOLDER:-2}
+standby=$((3 - holder))
+
 case_splits_fail_over_on_real_daemons() {
-    for round in $(seq "${QUORATE_FAILOVERS:-1}"); do
-        holder=$((2 - round % 2)) standby=$((1 + round % 2))
-        sed -i "s/node[12]:20s;node[12]:3s/node$standby:20s;node$holder:3s/" cib.xml
-        PACEMAKER=1 run $holder "$split $(state $standby holds)" --real
-    done
+    sed -i "s/node1:20s;node2:3s/node$standby:20s;node$holder:3s/" cib.xml
+    PACEMAKER=1 run "$holder" "$split $(state $standby holds)" --real
 }
 
 case_power_cuts_fail_over_on_real_daemons() {
     sed -i 's/node1:20s;node2:3s/1s/' cib.xml
-    for round in $(seq "${QUORATE_FAILOVERS:-1}"); do
-        PACEMAKER=1 run $((2 - round % 2)) "{ power_off = $((2 - round % 2)) }, $(state $((1 + round % 2)) holds)" --real
-    done
+    PACEMAKER=1 run "$holder" "{ power_off = $holder }, $(state $standby holds)" --real
 }
 
 case_holder_that_wins_keeps_its_lock() {
@@ -97,6 +95,16 @@ case_clean_stop_of_the_standby_keeps_the_holder() {
         $(check 2 '! pgrep pacemakerd') { leave = 2 },
         $(check 1 'quorate status --locks | grep "epoch.*master node 1"')"
     lacks 'node 1     holder: evicted'
+}
+
+# Each Pacemaker then records the other node as down, although neither has stopped.
+case_split_while_both_pacemakers_stop_confirms_nobody() {
+    agent='<primitive id="stops" class="ocf" provider="slow" type="agent"/>'
+    sed -i "s|</resources>|<clone id='slow'>$agent</clone>&|; s/node1:20s;node2:3s/40s/" cib.xml
+    PACEMAKER=1 run 1 "{ signal = { node = 1, signal = 'TERM', program = 'pacemaker' } },
+        { after = '0s', signal = { node = 2, signal = 'TERM', program = 'pacemaker' } },
+        { after = '1s', partition = [[1], [2]] },
+        { after = '15s', check = '! grep -v refused \$QUORATE_SHARED_DIR/state?' }, { power_off = [1, 2] }"
 }
 
 # A program that finds no cibadmin is in the same position as one without root.
