@@ -10,8 +10,9 @@
  * and adopts the command's orphans. So the watcher's descendants are exactly the job, without any
  * child that ncs_lock has inherited from a shell, such as the cat of > >(cat).
  *
- * Both stay in the command's process group. A signal that reaches the watcher is therefore one that
- * this group has got too, from a terminal, timeout(1) or systemd, and must not be repeated there.
+ * A terminal, timeout(1) and systemd signal the command too, and a second signal would end its
+ * clean-up. So the watcher keeps a witness in the command's process group: a cat(1) with blocked
+ * signals, which `kill $(pidof ncs_lock)` does not hit.
  */
 #include <err.h>
 #include <glob.h>
@@ -31,15 +32,14 @@
 enum { OWN_FAILURE = 125, CANNOT_START = 127, NONE = -1 };
 enum { MAX_KEY = 32, MAX_PROCESSES = 65536, MAX_PID = 1 << 22 };
 
-/* These signals tell the watcher that the lock is lost, and that the first process has got a signal. */
+/* The signal that tells the watcher that the lock is lost. */
 #define LOCK_LOST SIGRTMIN
-#define PASSED_ON (SIGRTMIN + 1)
 
 static sigset_t caught, original_mask;
 static bool is_evicted, is_interrupted;
 
 /* The watcher's state. */
-static pid_t command;
+static pid_t command, witness;
 static int command_status = -1;     /* As from waitpid(), once the command has ended. */
 static bool is_awaited[MAX_PID + 1]; /* By session: our own, and those that we have told to end. */
 
@@ -81,7 +81,6 @@ static void catch_signals(void)
     sigemptyset(&caught);
     sigaddset(&caught, SIGCHLD);
     sigaddset(&caught, LOCK_LOST);
-    sigaddset(&caught, PASSED_ON);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) {
         /* A signal that the caller ignores, as nohup does, stays ignored. */
         if (sigaction(numbers[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
@@ -137,15 +136,16 @@ static bool signal_job(int number, pid_t spared)
     for (size_t i = 0; i < count; i++)
         count += read_numbers(found[i], "children", found + count, MAX_PROCESSES - count);
     for (size_t i = 1; i < count; i++) {
-        pid_t session = getsid(found[i]);
+        /* No parent may see its child stopped, because su(1) would then stop itself. */
+        pid_t process = found[number == SIGSTOP ? i : count - i], session = getsid(process);
 
-        if (session < 0)
+        if (session < 0 || process == witness)
             continue;
         is_awaited[session] |= number == SIGTERM || number == SIGKILL;
         /* A daemon may never reap its zombies, which have no memory. */
-        is_working = is_working || (is_awaited[session] && read_numbers(found[i], "statm", &memory, 1));
-        if (getpgid(found[i]) != spared)
-            kill(found[i], number);
+        is_working = is_working || (is_awaited[session] && read_numbers(process, "statm", &memory, 1));
+        if (getpgid(process) != spared)
+            kill(process, number);
     }
     return is_working;
 }
@@ -155,21 +155,30 @@ static void end_job(int number, pid_t spared)
     /* The command may have succeeded while its jobs have not finished their output. */
     if (command_status == 0)
         command_status = W_EXITCODE(0, number);
+    /* Stopped processes cannot fork behind the list. The second round stops those that just have. */
+    signal_job(SIGSTOP, spared);
+    usleep(10000);
+    signal_job(SIGSTOP, spared);
     signal_job(number, spared);
-    signal_job(SIGCONT, NONE); /* A stopped process could not handle SIGTERM. */
+    signal_job(SIGCONT, NONE);
 }
 
-/* Tells whether the watcher soon gets a signal too. systemd signals a unit's first process first. */
-static bool is_signalled_too(int number)
+/* Tells whether the witness soon has a signal too. systemd signals a unit's first process first. */
+static bool has_witnessed(int number)
 {
-    const struct timespec patience = {.tv_nsec = 200000000};
-    sigset_t same;
+    char line[256];
+    unsigned long long pending = 0;
 
-    sigemptyset(&same);
-    sigaddset(&same, number);
-    sigaddset(&same, LOCK_LOST);
-    int received = sigtimedwait(&same, NULL, &patience);
-    return received > 0 && raise(received) == 0;
+    for (int tries = 0; tries < 20 && !(pending >> (number - 1) & 1); tries++) {
+        usleep(10000);
+        snprintf(line, sizeof(line), "/proc/%d/status", witness);
+        FILE *status = fopen(line, "re");
+        while (status && fgets(line, sizeof(line), status))
+            sscanf(line, "ShdPnd: %llx", &pending);
+        if (status)
+            fclose(status);
+    }
+    return pending >> (number - 1) & 1;
 }
 
 /* Reacts to signals until the command and its jobs have ended. */
@@ -177,30 +186,25 @@ static void watch(void)
 {
     /* No signal tells that a daemon has left the session, so look again and again. */
     const struct timespec interval = {.tv_nsec = 50000000};
-    bool is_lost = false, is_from_keyboard = false;
-    sigset_t seen;
-    siginfo_t info;
+    bool is_lost = false, is_from_keyboard = false, is_seen[NSIG] = {false};
 
-    sigemptyset(&seen);
     /* A child that ends during the search hides the orphans that it leaves, so reap afterwards. */
     while (command_status < 0 || signal_job(0, NONE) || reap()) {
-        int received = sigtimedwait(&caught, &info, command_status < 0 && !is_lost ? NULL : &interval);
-        int ending = received == PASSED_ON ? info.si_value.sival_int : received;
+        int received = sigtimedwait(&caught, NULL, command_status < 0 && !is_lost ? NULL : &interval);
 
-        is_lost |= received == LOCK_LOST;
-        if (received == SIGTSTP || received == SIGTTIN || received == SIGTTOU || received == SIGCONT) {
+        if ((is_lost |= received == LOCK_LOST)) {
+            end_job(SIGKILL, NONE);
+        } else if (received == SIGTSTP || received == SIGTTIN || received == SIGTTOU || received == SIGCONT) {
             /* The first process cannot notice an eviction while the terminal has stopped it. */
             signal_job(received == SIGCONT ? SIGCONT : SIGSTOP, getpgrp());
-        } else if (received == PASSED_ON && !sigismember(&seen, ending) && !is_signalled_too(ending)) {
-            reap();
-            end_job(SIGTERM, NONE);
-            sigaddset(&seen, ending);
-        } else if (received > 0 && received != SIGCHLD && received != PASSED_ON && !sigismember(&seen, ending)) {
-            end_job(is_lost ? SIGKILL : SIGTERM, is_lost ? NONE : getpgrp());
-            sigaddset(&seen, ending);
-            is_from_keyboard |= received == SIGINT || received == SIGQUIT;
-        } else if (is_lost) {
-            end_job(SIGKILL, NONE); /* A process may fork just before it is killed. */
+        } else if (received > 0 && received != SIGCHLD && !is_seen[received]) {
+            bool has_group_got_it = has_witnessed(received);
+
+            if (!has_group_got_it)
+                reap();
+            end_job(SIGTERM, has_group_got_it ? getpgrp() : NONE);
+            is_from_keyboard |= has_group_got_it && (received == SIGINT || received == SIGQUIT);
+            is_seen[received] = true;
         }
         reap();
         /* A shell's background jobs ignore the signals of the keyboard. */
@@ -220,6 +224,7 @@ static int exit_status(int status)
 static int run_watcher(char *name, char **words)
 {
     const int stops[] = {SIGTSTP, SIGTTIN, SIGTTOU, SIGCONT};
+    int silence[2];
 
     for (size_t i = 0; i < sizeof(stops) / sizeof(*stops); i++)
         sigaddset(&caught, stops[i]);
@@ -228,6 +233,11 @@ static int run_watcher(char *name, char **words)
         err(OWN_FAILURE, "cannot prepare for %s", words[0]);
     /* With the same name, `pkill -9 ncs_lock` would leave nobody to end the command. */
     prctl(PR_SET_NAME, "watcher");
+    witness = fork();
+    if (witness == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && pipe(silence) == 0 && dup2(silence[0], 0) == 0)
+        execlp("cat", "cat", NULL);
+    if (witness == 0)
+        _exit(0);
     command = fork();
     if (command == 0 && sigprocmask(SIG_SETMASK, &original_mask, NULL) == 0)
         execvp(words[0], words);
@@ -237,6 +247,8 @@ static int run_watcher(char *name, char **words)
     snprintf(memset(name, 0, room), room, "watcher");
     is_awaited[getsid(0)] = true;
     watch();
+    if (witness > 0 && waitpid(witness, NULL, WNOHANG) == 0 && kill(witness, SIGKILL) == 0)
+        waitpid(witness, NULL, 0);
     return exit_status(command_status);
 }
 
@@ -256,7 +268,7 @@ static int hold_lock(pid_t watcher, int signals, int callbacks)
             continue;
         is_interrupted |= received.ssi_signo == SIGINT;
         if (received.ssi_signo != SIGCHLD)
-            sigqueue(watcher, PASSED_ON, (union sigval){.sival_int = received.ssi_signo});
+            kill(watcher, received.ssi_signo);
         else if (waitpid(watcher, &status, WNOHANG) > 0)
             return exit_status(status);
     }

@@ -66,7 +66,22 @@ case_clean_up_gets_one_signal_and_its_time() {
 
 case_signal_for_the_group_reaches_other_groups() {
     in_order 'timeout 1h bash worker & trap "" TERM; sleep 9; echo first >> order' \
-        'kill $first $(pgrep -P $first)' 'worker first second status 0'
+        'kill $first $(pgrep -P $first) $(pgrep -xP $(pgrep -P $first) cat)' 'worker first second status 0'
+}
+
+case_signal_for_both_processes_of_ncs_lock_ends_the_job() {
+    in_order 'exec bash cleans' 'kill $first $(pgrep -P $first)' 'cleaned second SIGTERM'
+}
+
+case_signal_reaches_jobs_that_are_just_starting() {
+    for _ in $(seq 10); do
+        rm -f missed
+        dies_of TERM quorate run -q -- bash -c './ncs_lock job sh -c "
+            for i in \$(seq 300); do (sleep 20 && touch missed) & touch started; done; wait" &
+            until rm started 2> /dev/null; do sleep 0.01; done; kill $!; wait $!'
+        rm -f started
+        test ! -e missed
+    done
 }
 
 case_command_that_ends_well_at_a_signal_gives_its_status() {
