@@ -1,5 +1,7 @@
 //! Helpers for text in a terminal: colored lines, wrapping, plurals and lists of node ids.
 
+use textwrap::WordSplitter::NoHyphenation;
+
 use std::fmt::{Display, Write as _};
 
 use quorate_conf::escape;
@@ -58,20 +60,9 @@ pub fn plural(count: impl ToString, noun: &str) -> String {
 
 /// Breaks text at spaces into lines of at most `width` characters. A longer word is truncated.
 pub fn wrap(text: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let last = lines.len() - 1;
-        let line = &mut lines[last];
-        if line.is_empty() {
-            line.push_str(&truncate(word, width));
-        } else if line.chars().count() + 1 + word.chars().count() <= width {
-            line.push(' ');
-            line.push_str(word);
-        } else {
-            lines.push(truncate(word, width));
-        }
-    }
-    lines
+    let options = textwrap::Options::new(width).break_words(false);
+    let lines = textwrap::wrap(text, options.word_splitter(NoHyphenation));
+    lines.iter().map(|line| truncate(line, width)).collect()
 }
 
 /// Formats groups of ascending node ids, such as the sides of a partition, as `{1 2} {3}`.
