@@ -65,7 +65,7 @@ LIBRARIES := $(DROPIN) $(CONTROL)
 STATIC_LIBRARIES := $(patsubst %,$(BUILD)/lib/%.a,$(call name,$(DROPIN)))
 NCSSDK := $(filter $(BUILD)/lib/libncssdk.%,$(DROPIN))
 NCS_LOCK := $(BUILD)/bin/ncs_lock
-NCS_ALERT = $(PREFIX)/share/quorate/ncs-alert.sh
+NCS_ALERT = $(PREFIX)/share/ncssdk/ncs-alert.sh
 PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcorosync_common.pc corosync.pc ncssdk.pc quorate.pc
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 

@@ -2,7 +2,7 @@
 # An alert agent for Pacemaker. It tells libncssdk that the other of two nodes is down, for programs
 # that cannot ask Pacemaker themselves because they run without root:
 #
-#     pcs alert create id=ncssdk path=/usr/share/quorate/ncs-alert.sh
+#     pcs alert create id=ncssdk path=/usr/share/ncssdk/ncs-alert.sh
 #
 # Failed fencing raises an alert too, so the kind of the alert proves nothing. Only Pacemaker's
 # record counts, which can follow the alert by some seconds.

@@ -100,7 +100,7 @@ echo %{private} > %{buildroot}%{_sysconfdir}/ld.so.conf.d/00-quorate-%{_arch}.co
 %license LICENSE-APACHE LICENSE-MIT THIRD-PARTY-NOTICES
 %{_libdir}/libncssdk.so.*
 %{_bindir}/ncs_lock
-%{_prefix}/share/quorate
+%{_prefix}/share/ncssdk
 %{_mandir}/man1/ncs_lock.1*
 
 %files -n ncssdk-devel

@@ -90,7 +90,7 @@ const INSTALLED: [&str; 57] = [
     "lib/quorate/libquorate_preload.so",
     "share/bash-completion/completions/quorate",
     "share/fish/vendor_completions.d/quorate.fish",
-    "share/quorate/ncs-alert.sh",
+    "share/ncssdk/ncs-alert.sh",
     "share/zsh/site-functions/_quorate",
 ];
 

@@ -17,8 +17,8 @@ const FILES: [(&str, &[&str]); 5] = [
             "/usr/bin/ncs_lock",
             "/usr/lib64/libncssdk.so.1",
             "/usr/lib64/libncssdk.so.1.0.0",
-            "/usr/share/quorate",
-            "/usr/share/quorate/ncs-alert.sh",
+            "/usr/share/ncssdk",
+            "/usr/share/ncssdk/ncs-alert.sh",
         ],
     ),
     (

@@ -144,7 +144,7 @@ static void post_at_eviction(NCS_HANDLE handle, UINT32 epoch, UINT32 members, UI
 	}
 }
 
-TEST(killed_daemon_leaves_no_files_under_seccomp, .ours = "24 files\n0 files\n")
+TEST(killed_daemon_leaves_no_files_under_seccomp, .ours = "all files\n0 files\n")
 {
 	char pattern[64];
 	glob_t before = {0}, after = {0};
@@ -158,7 +158,8 @@ TEST(killed_daemon_leaves_no_files_under_seccomp, .ours = "24 files\n0 files\n")
 	NCS_Deregister(first);
 	at_rest(1);
 	glob(pattern, 0, NULL, &after);
-	printf("%zu files\n%zu files\n", before.gl_pathc, after.gl_pathc);
+	/* Four connections have six files each. Host names and udpu each add a connection. */
+	printf("%s files\n%zu files\n", before.gl_pathc >= 24 ? "all" : "few", after.gl_pathc);
 }
 
 /* The number of connections that find corosync's backlog full. */

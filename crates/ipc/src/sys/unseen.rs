@@ -7,7 +7,6 @@
 
 use std::ffi::{CStr, c_char, c_int, c_uint, c_void};
 use std::io::Read as _;
-use std::mem::MaybeUninit;
 use std::os::fd::{AsRawFd as _, BorrowedFd};
 use std::os::unix::net::UnixStream;
 use std::ptr;
@@ -38,7 +37,8 @@ struct Job {
 /// environment and none of this process's descriptors. It is killed after `limit`, or as soon as
 /// `interrupt` is readable.
 ///
-/// Its exit status would be lost if this process ignores `SIGCHLD`.
+/// Its exit status would be lost if this process ignores `SIGCHLD`. The calling thread must block
+/// the signals that have handlers, which would otherwise run in the keeper.
 pub fn prints_unseen(words: &[&CStr], interrupt: BorrowedFd<'_>, limit: Duration) -> bool {
     let Ok((mut printed, output)) = UnixStream::pair() else {
         return false;
@@ -52,18 +52,14 @@ pub fn prints_unseen(words: &[&CStr], interrupt: BorrowedFd<'_>, limit: Duration
     };
     let mut stack = vec![0_u128; STACK_SIZE / size_of::<u128>()];
     let top = stack.as_mut_ptr_range().end.cast();
-    let (mut all, mut before) = (MaybeUninit::uninit(), MaybeUninit::uninit());
     // SAFETY: all pointers are to local variables. With `CLONE_VFORK`, the keeper has ended when
-    // `clone` returns. It runs no handler of the program, because it inherits the full mask.
+    // `clone` returns.
     unsafe {
-        libc::sigfillset(all.as_mut_ptr());
-        libc::pthread_sigmask(libc::SIG_SETMASK, all.as_ptr(), before.as_mut_ptr());
         let flags = libc::CLONE_VM | libc::CLONE_VFORK;
         let keeper = clone(keep, top, flags, ptr::from_mut(&mut job).cast());
         if keeper > 0 {
             libc::waitpid(keeper, ptr::null_mut(), libc::__WCLONE);
         }
-        libc::pthread_sigmask(libc::SIG_SETMASK, before.as_ptr(), ptr::null_mut());
     }
     printed.set_nonblocking(true).is_ok() && printed.read_exact(&mut [0]).is_ok()
 }
