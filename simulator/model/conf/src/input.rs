@@ -31,7 +31,7 @@ pub fn directory_of(path: &Path) -> &Path {
     }
 }
 
-/// Opens a file or standard input. Fails if there is a control character among its first bytes.
+/// Opens a file or standard input. Fails if there is a control character at the start of its first line.
 fn open(path: &Path) -> io::Result<impl Read + use<>> {
     let mut file: Box<dyn Read> = if is_stdio(path) {
         Box::new(io::stdin())
@@ -41,7 +41,12 @@ fn open(path: &Path) -> io::Result<impl Read + use<>> {
     let mut head = Vec::new();
     file.by_ref().take(16).read_to_end(&mut head)?;
     let is_binary = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
-    if as_utf8(&head).iter().any(is_binary) {
+    let text = as_utf8(&head);
+    if text
+        .iter()
+        .take_while(|byte| **byte != b'\n')
+        .any(is_binary)
+    {
         let reason = "is not text; if it is compressed or in UTF-16, convert it to plain UTF-8";
         return Err(io::Error::other(reason));
     }
