@@ -1,6 +1,8 @@
 /* Joins the group of libncssdk, and prints its size after each change. */
 #include <corosync/cpg.h>
 #include <stdio.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 static void print_size(cpg_handle_t handle, const struct cpg_name *group,
 		       const struct cpg_address *members, size_t member_count,
@@ -10,6 +12,12 @@ static void print_size(cpg_handle_t handle, const struct cpg_name *group,
 	(void)handle, (void)group, (void)members, (void)left, (void)left_count, (void)joined, (void)joined_count;
 	printf("%zu processes\n", member_count);
 	fflush(stdout);
+}
+
+/* libncssdk would take a process with an ordinary number for one of release 0.1.0, and leave. */
+int getpid(void)
+{
+	return 1000000000 + (int)syscall(SYS_getpid);
 }
 
 int main(void)

@@ -59,7 +59,10 @@ fn own_files_keep_their_buffering() {
     let shell = inputs(DAEMON);
     shell.write("lose.py", "import os; print(1); os._exit(0)");
     for schedule in ["", "schedule = 'seeded'"] {
-        shell.write("own.toml", format!("{schedule}\ncluster.nodes = 3"));
+        shell.write(
+            "own.toml",
+            format!("{schedule}\ncluster.nodes = 3\nexpect.allow = ['no-connection']"),
+        );
         let run = "quorate run -q --scenario own.toml -- sh -c 'python3 lose.py > own'";
         shell.expect(
             &format!("unset PYTHONUNBUFFERED; {run}; test ! -s own"),

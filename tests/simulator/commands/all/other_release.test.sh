@@ -18,7 +18,7 @@ case_library_refuses_cluster() {
 case_check_only_reads() {
     passes quorate exec --name "versions-$$" --node 1 -- strace -e trace=openat -o calls true
     passes grep '"reports", O_RDONLY' calls
-    breaks grep '"reports", O_RDWR' calls
+    lacks '"reports", O_RDWR' calls
 }
 
 case_cluster_refuses_library_and_continues() {
