@@ -40,13 +40,8 @@ fn open(path: &Path) -> io::Result<impl Read + use<>> {
     };
     let mut head = Vec::new();
     file.by_ref().take(16).read_to_end(&mut head)?;
-    let is_binary = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
-    let text = as_utf8(&head);
-    if text
-        .iter()
-        .take_while(|byte| **byte != b'\n')
-        .any(is_binary)
-    {
+    let mut line = as_utf8(&head).into_iter().take_while(|byte| *byte != b'\n');
+    if line.any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace()) {
         let reason = "is not text; if it is compressed or in UTF-16, convert it to plain UTF-8";
         return Err(io::Error::other(reason));
     }
