@@ -36,8 +36,10 @@ pub(crate) fn standing(
         return Ok(Standing::Confirmed);
     }
     let [events, socket] = quorum.descriptors();
-    let cibadmin = CIBADMIN.into_iter().find(|path| Path::new(path).exists());
-    let Some(cibadmin) = cibadmin.filter(|_| endpoint.is_local_machine(socket)) else {
+    if !endpoint.is_local_machine(socket) {
+        return Ok(Standing::Out);
+    }
+    let Some(cibadmin) = CIBADMIN.into_iter().find(|path| Path::new(path).exists()) else {
         return Ok(Standing::Out);
     };
     let own = info.node.0;

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use super::state_transfer::multicast;
 use super::{Call, DeliveryQueue, Effect, Machine, Phase, Request, mask};
+use crate::state::State;
 use crate::types::{Code, Key, LockCall, Owner, View, node_bit};
 use crate::wire::Message;
 
@@ -22,7 +23,7 @@ impl Machine {
             out.push(Effect::Registered { handle, code });
             return;
         }
-        let view = self.member().map(crate::state::State::view);
+        let view = self.member().map(State::view);
         self.handles.insert(handle, view.is_some());
         if let Some(view) = view {
             out.push(Effect::Registered {
@@ -123,9 +124,8 @@ impl Machine {
     /// still has requests that have ended.
     pub(crate) fn has_requested(&self, handle: u32, key: &Key) -> bool {
         let process = self.config.process;
-        self.member()
-            .filter(|_| !self.awaits_fencing())
-            .is_some_and(|state| state.locks.has_request(key, Owner { process, handle }))
+        let has_request = |state: &State| state.locks.has_request(key, Owner { process, handle });
+        !self.awaits_fencing() && self.member().is_some_and(has_request)
     }
 
     /// Reports that a call waits for the lock's holder, unless the caller has abandoned the call.
