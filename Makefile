@@ -170,15 +170,26 @@ headers: ## generate the headers in include/ with cbindgen
 require = for built in $(1); do test -e $$built || { echo "$$built is not built: run 'make' first" >&2; exit 1; }; done
 install_libraries = $(INSTALL) -m 755 $(1) $(DESTDIR)$(LIBDIR) && \
 	$(foreach library,$(1),$(foreach link,$(call links,$(library)),ln -sf $(notdir $(library)) $(DESTDIR)$(LIBDIR)/$(link);))
-install_pkgconfig = $(foreach pc,$(1),$(call pkgconfig,pkgconfig/$(pc).in,$(DESTDIR)$(PKGCONFIGDIR)/$(pc));)
+install_pkgconfig = $(foreach pc,$(addprefix $(DESTDIR)$(PKGCONFIGDIR)/,$(1)),\
+	$(call pkgconfig,pkgconfig/$(notdir $(pc)).in,$(pc)) && chmod 644 $(pc) &&) true
+# The installed files among which corosync's have the same names.
+REPLACEMENTS = $(addprefix $(DESTDIR)$(LIBDIR)/,$(notdir $(STATIC_LIBRARIES) $(LIBRARIES)) \
+		$(foreach library,$(LIBRARIES),$(call links,$(library)))) \
+	$(addprefix $(DESTDIR)$(INCLUDEDIR)/,$(HEADERS:include/%=%) ncssdk.h quorate.h) \
+	$(addprefix $(DESTDIR)$(PKGCONFIGDIR)/,$(PKGCONFIG)) \
+	$$(for page in $(wildcard man/*.?); do \
+		for name in $(names); do echo $(DESTDIR)$(MANDIR)/man$${page\#\#*.}/$$name.$${page\#\#*.}; done; \
+	done)
 
 install: ## install the results of make, which replace corosync's libraries
 	@$(call require,$(LIBRARIES) $(STATIC_LIBRARIES) $(NCS_LOCK))
+	@packaging/own-files.sh check $(REPLACEMENTS)
 	@$(MAKE) --no-print-directory install-command
 	@$(MAKE) --no-print-directory install-dropin
 
 install-dropin: ## install only the results of make dropin, with their headers and manual pages
 	@$(call require,$(DROPIN) $(STATIC_LIBRARIES) $(NCS_LOCK))
+	@packaging/own-files.sh check $(REPLACEMENTS)
 	$(INSTALL) -d $(addprefix $(DESTDIR),$(LIBDIR) $(INCLUDEDIR)/corosync $(PKGCONFIGDIR))
 	$(INSTALL) -m 644 $(STATIC_LIBRARIES) $(DESTDIR)$(LIBDIR)
 	$(call install_libraries,$(DROPIN))
@@ -208,14 +219,7 @@ uninstall: ## remove the installed files, and none of corosync's
 	rm -f $(addprefix $(DESTDIR),$(BASH_COMPLETION) $(ZSH_COMPLETION) $(FISH_COMPLETION))
 	rm -f $(DESTDIR)$(BINDIR)/ncs_lock $(DESTDIR)$(NCS_ALERT)
 	rmdir $(DESTDIR)$(PRIVATELIBDIR) $(dir $(DESTDIR)$(NCS_ALERT)) 2>/dev/null || true
-	@packaging/uninstall.sh \
-		$(addprefix $(DESTDIR)$(LIBDIR)/,$(notdir $(STATIC_LIBRARIES) $(LIBRARIES)) \
-			$(foreach library,$(LIBRARIES),$(call links,$(library)))) \
-		$(addprefix $(DESTDIR)$(INCLUDEDIR)/,$(HEADERS:include/%=%) ncssdk.h quorate.h) \
-		$(addprefix $(DESTDIR)$(PKGCONFIGDIR)/,$(PKGCONFIG)) \
-		$$(for page in $(wildcard man/*.?); do \
-			for name in $(names); do echo $(DESTDIR)$(MANDIR)/man$${page##*.}/$$name.$${page##*.}; done; \
-		done)
+	@packaging/own-files.sh remove $(REPLACEMENTS)
 
 clean: ## remove build results
 	$(CARGO) clean

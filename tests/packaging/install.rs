@@ -275,6 +275,39 @@ fn uninstall_keeps_files_of_corosync() {
     assert_eq!(files_below(&prefix), originals);
 }
 
+#[quorate_testkit::test("build make cc pkg-config corosync/votequorum.h")]
+fn install_over_files_of_corosync_is_refused() {
+    let shell = Shell::new("overwrite");
+    let copy = "mkdir -p usr/lib; cp -P $(pkg-config --variable=libdir libcpg)/libcpg.so* usr/lib";
+    let sums = "find usr -type f -exec cksum {} +";
+    let before = shell.expect(&format!("{copy}; {sums}"), 0, &["libcpg"]);
+    let make = format!(
+        "env -u MAKEFLAGS make -s -C {:?} PREFIX=$PWD/usr",
+        source_root()
+    );
+    for target in ["install", "install-dropin"] {
+        shell.expect(
+            &format!("{make} {target}"),
+            2,
+            &["usr/lib/libcpg.so", "is not Quorate's"],
+        );
+    }
+    assert_eq!(
+        shell.expect(&format!("{make} uninstall; {sums}"), 0, &[]),
+        before
+    );
+}
+
+#[quorate_testkit::test("build make cc pkg-config")]
+fn install_under_strict_umask_is_readable_and_repeatable() {
+    let install = format!(
+        "env -u MAKEFLAGS make -s -C {:?} install DESTDIR=$PWD/root",
+        source_root()
+    );
+    let script = format!("umask 077; {install} > log && {install} > log && find root ! -perm -044");
+    assert_eq!(Shell::new("umask").expect(&script, 0, &[]), "");
+}
+
 #[quorate_testkit::test("build make cc pkg-config")]
 fn destdir() {
     let scratch = Scratch::new("install");
