@@ -160,6 +160,8 @@ static void end_job(int number, pid_t spared)
     usleep(10000);
     signal_job(SIGSTOP, spared);
     signal_job(number, spared);
+    /* A parent that dies during the search hides its stopped children. The second round finds them. */
+    signal_job(SIGCONT, NONE);
     signal_job(SIGCONT, NONE);
 }
 
