@@ -164,7 +164,8 @@ fn warn_of_old_find(scenario: &Scenario) {
         let file = &scenario.file;
         output::warn(format_args!(
             "{file} was found by {release}, and a seed repeats a run only within one release, so this pass proves little; \
-             try other seeds with 'quorate search --retry --scenario {file}'"
+             try other seeds with 'quorate search --retry --scenario {}'",
+            quorate_conf::shell_word(file)
         ));
     }
 }

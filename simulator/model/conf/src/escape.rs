@@ -2,6 +2,7 @@
 //! that printing the text cannot manipulate the user's terminal.
 
 use std::borrow::Cow;
+use std::ffi::OsStr;
 
 /// Replaces each character that a terminal would act on by its JSON escape, such as `\u001b`. These
 /// are the C0 controls except tab, DEL, the C1 controls, line separators and bidirectional
@@ -20,6 +21,17 @@ pub fn escape(text: &str) -> Cow<'_, str> {
         }
     }
     escaped.into()
+}
+
+/// Quotes a word for a shell command that must fit on one line. Unprintable bytes get the notation
+/// `$'\xNN'`.
+#[must_use]
+pub fn shell_word(word: impl AsRef<OsStr>) -> String {
+    let word = word.as_ref();
+    match word.to_str().map(shlex::try_quote) {
+        Some(Ok(text)) if !text.contains(|c| c == '\t' || is_escaped(c)) => text.into_owned(),
+        _ => format!("$'{}'", word.as_encoded_bytes().escape_ascii()),
+    }
 }
 
 fn is_escaped(c: char) -> bool {

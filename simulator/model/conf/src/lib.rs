@@ -53,7 +53,7 @@ pub use addresses::{Address, Addresses};
 pub use advice::Advice;
 pub use dangerous_settings::closest_to_half;
 pub use error::{ConfigError, KeyError};
-pub use escape::escape;
+pub use escape::{escape, shell_word};
 pub use heartbeats::{Heartbeat, Pings};
 pub use key_types::{is_quorum_key, key_value};
 pub use keys::{Keys, RELOADED, Value, is_read_only};
@@ -156,6 +156,7 @@ impl ClusterConfig {
         text: &[u8],
         check: impl FnOnce(&mut Keys) -> Result<Self, Rejection>,
     ) -> Result<Self, ConfigError> {
+        let text = &without_secret_key(text);
         // Add the likely cause to an error: text that was pasted by mistake, or invisible
         // characters.
         let explain = |error| {

@@ -10,7 +10,7 @@ use crate::error::ConfigError;
 use crate::machine::Machine;
 use crate::parser::{self, Parsed};
 use crate::pasted_text::has_trailing_comment;
-use crate::{deprecations, unused_keys, upgrade};
+use crate::{deprecations, unused_keys, upgrade, without_secret_key};
 
 #[derive(Clone, Debug)]
 pub struct Review {
@@ -44,7 +44,7 @@ impl Review {
                 (None, [vec![first], others].concat())
             }
         };
-        let parsed = parser::parse(machine, file, text).unwrap_or_default();
+        let parsed = parser::parse(machine, file, &without_secret_key(text)).unwrap_or_default();
         let is_for_corosync_2 = upgrade::is_for_corosync_2(&parsed, &errors);
         let mut upgraded = None;
         if is_for_corosync_2 && config.is_none() {
@@ -94,10 +94,9 @@ impl Review {
     fn advise_on_trailing_comments(&mut self) {
         let is_reported = |line| self.errors.iter().any(|error| error.line() == Some(line));
         let settings = self.parsed.settings.iter().filter(|setting| {
-            let is_free_text = setting.path.contains(".exec_") || setting.path == "totem.key";
             setting.value.contains([' ', '\t'])
                 && has_trailing_comment(&setting.value)
-                && !is_free_text
+                && !setting.path.contains(".exec_")
                 && !is_reported(setting.line)
         });
         let advice = settings.take(crate::MAX_ERRORS).map(|setting| Advice {

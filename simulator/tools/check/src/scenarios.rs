@@ -9,6 +9,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
+use quorate_conf::without_secret_key;
 use quorate_scenario::Operation;
 
 use crate::assessment::Assessment;
@@ -73,10 +74,10 @@ pub fn write_scenarios(
     Ok(())
 }
 
-/// Creates a copy of a corosync.conf. Only the owner may read the copy if the text may contain the
-/// cluster's encryption key.
+/// Creates a copy of a corosync.conf. The copy keeps the cluster's secret key, because the user
+/// installs the intermediate files of an edit. Only the owner may read such a copy.
 fn write_config(file: &Path, text: &[u8]) -> io::Result<()> {
-    let has_key = text.windows(4).any(|bytes| bytes == b"key:");
+    let has_key = without_secret_key(text) != text;
     let mut options = OpenOptions::new();
     options
         .write(true)

@@ -13,12 +13,11 @@
 //! directory = "."
 //! ```
 
-use std::ffi::OsString;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use quorate_conf::escape;
 use quorate_conf::input::resolve;
+use quorate_conf::{escape, shell_word};
 use quorate_scenario::Scenario;
 use toml::Value;
 use toml::de::{DeTable, DeValue};
@@ -109,7 +108,7 @@ fn report_comment(found: &FailedRun) -> String {
 
 /// Returns the message that tells the user where a find is saved, and which command replays it.
 pub fn replay_hint(options: &Options, file: &Path) -> String {
-    let name = quoted(&file.into());
+    let name = shell_word(file);
     format!(
         "the find is in {name}; replay it with:\n  {}",
         replay_command(options, file)
@@ -120,7 +119,7 @@ pub fn replay_hint(options: &Options, file: &Path) -> String {
 pub fn replay_command(options: &Options, file: &Path) -> String {
     format!(
         "quorate run --scenario {}{}",
-        quoted(&file.into()),
+        shell_word(file),
         replay_options(options)
     )
 }
@@ -130,7 +129,7 @@ fn replay_options(options: &Options) -> String {
     options
         .replay_options
         .iter()
-        .map(|word| format!(" {}", quoted(word)))
+        .map(|word| format!(" {}", shell_word(word)))
         .collect()
 }
 
@@ -194,16 +193,4 @@ fn printable(mut text: String) -> String {
         }
     }
     text
-}
-
-/// Quotes a word for a shell command that must fit on one line. Unprintable bytes get the notation
-/// `$'\xNN'`.
-fn quoted(word: &OsString) -> String {
-    let plain = word
-        .to_str()
-        .filter(|text| !text.contains('\t') && escape(text) == *text);
-    match plain.and_then(|text| shlex::try_quote(text).ok()) {
-        Some(text) => text.into_owned(),
-        None => format!("$'{}'", word.as_encoded_bytes().escape_ascii()),
-    }
 }

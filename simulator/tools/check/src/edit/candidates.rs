@@ -135,13 +135,21 @@ impl Proposals<'_> {
     fn add_nodes(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let target = &self.task.new.text;
-        for node in self.representatives(new, self.rest.added()) {
+        let nodes = self.representatives(new, self.rest.added());
+        let mut additions = Vec::from_iter(nodes.iter().map(|node| (*node, new.votes(node))));
+        // The others could lose quorum while they expect all votes of a heavy node.
+        let heavy = nodes.iter().filter(|node| new.votes(node) > 1);
+        additions.extend(heavy.map(|node| (*node, 1)));
+        for (node, votes) in additions {
             self.propose(|text| {
                 text.copy_from(target, &node_path(node.id));
                 for link in &new.links() - &old.links() {
                     text.remove(&address_path(node.id, link));
                 }
-                adapt_quorum(text, old.nodes().len() + 1, new.votes(node).into());
+                if votes != new.votes(node) {
+                    text.set(&format!("{}.quorum_votes", node_path(node.id)), votes);
+                }
+                adapt_quorum(text, old.nodes().len() + 1, votes.into());
             });
         }
     }
@@ -220,7 +228,7 @@ impl Proposals<'_> {
     }
 
     /// Proposes to change one node's votes to the number in the new file, or by one towards that
-    /// number.
+    /// number, or to one before the node is removed.
     fn change_votes(&mut self) {
         let Edit { old, new, .. } = self.rest;
         let common = self.rest.common();
@@ -228,6 +236,14 @@ impl Proposals<'_> {
         for [node, target] in &common {
             let difference = i64::from(new.votes(target)) - i64::from(old.votes(node));
             changes.extend([(*node, difference), (*node, difference.signum())]);
+        }
+        // The others could lose quorum when a heavy node stops, unless it has one vote by then.
+        // One reload keeps quorum only if it takes away fewer than half of the votes.
+        let total = old.nodes().iter().map(|node| i64::from(old.votes(node)));
+        let most = (total.sum::<i64>() - 1) / 2;
+        for node in self.representatives(old, self.rest.removed()) {
+            let surplus = (i64::from(old.votes(node)) - 1).max(0);
+            changes.extend([(node, -surplus), (node, -surplus.min(most))]);
         }
         // With a temporary extra vote, one node stays quorate while a second node comes or goes.
         // Unlike two_node, that cannot make both sides of a split quorate.

@@ -254,7 +254,7 @@ impl<'a> Edit<'a> {
             let Some(need) = self.need_of_setting(&key) else {
                 continue;
             };
-            // The cluster's key is a secret.
+            // The values are only placeholders.
             let text = if key == "totem.key" { "changes" } else { &text };
             self.add(&key, format!("{key} {text}"), need);
         }

@@ -12,7 +12,7 @@
 //!   local one, and the writing node reloads (`dcdb_sync_corosync_conf` in pve-cluster 9.1.6).
 //! * pmxcfs repeats that copy when it starts or synchronizes, and never copies the other way.
 
-use quorate_conf::{ClusterConfig, NodeConfig};
+use quorate_conf::{ClusterConfig, NodeConfig, shell_word};
 use quorate_engine::NodeId;
 use quorate_scenario::{ExpectedVotes, Operation};
 
@@ -125,7 +125,7 @@ pub(super) fn after_edit(dry_run: &mut DryRun, edit: &Edit<'_>, new: &ConfigFile
         if edit.new.nodes().iter().all(|other| other.name != node.name) {
             dry_run.add_manual_step(format!(
                 "with Pacemaker, run 'crm_node --force --remove {}' on one running node",
-                node.name
+                shell_word(&node.name)
             ));
         }
     }

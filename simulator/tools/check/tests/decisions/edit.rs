@@ -47,6 +47,25 @@ fn growth_that_outvotes_running_nodes_takes_stages() {
 }
 
 #[test]
+fn node_with_as_many_votes_as_the_others_comes_and_goes_in_stages() {
+    let two = File::of(2);
+    for votes in [3, 10] {
+        let heavy = File::of(3).with(&format!("nodelist.node.2.quorum_votes={votes}"));
+        for (old, new) in [(&two, &heavy), (&heavy, &two)] {
+            let verdict = Check::of_edit(old, new).verdict();
+            assert_eq!(verdict.edit.unwrap().procedure, Stages, "{votes}");
+        }
+    }
+}
+
+#[test]
+fn name_of_removed_node_is_quoted_in_command() {
+    let old = File::of(4).with("nodelist.node.3.name=n4;reboot");
+    let steps = steps(&old, &File::of(3));
+    assert!(steps.contains("--remove 'n4;reboot'"), "{steps}");
+}
+
+#[test]
 fn edit_not_known_to_keep_quorum_is_unsafe() {
     let three = File::of(3);
     let udpu = File::of(3).with(ONE_LINK).with("totem.transport=udpu");

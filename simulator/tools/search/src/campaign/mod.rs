@@ -66,7 +66,8 @@ impl Campaign {
         let name = directory.display();
         if directory.join(DESCRIPTION).exists() {
             bail!(
-                "--finds {name}: this is a single find; pass the directory that contains it, or use --retry --scenario {name}"
+                "--finds {name}: this is a single find; pass the directory that contains it, or use --retry --scenario {}",
+                quorate_conf::shell_word(directory)
             );
         }
         let _lock = directory::lock(directory);
