@@ -571,7 +571,8 @@ NCS_RETURN ncs_fd_get(NCS_HANDLE handle, int *fd);
  * forever
  *
  * @return NCS_SUCCESS; NCS_BAD_HANDLE, also when the handle is deregistered meanwhile, by another
- * thread or in a callback; NCS_BAD_PARAMETER: `flags` is invalid, or ncs_fd_get() was not called
+ * thread or, except with NCS_DISPATCH_ONE, in a callback; NCS_BAD_PARAMETER: `flags` is invalid, or
+ * ncs_fd_get() was not called
  */
 NCS_RETURN ncs_dispatch(NCS_HANDLE handle, unsigned int flags);
 

@@ -149,17 +149,21 @@ impl<T> Handles<T> {
         is_open.then_some(value)
     }
 
-    /// Removes the handles of all values that meet the condition.
-    pub(crate) fn remove_if(&'static self, condition: impl Fn(&T) -> bool) {
-        for index in 0.. {
-            let Some(slot) = self.slot(index) else { break };
+    /// Iterates over the open handles and their values.
+    pub(crate) fn open(&'static self) -> impl Iterator<Item = (u64, HandleRef<T>)> {
+        let slots = (0..).map_while(|index| Some((index, self.slot(index)?)));
+        slots.filter_map(|(index, slot)| {
             // Rebuild the slot's handle from the word's upper half and the index. For a slot that
             // is not open, the result is no valid handle, and `get` fails.
-            let check = slot.word.load(Relaxed) >> 32 << 32;
-            let handle = check | u64::from(index);
-            if self.get(handle).is_ok_and(|value| condition(&value)) {
-                drop(self.remove(handle));
-            }
+            let handle = slot.word.load(Relaxed) >> 32 << 32 | u64::from(index);
+            Some((handle, self.get(handle).ok()?))
+        })
+    }
+
+    /// Removes the handles of all values that meet the condition.
+    pub(crate) fn remove_if(&'static self, condition: impl Fn(&T) -> bool) {
+        for (handle, _) in self.open().filter(|(_, value)| condition(value)) {
+            drop(self.remove(handle));
         }
     }
 

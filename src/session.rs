@@ -254,12 +254,19 @@ impl<S: Service> Session<S> {
     pub(crate) fn finalize(handle: u64) -> CsError {
         status(|| {
             let session = S::sessions().handles.remove(handle)?;
-            session.connection.close();
+            session.connection.close_at_once();
             // This is the same connection again, unless libcpg has opened a second one.
-            S::event_connection(&session).close();
+            S::event_connection(&session).close_at_once();
             S::sessions().batch.clear();
             Ok(())
         })
+    }
+
+    /// Returns whether corosync has yet to read a message that this process has sent on any open
+    /// handle. Needs the guard.
+    pub(crate) fn have_unread_messages() -> bool {
+        let mut sessions = S::sessions().handles.open();
+        sessions.any(|(_, session)| S::event_connection(&session).unread_messages() > 0)
     }
 
     /// Returns whether the handle is open. Needs no guard.

@@ -23,7 +23,7 @@ enum Action<'a> {
 /// delivered, and memory grows only with the received bytes.
 pub fn fragments(data: &[u8]) {
     let mut input = Input(data);
-    let (mut buffer, mut fragments) = (CpgBuffer::new(), CpgFragments::new());
+    let (mut buffer, mut fragments) = (CpgBuffer::default(), CpgFragments::default());
     let mut histories: [Vec<Action<'_>>; 4] = Default::default();
     while !input.is_empty() {
         let choice = u32::from(input.u8());

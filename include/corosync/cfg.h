@@ -138,23 +138,23 @@ struct corosync_cfg_node_status_v1 {
      */
     uint8_t reachable;
     /**
-     * 1 if the node is reached through another node.
+     * Always 0: knet does not implement this flag.
      */
     uint8_t remote;
     /**
-     * 1 if the node is not part of the mesh.
+     * Always 0: knet does not implement this flag.
      */
     uint8_t external;
     /**
-     * Lowest packet version that both nodes support.
+     * Lowest supported packet version; 0 with every release of knet up to 1.90.
      */
     uint8_t onwire_min;
     /**
-     * Highest packet version that both nodes support.
+     * Highest supported packet version; 0 likewise.
      */
     uint8_t onwire_max;
     /**
-     * Packet version in use.
+     * Packet version in use; 0 likewise.
      */
     uint8_t onwire_ver;
     /**
@@ -174,8 +174,8 @@ extern "C" {
  * @param cfg_callbacks the function that corosync_cfg_dispatch() calls; copied; NULL for none
  *
  * @return CS_OK; CS_ERR_INVALID_PARAM: `cfg_handle` is NULL, or QUORATE_TIMEOUT_MS is not a
- * number; CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm
- * is read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections;
+ * number; CS_ERR_LIBRARY: corosync is not running or has too many connections, the process has no
+ * free descriptor, or /dev/shm is read-only; CS_ERR_TRY_AGAIN: corosync is starting;
  * CS_ERR_ACCESS: corosync does not authorize this user, or another user listens on its socket;
  * CS_ERR_TIMEOUT: corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process
  * and corosync have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type;
@@ -251,7 +251,8 @@ cs_error_t corosync_cfg_local_get(corosync_cfg_handle_t handle, unsigned int *lo
  * with free().
  *
  * @param interface_names receives an array of names: the link's number and address
- * @param status receives an array of states, for example "OK"
+ * @param status receives an array of states: with knet a character for each node, as in
+ * "n31", and otherwise "OK"
  * @param interface_count receives the length of both arrays
  *
  * @return CS_OK; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_NO_MEMORY; CS_ERR_TRY_AGAIN:
@@ -296,8 +297,9 @@ cs_error_t corosync_cfg_node_status_get(corosync_cfg_handle_t cfg_handle,
  * @param num_addrs receives the number of addresses, even if it exceeds `max_addrs`
  * @param addrs receives the addresses
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: an argument is NULL;
- * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT. Nothing is written on failure
+ * @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: `num_addrs` is NULL, or
+ * `addrs` is NULL and `max_addrs` is not 0; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT.
+ * Nothing is written on failure
  *
  * # Safety
  *
@@ -370,10 +372,11 @@ cs_error_t corosync_cfg_replyto_shutdown(corosync_cfg_handle_t cfg_handle,
                                          corosync_cfg_shutdown_reply_flags_t flags);
 
 /**
- * Reloads the configuration on all nodes. Returns when the nodes have the new configuration.
+ * Reloads the configuration on all nodes. Waits only for the local node, and returns CS_OK even
+ * if another node refuses its file.
  *
  * @return CS_OK; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT; other
- * errors: the configuration was not accepted
+ * errors: the local node has refused its file
  */
 cs_error_t corosync_cfg_reload_config(corosync_cfg_handle_t handle);
 

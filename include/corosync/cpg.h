@@ -261,8 +261,8 @@ extern "C" {
  * @param callbacks the functions that cpg_dispatch() calls; copied; NULL for none
  *
  * @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
- * CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
- * read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+ * CS_ERR_LIBRARY: corosync is not running or has too many connections, the process has no free
+ * descriptor, or /dev/shm is read-only; CS_ERR_TRY_AGAIN: corosync is starting; CS_ERR_ACCESS:
  * corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
  * corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
  * have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;
@@ -295,7 +295,8 @@ cs_error_t cpg_model_initialize(cpg_handle_t *handle,
                                 void *context);
 
 /**
- * Leaves the group, closes the connection and frees the handle and its lists.
+ * Waits until corosync has read the handle's messages, leaves the group, closes the connection and
+ * frees the handle and its lists.
  *
  * A cpg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may call
  * this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
@@ -345,9 +346,9 @@ cs_error_t cpg_dispatch(cpg_handle_t handle, cs_dispatch_flags_t dispatch_types)
  *
  * @return CS_OK; CS_ERR_TRY_AGAIN: nodes are joining or leaving the cluster, or the process has
  * just left the group; CS_ERR_EXIST: the handle is in a group, or has left a group and corosync is
- * 3.0.3 or later, or the process is a member by another handle; CS_ERR_NAME_TOO_LONG;
- * CS_ERR_INVALID_PARAM: `group` is NULL, or its name is empty; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
- * CS_ERR_TIMEOUT
+ * 3.0.3 or later, or the process is a member by another handle; CS_ERR_NO_RESOURCES: the group has
+ * CPG_MEMBERS_MAX members; CS_ERR_NAME_TOO_LONG; CS_ERR_INVALID_PARAM: `group` is NULL, or its
+ * name is empty; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *

@@ -18,10 +18,11 @@ use crate::arguments::{
 use crate::corotypes::{CsError, cs_error_t};
 use crate::dispatch::dispatch;
 use libc::{c_char, c_int, c_uint, c_void, sockaddr_in, sockaddr_in6};
-use quorate_client::raw::{CfgLink, NodeAddress, NodeStatus};
+use quorate_client::raw::{CfgLink, NodeStatus};
 use quorate_client::{Error, ReplyError};
 use std::ffi::CStr;
-use std::mem::zeroed;
+use std::mem::{offset_of, zeroed};
+use std::net::IpAddr;
 use std::ptr;
 
 /// Connects to the cfg service.
@@ -30,8 +31,8 @@ use std::ptr;
 /// @param cfg_callbacks the function that corosync_cfg_dispatch() calls; copied; NULL for none
 ///
 /// @return CS_OK; CS_ERR_INVALID_PARAM: `cfg_handle` is NULL, or QUORATE_TIMEOUT_MS is not a
-/// number; CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm
-/// is read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections;
+/// number; CS_ERR_LIBRARY: corosync is not running or has too many connections, the process has no
+/// free descriptor, or /dev/shm is read-only; CS_ERR_TRY_AGAIN: corosync is starting;
 /// CS_ERR_ACCESS: corosync does not authorize this user, or another user listens on its socket;
 /// CS_ERR_TIMEOUT: corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process
 /// and corosync have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type;
@@ -132,7 +133,8 @@ pub unsafe extern "C-unwind" fn corosync_cfg_local_get(
 /// with free().
 ///
 /// @param interface_names receives an array of names: the link's number and address
-/// @param status receives an array of states, for example "OK"
+/// @param status receives an array of states: with knet a character for each node, as in
+/// "n31", and otherwise "OK"
 /// @param interface_count receives the length of both arrays
 ///
 /// @return CS_OK; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_NO_MEMORY; CS_ERR_TRY_AGAIN:
@@ -261,8 +263,9 @@ pub unsafe extern "C-unwind" fn corosync_cfg_node_status_get(
 /// @param num_addrs receives the number of addresses, even if it exceeds `max_addrs`
 /// @param addrs receives the addresses
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: an argument is NULL;
-/// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT. Nothing is written on failure
+/// @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: `num_addrs` is NULL, or
+/// `addrs` is NULL and `max_addrs` is not 0; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT.
+/// Nothing is written on failure
 ///
 /// # Safety
 ///
@@ -279,43 +282,42 @@ pub unsafe extern "C-unwind" fn corosync_cfg_get_node_addrs(
         return CsError::CS_ERR_INVALID_PARAM;
     }
     Session::status(cfg_handle, |cfg| {
-        cfg.with_node_addresses(nodeid, |family, addresses| {
-            for (i, address) in addresses.iter().take(max_addrs).enumerate() {
+        cfg.with_node_addresses(nodeid, |addresses| {
+            let count = addresses.len();
+            for (i, address) in addresses.take(max_addrs).enumerate() {
                 // SAFETY: writable for `max_addrs` addresses by this function's contract.
-                unsafe { addrs.add(i).write(socket_address(family, address)) };
+                unsafe { addrs.add(i).write(socket_address(address)) };
             }
             // SAFETY: not NULL, and otherwise writable by this function's contract.
-            unsafe { num_addrs.write(addresses.len() as c_int) };
+            unsafe { num_addrs.write(count as c_int) };
         })
     })
 }
 
-/// Converts a link's address to a `struct sockaddr_in` or `sockaddr_in6`. `family` is `AF_INET` or
-/// `AF_INET6`. The result's family is 0 if the node has no such link.
-fn socket_address(family: u32, address: &NodeAddress) -> corosync_cfg_node_address {
-    let is_ipv6 = family == libc::AF_INET6 as u32;
-    // An address of only zeros stands for a link that the node does not have.
-    let family = match address {
-        [0, ..] if address.iter().all(|byte| *byte == 0) => 0,
-        _ => family as libc::sa_family_t,
-    };
-    // The offset and size of `sin6_addr` or `sin_addr`, and the size of the whole structure.
-    let (offset, ip_len, address_length) = if is_ipv6 {
-        (8, 16, size_of::<sockaddr_in6>())
-    } else {
-        (4, 4, size_of::<sockaddr_in>())
-    };
+/// Converts a link's address to a `struct sockaddr_in` or `sockaddr_in6`. The result's family is 0
+/// if the address has only zeros, which stands for a link that the node does not have.
+fn socket_address(address: IpAddr) -> corosync_cfg_node_address {
     // SAFETY: all zeros is a valid value of both fields.
     let mut result: corosync_cfg_node_address = unsafe { zeroed() };
-    result.address_length = address_length as c_int;
-    // Both structures begin with the family. The port and all other fields stay 0.
-    let bytes = &mut result.address;
-    for (to, from) in bytes.iter_mut().zip(family.to_ne_bytes()) {
-        *to = from as c_char;
+    let mut write = |offset: usize, bytes: &[u8]| {
+        for (to, from) in result.address[offset..].iter_mut().zip(bytes) {
+            *to = *from as c_char;
+        }
+    };
+    let (family, length) = match address {
+        IpAddr::V4(address) => {
+            write(offset_of!(sockaddr_in, sin_addr), &address.octets());
+            (libc::AF_INET, size_of::<sockaddr_in>())
+        }
+        IpAddr::V6(address) => {
+            write(offset_of!(sockaddr_in6, sin6_addr), &address.octets());
+            (libc::AF_INET6, size_of::<sockaddr_in6>())
+        }
+    };
+    if !address.is_unspecified() {
+        write(0, &(family as libc::sa_family_t).to_ne_bytes());
     }
-    for (to, from) in bytes[offset..].iter_mut().zip(&address[..ip_len]) {
-        *to = *from as c_char;
-    }
+    result.address_length = length as c_int;
     result
 }
 
@@ -407,10 +409,11 @@ pub extern "C-unwind" fn corosync_cfg_replyto_shutdown(
     })
 }
 
-/// Reloads the configuration on all nodes. Returns when the nodes have the new configuration.
+/// Reloads the configuration on all nodes. Waits only for the local node, and returns CS_OK even
+/// if another node refuses its file.
 ///
 /// @return CS_OK; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT; other
-/// errors: the configuration was not accepted
+/// errors: the local node has refused its file
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> cs_error_t {
     Session::status(handle, |cfg| cfg.reload())

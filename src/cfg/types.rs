@@ -76,15 +76,15 @@ pub struct corosync_cfg_node_status_v1 {
     pub nodeid: c_uint,
     /// 1 if a link is connected.
     pub reachable: u8,
-    /// 1 if the node is reached through another node.
+    /// Always 0: knet does not implement this flag.
     pub remote: u8,
-    /// 1 if the node is not part of the mesh.
+    /// Always 0: knet does not implement this flag.
     pub external: u8,
-    /// Lowest packet version that both nodes support.
+    /// Lowest supported packet version; 0 with every release of knet up to 1.90.
     pub onwire_min: u8,
-    /// Highest packet version that both nodes support.
+    /// Highest supported packet version; 0 likewise.
     pub onwire_max: u8,
-    /// Packet version in use.
+    /// Packet version in use; 0 likewise.
     pub onwire_ver: u8,
     /// The links.
     pub link_status: [corosync_knet_link_status_v1; CFG_MAX_LINKS],

@@ -33,8 +33,8 @@ const NUMBER_LEN: usize = 16;
 /// @param handle receives the handle, on success only
 ///
 /// @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
-/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
-/// read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+/// CS_ERR_LIBRARY: corosync is not running or has too many connections, the process has no free
+/// descriptor, or /dev/shm is read-only; CS_ERR_TRY_AGAIN: corosync is starting; CS_ERR_ACCESS:
 /// corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
 /// corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
 /// have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;
@@ -453,25 +453,32 @@ pub unsafe extern "C-unwind" fn cmap_get_string(
         Err(error) => return error,
     };
     // The second request fetches the string. The key may have changed its type meanwhile.
-    Session::status(handle, |cmap| {
-        cmap.with_value(key, len, |found| {
-            if found.value_type != value_type::TEXT {
-                return Err(mismatch());
-            }
-            // SAFETY: calloc accepts any size. The extra zero byte terminates the string.
-            let copied = unsafe { libc::calloc(1, found.value.len() + 1) };
-            if copied.is_null() {
-                return Err(ReplyError::Rejected(CsError::CS_ERR_NO_MEMORY).into());
-            }
-            // SAFETY: `copied` is longer than the value; `str` is not NULL, and otherwise writable
-            // by this function's contract.
-            unsafe {
-                copy(found.value, copied);
-                str.write(copied.cast());
-            }
-            Ok(())
-        })?
-    })
+    let fetch = |room| {
+        Session::status(handle, |cmap| {
+            cmap.with_value(key, room, |found| {
+                if found.value_type != value_type::TEXT {
+                    return Err(mismatch());
+                }
+                // SAFETY: calloc accepts any size. The extra zero byte terminates the string.
+                let copied = unsafe { libc::calloc(1, found.value.len() + 1) };
+                if copied.is_null() {
+                    return Err(ReplyError::Rejected(CsError::CS_ERR_NO_MEMORY).into());
+                }
+                // SAFETY: `copied` is longer than the value; `str` is not NULL, and otherwise writable
+                // by this function's contract.
+                unsafe {
+                    copy(found.value, copied);
+                    str.write(copied.cast());
+                }
+                Ok(())
+            })?
+        })
+    };
+    match fetch(len) {
+        // The string has grown meanwhile.
+        CsError::CS_ERR_INVALID_PARAM => fetch(usize::MAX),
+        fetched => fetched,
+    }
 }
 
 /// Starts a list of keys, in alphabetical order.

@@ -10,6 +10,7 @@
 //! request's progress and picks the connection, because a handle can have a second connection after
 //! a fork: see `replacement.rs`.
 
+use super::exit::wait_at_exit;
 use super::iterations::free_iterations;
 use super::replacement::{GroupCall, replace_if_retired};
 use super::service::{LibCpg, Session, address};
@@ -43,8 +44,8 @@ const NO_CALLBACKS: cpg_model_v1_data = cpg_model_v1_data {
 /// @param callbacks the functions that cpg_dispatch() calls; copied; NULL for none
 ///
 /// @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
-/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
-/// read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+/// CS_ERR_LIBRARY: corosync is not running or has too many connections, the process has no free
+/// descriptor, or /dev/shm is read-only; CS_ERR_TRY_AGAIN: corosync is starting; CS_ERR_ACCESS:
 /// corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
 /// corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
 /// have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;
@@ -108,7 +109,8 @@ pub unsafe extern "C-unwind" fn cpg_model_initialize(
     }
 }
 
-/// Leaves the group, closes the connection and frees the handle and its lists.
+/// Waits until corosync has read the handle's messages, leaves the group, closes the connection and
+/// frees the handle and its lists.
 ///
 /// A cpg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may call
 /// this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
@@ -187,9 +189,9 @@ pub extern "C-unwind" fn cpg_dispatch(
 ///
 /// @return CS_OK; CS_ERR_TRY_AGAIN: nodes are joining or leaving the cluster, or the process has
 /// just left the group; CS_ERR_EXIST: the handle is in a group, or has left a group and corosync is
-/// 3.0.3 or later, or the process is a member by another handle; CS_ERR_NAME_TOO_LONG;
-/// CS_ERR_INVALID_PARAM: `group` is NULL, or its name is empty; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
-/// CS_ERR_TIMEOUT
+/// 3.0.3 or later, or the process is a member by another handle; CS_ERR_NO_RESOURCES: the group has
+/// CPG_MEMBERS_MAX members; CS_ERR_NAME_TOO_LONG; CS_ERR_INVALID_PARAM: `group` is NULL, or its
+/// name is empty; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -205,6 +207,7 @@ pub unsafe extern "C-unwind" fn cpg_join(
         Err(error) => return error,
     };
     cancellation_point();
+    wait_at_exit();
     // Open a second connection if a forked child has made the first unable to join.
     if let Err(error) = replace_if_retired(handle) {
         return error;

@@ -89,7 +89,7 @@ pub(super) unsafe fn borrow<'a>(
     // Removing a loan from the list frees its buffer.
     loans.retain(|loan| !borrower.replaces(loan.borrower, is_open));
     loans.try_reserve(1).ok()?;
-    let mut buffer = NonNull::from(Box::leak(try_box(CpgBuffer::new()).ok()?));
+    let mut buffer = NonNull::from(Box::leak(try_box(CpgBuffer::default()).ok()?));
     loans.push(Loan { borrower, buffer });
     // SAFETY: the loan ends when this borrower calls `free`, or when a borrower with an overlapping
     // small buffer replaces it. On ordinary stacks, that overlap proves that this borrower is over.

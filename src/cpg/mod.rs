@@ -9,8 +9,10 @@
 //! * `service` decodes the daemon's events and runs the program's callbacks.
 //! * `loans` keeps a large received message allocated for as long as a callback may read it.
 //! * `replacement` opens a second connection if a forked child has made the first unable to join.
+//! * `exit` waits for unread messages when the program ends.
 
 mod calls;
+mod exit;
 mod iterations;
 mod loans;
 mod multicast;

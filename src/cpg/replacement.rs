@@ -53,7 +53,8 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
     let is_needed = guarded(|| {
         let session = Session::of(handle)?;
         let is_final = session.state.replacement.is_final.load(Ordering::Relaxed);
-        Ok(!is_final && Cpg::from(&session.connection).is_retired())
+        let call = Call::new();
+        Ok(!is_final && Cpg::from(Resumable::new(&session.connection, &call)).is_retired())
     })?;
     if !is_needed {
         return Ok(());

@@ -127,7 +127,7 @@ impl Service for LibCpg {
         let cpg = Cpg::from(Resumable::new(Self::event_connection(session), &call));
         // Take the event while holding the lock on the handle's partly received messages.
         let take = |fragments: &mut _| cpg.try_next_small_event(buffer, large_buffer, fragments);
-        let taken = session.state.client.with_fragments(take);
+        let taken = session.state.client.fragments.with(take);
         // Without an event there is no `call_back`, which would free the heap buffer.
         if loan.is_some() && !matches!(taken, Ok(Taken::Event(_))) {
             // SAFETY: no event refers to the buffer.

@@ -21,6 +21,6 @@ typedef enum cmap_map {
     CMAP_MAP_DEFAULT = 0,
     /** The configuration, the state of corosync, and keys of programs. */
     CMAP_MAP_ICMAP = 0,
-    /** Statistics; read-only. */
+    /** Statistics; only the keys that begin with "stats.clear." can be set. */
     CMAP_MAP_STATS = 1
 } cmap_map_t;

@@ -60,7 +60,8 @@ pub unsafe extern "C-unwind" fn ncs_fd_get(handle: NCS_HANDLE, fd: *mut c_int) -
 /// forever
 ///
 /// @return NCS_SUCCESS; NCS_BAD_HANDLE, also when the handle is deregistered meanwhile, by another
-/// thread or in a callback; NCS_BAD_PARAMETER: `flags` is invalid, or ncs_fd_get() was not called
+/// thread or, except with NCS_DISPATCH_ONE, in a callback; NCS_BAD_PARAMETER: `flags` is invalid, or
+/// ncs_fd_get() was not called
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn ncs_dispatch(handle: NCS_HANDLE, flags: c_uint) -> NCS_RETURN {
     if !(NCS_DISPATCH_ONE..=NCS_DISPATCH_BLOCKING).contains(&flags) {

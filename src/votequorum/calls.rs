@@ -24,8 +24,8 @@ use std::ptr;
 /// @param callbacks the functions that votequorum_dispatch() calls; copied; NULL for none
 ///
 /// @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
-/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
-/// read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+/// CS_ERR_LIBRARY: corosync is not running or has too many connections, the process has no free
+/// descriptor, or /dev/shm is read-only; CS_ERR_TRY_AGAIN: corosync is starting; CS_ERR_ACCESS:
 /// corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
 /// corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
 /// have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;

@@ -3,7 +3,7 @@
 
 use crate::error::REASON_TOO_LONG;
 use crate::flags::flags;
-use crate::session::{Feature, Link, Session, event_methods, linked_session, text};
+use crate::session::{Link, Session, event_methods, linked_session, text};
 use crate::{Error, Options};
 use quorate_ipc::client::{RecvArray, RecvBuf};
 use quorate_ipc::header::ResponseHeader;
@@ -15,7 +15,7 @@ use quorate_proto::cfg::{
     TrackStart, TrackStop, TryShutdown, reply_id,
 };
 use quorate_proto::{CsError, NodeId, WordReply};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use zerocopy::{FromZeros, IntoBytes};
 
@@ -39,13 +39,14 @@ pub struct NodeStatus {
     pub node: NodeId,
     /// Whether at least one link to the node is connected.
     pub reachable: bool,
-    /// Whether knet, corosync's network layer, reaches the node only through another node.
+    /// Always false, because knet, corosync's network layer, does not implement this flag.
     pub remote: bool,
-    /// Whether the node is outside of the mesh of knet, corosync's network layer.
+    /// Always false, like `remote`.
     pub external: bool,
-    /// The versions of knet's packet format that both nodes support.
+    /// The supported versions of knet's packet format. No release of knet up to 1.90 reports them,
+    /// which gives 0.
     pub onwire_versions: RangeInclusive<u8>,
-    /// The version of knet's packet format that is in use.
+    /// The version of knet's packet format that is in use, or 0 likewise.
     pub onwire_version: u8,
     /// The links to the node that corosync.conf defines.
     pub links: Vec<NodeLink>,
@@ -163,28 +164,15 @@ impl Cfg {
         let session = Session::connect(Service::Cfg, options)?;
         Ok(Self { session })
     }
-
-    fn take_event(&self) -> Result<Option<Event>, Error> {
-        let mut buffer = CfgBuffer::new();
-        Ok(self.next_event(&mut buffer)?.map(Event::from))
-    }
 }
 
-// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
-// The aliases name the C functions that these methods replace.
-event_methods! {
-    Cfg, Event,
-    #[doc(alias = "corosync_cfg_dispatch")]
-    events,
-    #[doc(alias = "corosync_cfg_fd_get")]
-    fd,
-    #[doc(alias = "corosync_cfg_finalize")]
-    close,
-}
-
-// Defines `CfgBuffer`, a buffer of `EVENT_LEN` bytes, and the methods that wait for an event and
-// decode it there, such as `wait` and `next_event`: see `session.rs`.
-linked_session!(Cfg, Service::Cfg, AnyEvent, CfgBuffer[EVENT_LEN]);
+event_methods!(
+    Cfg,
+    "corosync_cfg_dispatch",
+    "corosync_cfg_fd_get",
+    "corosync_cfg_finalize"
+);
+linked_session!(Cfg, AnyEvent, CfgBuffer[EVENT_LEN]);
 
 impl<L: Link> Cfg<L> {
     /// Returns the id of the local node.
@@ -201,7 +189,7 @@ impl<L: Link> Cfg<L> {
     }
 
     /// Returns two texts for each link of the local node: the link's number and address, and its
-    /// state, for example "OK".
+    /// state. With knet, the state has a character for each node, as in "n31", and otherwise is "OK".
     ///
     /// # Errors
     ///
@@ -257,14 +245,16 @@ impl<L: Link> Cfg<L> {
         nodeid: u32,
         read: impl FnOnce(&RawNodeStatus) -> T,
     ) -> Result<T, Error> {
-        self.session.require(Feature::NodeStatusAndTracking)?;
         // 1 is the only version of the reply's layout.
         let request = NodeStatusGet::new(nodeid, 1);
         let id = reply_id::NODE_STATUS_GET;
         // The reply is read in place, because copies would need more stack than libcfg promises.
         let mut room = RecvArray::<{ size_of::<NodeStatusReply>() }>::new();
-        let reply: &NodeStatusReply = self.session.call_in(request.as_bytes(), id, &mut room)?;
-        Ok(read(&reply.status))
+        self.session.if_supported(|| {
+            let reply: &NodeStatusReply =
+                self.session.call_in(request.as_bytes(), id, &mut room)?;
+            Ok(read(&reply.status))
+        })
     }
 
     /// Returns the addresses of a node, one for each link. 0 is the local node.
@@ -274,17 +264,10 @@ impl<L: Link> Cfg<L> {
     /// `CS_ERR_NOT_EXIST`: unknown node; otherwise as any request: see [`Error`].
     #[doc(alias = "corosync_cfg_get_node_addrs")]
     pub fn node_addresses(&self, node: impl Into<NodeId>) -> Result<Vec<IpAddr>, Error> {
-        self.with_node_addresses(node.into().0, |family, addresses| {
-            let address = |bytes: &Address| match (family, bytes) {
-                (INET6, _) => IpAddr::from(*bytes),
-                (_, &[a, b, c, d, ..]) => Ipv4Addr::new(a, b, c, d).into(),
-            };
-            addresses.iter().map(address).collect()
-        })
+        self.with_node_addresses(node.into().0, |addresses| addresses.collect())
     }
 
-    /// Works like [`Self::node_addresses`], but lends the address family and the raw addresses to
-    /// `read`.
+    /// Works like [`Self::node_addresses`], but lends the addresses to `read`.
     ///
     /// # Errors
     ///
@@ -293,7 +276,7 @@ impl<L: Link> Cfg<L> {
     pub fn with_node_addresses<T>(
         &self,
         nodeid: u32,
-        read: impl FnOnce(u32, &[Address]) -> T,
+        read: impl FnOnce(&mut dyn ExactSizeIterator<Item = IpAddr>) -> T,
     ) -> Result<T, Error> {
         // The header, the address family and the number of addresses take 32 bytes.
         let mut reply = RecvArray::<{ 32 + LINKS_MAX * size_of::<Address>() }>::new();
@@ -301,10 +284,23 @@ impl<L: Link> Cfg<L> {
         self.session
             .link
             .call(request.as_bytes(), &mut RecvBuf::from(&mut reply))?;
-        match NodeAddrsReply::decode(reply.filled()) {
-            Ok((family, addresses)) => Ok(read(family, addresses)),
-            Err(error) => Err(self.session.refused_or_malformed(error)),
-        }
+        let (family, addresses) = NodeAddrsReply::decode(reply.filled())
+            .map_err(|error| self.session.refused_or_malformed(error))?;
+        // Corosync reports only the first link's family, and pads an IPv4 address with zeros.
+        let address = |(index, bytes): (usize, &Address)| {
+            let [a, b, c, d, padding @ ..] = *bytes;
+            let is_ipv6 = if index == 0 {
+                family == INET6
+            } else {
+                padding != [0; 12]
+            };
+            if is_ipv6 {
+                IpAddr::from(*bytes)
+            } else {
+                IpAddr::from([a, b, c, d])
+            }
+        };
+        Ok(read(&mut addresses.iter().enumerate().map(address)))
     }
 
     /// Kills corosync on a node, which logs the reason.
@@ -327,11 +323,12 @@ impl<L: Link> Cfg<L> {
         self.status(request.as_bytes(), reply_id::KILL_NODE)
     }
 
-    /// Makes all nodes read their corosync.conf again, and returns when they have done so.
+    /// Makes all nodes read their corosync.conf again. Waits only for the local node, and succeeds
+    /// even if another node refuses its file.
     ///
     /// # Errors
     ///
-    /// [`Error::Reply`]: the file has an error; otherwise as any request: see [`Error`].
+    /// [`Error::Reply`]: the local file has an error; otherwise as any request: see [`Error`].
     #[doc(alias = "corosync_cfg_reload_config")]
     pub fn reload(&self) -> Result<(), Error> {
         let (request, mut header) = (ReloadConfig::new(), ResponseHeader::new_zeroed());
@@ -353,9 +350,7 @@ impl<L: Link> Cfg<L> {
     /// As any request: see [`Error`].
     #[doc(alias = "corosync_cfg_reopen_log_files")]
     pub fn reopen_log_files(&self) -> Result<(), Error> {
-        self.session.require(Feature::MapsAndLogFiles)?;
-        let request = ReopenLogFiles::new();
-        self.status(request.as_bytes(), reply_id::REOPEN_LOG_FILES)
+        self.newer_status(ReopenLogFiles::new().as_bytes(), reply_id::REOPEN_LOG_FILES)
     }
 
     /// Requests an event for every attempt to shut corosync down on this node.
@@ -375,8 +370,7 @@ impl<L: Link> Cfg<L> {
     /// As [`Self::track`].
     #[doc(hidden)]
     pub fn track_start(&self, flags: u8) -> Result<(), Error> {
-        self.session.require(Feature::NodeStatusAndTracking)?;
-        self.status(TrackStart::new(flags).as_bytes(), reply_id::TRACK_START)
+        self.newer_status(TrackStart::new(flags).as_bytes(), reply_id::TRACK_START)
     }
 
     /// Stops the events that [`Self::track`] has requested.
@@ -386,8 +380,7 @@ impl<L: Link> Cfg<L> {
     /// As any request: see [`Error`].
     #[doc(alias = "corosync_cfg_trackstop")]
     pub fn track_stop(&self) -> Result<(), Error> {
-        self.session.require(Feature::NodeStatusAndTracking)?;
-        self.status(TrackStop::new().as_bytes(), reply_id::TRACK_STOP)
+        self.newer_status(TrackStop::new().as_bytes(), reply_id::TRACK_STOP)
     }
 
     /// Asks corosync on this node to shut down. `flags` says whether the sessions that have called
@@ -416,5 +409,9 @@ impl<L: Link> Cfg<L> {
 
     fn status(&self, request: &[u8], id: i32) -> Result<(), Error> {
         self.session.status(request, id)
+    }
+
+    fn newer_status(&self, request: &[u8], id: i32) -> Result<(), Error> {
+        self.session.if_supported(|| self.status(request, id))
     }
 }

@@ -7,7 +7,7 @@
 use crate::error::KEY_TOO_LONG;
 use crate::flags::flags;
 use crate::options::MAX_MSG_SIZE;
-use crate::session::{Feature, Link, Session, event_methods, linked_session, text};
+use crate::session::{Link, Session, event_methods, linked_session, text};
 use crate::{Error, Options};
 use quorate_ipc::client::{RecvArray, RecvBuf};
 use quorate_ipc::{Connection, Error as IpcError, Service};
@@ -169,7 +169,7 @@ pub struct Map(pub u32);
 impl Map {
     /// The default map, with the configuration, the daemon's state and the programs' own keys.
     pub const ICMAP: Self = Self(0);
-    /// Corosync's statistics, which are read-only.
+    /// Corosync's statistics. Only the keys `stats.clear.*` can be set, which resets them.
     pub const STATS: Self = Self(1);
 }
 
@@ -213,28 +213,10 @@ impl Cmap {
         let session = Session::connect(Service::Cmap, options)?;
         Ok(Self { session })
     }
-
-    fn take_event(&self) -> Result<Option<Event>, Error> {
-        let mut buffer = CmapBuffer::new();
-        Ok(self.next_event(&mut buffer)?.map(Event::from))
-    }
 }
 
-// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
-// The aliases name the C functions that these methods replace.
-event_methods! {
-    Cmap, Event,
-    #[doc(alias = "cmap_dispatch")]
-    events,
-    #[doc(alias = "cmap_fd_get")]
-    fd,
-    #[doc(alias = "cmap_finalize")]
-    close,
-}
-
-// Defines `CmapBuffer`, a buffer of `EVENT_MAX` bytes, and the methods that wait for an event and
-// decode it there, such as `wait` and `next_event`: see `session.rs`.
-linked_session!(Cmap, Service::Cmap, RawEvent, CmapBuffer[EVENT_MAX]);
+event_methods!(Cmap, "cmap_dispatch", "cmap_fd_get", "cmap_finalize");
+linked_session!(Cmap, RawEvent, CmapBuffer[EVENT_MAX]);
 
 impl<L: Link> Cmap<L> {
     /// Selects whether the session's later requests refer to the configuration or to the
@@ -251,12 +233,13 @@ impl<L: Link> Cmap<L> {
         if map == Map::ICMAP && selected.load(Ordering::Relaxed) == NEVER_SELECTED {
             return Ok(());
         }
-        self.session.require(Feature::MapsAndLogFiles)?;
-        // Any other value records that the connection may no longer use the default map.
-        selected.store(!NEVER_SELECTED, Ordering::Relaxed);
-        let request = SetCurrentMap::new(map.0);
-        self.session
-            .status(request.as_bytes(), reply_id::SET_CURRENT_MAP)
+        self.session.if_supported(|| {
+            // Any other value records that the connection may no longer use the default map.
+            selected.store(!NEVER_SELECTED, Ordering::Relaxed);
+            let request = SetCurrentMap::new(map.0);
+            self.session
+                .status(request.as_bytes(), reply_id::SET_CURRENT_MAP)
+        })
     }
 
     /// Returns the value of a key, or `None` if it does not exist.
@@ -421,8 +404,8 @@ impl<L: Link> Cmap<L> {
     ///
     /// # Errors
     ///
-    /// [`Error::Argument`]: the prefix has more than 255 bytes. [`Error::Reply`]: the list has no end;
-    /// otherwise as any request: see [`Error`].
+    /// [`Error::Argument`]: the prefix has more than 255 bytes. `IpcError::Protocol`: there are
+    /// more than 65,536 keys, and the session has ended; otherwise as any request: see [`Error`].
     #[doc(alias = "cmap_iter_init")]
     #[doc(alias = "cmap_iter_next")]
     #[doc(alias = "cmap_iter_finalize")]

@@ -39,9 +39,11 @@ use state::ForkSafeMutex;
 /// a time. A defect of corosync 3.0.3 and later keeps a session that has left a group from joining
 /// any group, so connect again.
 ///
-/// Corosync discards the messages that it has not read when a connection ends. So dropping a session
-/// waits until corosync has read them, for at most a second. [`Self::finalize`] waits without that
-/// limit, and [`Self::close`] does not wait.
+/// Corosync discards the messages that it has not read when a connection ends. So [`Self::close`]
+/// and dropping the session wait until corosync has read them, or has ended. They give up after the
+/// session's timeout, or without one after 60 seconds in which corosync has read nothing. Call
+/// [`Self::finalize`] first if you need to know the outcome. Close a session that will not be
+/// dropped, for example before [`std::process::exit`].
 ///
 /// A session stores no context pointer: use your own variables in the loop over [`Self::events`].
 ///

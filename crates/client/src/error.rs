@@ -16,14 +16,15 @@ pub(crate) const REASON_TOO_LONG: &str = "the reason has more than 255 bytes";
 ///   applies flow control.
 /// * With [`Error::Reply`], if the daemon rejects the request. A busy daemon can reject any request
 ///   with `CS_ERR_TRY_AGAIN`, and the documentation of each method lists the other codes.
-/// * With `CS_ERR_NOT_SUPPORTED`, if the daemon is too old for the request. Corosync crashes on a
-///   request that it does not know, so a session that was made by `connect` does not send one.
+/// * With `CS_ERR_NOT_SUPPORTED`, if the daemon is too old for the request. Corosync 2 crashes on a
+///   request that it does not know, so a session that was made by `connect` does not send it one.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The connection to the daemon has failed, or the daemon does not accept requests now.
+    /// The connection to the daemon has failed, or the daemon does not accept requests now. A
+    /// malformed reply gives `IpcError::Protocol`, and ends the connection.
     #[error(transparent)]
     Ipc(#[from] IpcError),
-    /// The daemon rejected the request, or its reply is malformed.
+    /// The daemon rejected the request.
     #[error(transparent)]
     Reply(#[from] ReplyError),
     /// An argument is invalid, so no request was sent. The text says which rule it breaks.

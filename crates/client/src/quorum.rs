@@ -1,13 +1,14 @@
 //! The quorum service: whether the local node's partition is quorate, and its members.
 
-use crate::session::{Feature, Link, Session, event_methods, linked_session, nodes};
-use crate::{Error, Options, TrackFlags};
+use crate::session::{Link, Session, event_methods, linked_session, nodes};
+use crate::{CsError, Error, Options, TrackFlags};
 use quorate_ipc::{Connection, Service};
 use quorate_proto::quorum::{
     Event as RawEvent, GetQuorate, GetType, ModelGetType, TrackStart, TrackStop, reply_id,
 };
 pub use quorate_proto::{NodeId, RingId};
 use quorate_proto::{WordReply, votequorum::NODES_MAX};
+use std::sync::atomic::Ordering;
 use zerocopy::IntoBytes;
 
 /// `QUORUM_MODEL_V0`: the original version of the events, which every daemon has.
@@ -126,8 +127,14 @@ impl Quorum {
     pub fn connect(options: &Options) -> Result<Self, Error> {
         let session = Session::connect(Service::Quorum, options)?;
         let quorum = Self { session };
-        let has_model_v1 = quorum.has_node_lists()?;
-        quorum.select_model(if has_model_v1 { MODEL_V1 } else { MODEL_V0 })?;
+        match quorum.select_model(MODEL_V1) {
+            Err(error) if error.code() == CsError::CS_ERR_NOT_SUPPORTED => {
+                let lacks_node_lists = quorum.session.link.shared_word();
+                lacks_node_lists.store(1, Ordering::Relaxed);
+                quorum.select_model(MODEL_V0)?
+            }
+            selected => selected?,
+        };
         Ok(quorum)
     }
 
@@ -135,32 +142,19 @@ impl Quorum {
     ///
     /// # Errors
     ///
-    /// As any request: see [`Error`].
+    /// None: the session has found this out when it connected.
     pub fn has_node_lists(&self) -> Result<bool, Error> {
-        self.session.has(Feature::QuorumModel1)
-    }
-
-    fn take_event(&self) -> Result<Option<Event>, Error> {
-        let mut buffer = QuorumBuffer::new();
-        Ok(self.next_event(&mut buffer)?.map(Event::from))
+        Ok(self.session.link.shared_word().load(Ordering::Relaxed) == 0)
     }
 }
 
-// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
-// The aliases name the C functions that these methods replace.
-event_methods! {
-    Quorum, Event,
-    #[doc(alias = "quorum_dispatch")]
-    events,
-    #[doc(alias = "quorum_fd_get")]
-    fd,
-    #[doc(alias = "quorum_finalize")]
-    close,
-}
-
-// Defines `QuorumBuffer`, a buffer of `EVENT_LEN` bytes, and the methods that wait for an event and
-// decode it there, such as `wait` and `next_event`: see `session.rs`.
-linked_session!(Quorum, Service::Quorum, RawEvent, QuorumBuffer[EVENT_LEN]);
+event_methods!(
+    Quorum,
+    "quorum_dispatch",
+    "quorum_fd_get",
+    "quorum_finalize"
+);
+linked_session!(Quorum, RawEvent, QuorumBuffer[EVENT_LEN]);
 
 impl<L: Link> Quorum<L> {
     /// Selects the model, which is the version of the events that the daemon sends: 0 or 1. This
@@ -169,16 +163,15 @@ impl<L: Link> Quorum<L> {
     ///
     /// # Errors
     ///
-    /// `CS_ERR_INVALID_PARAM`: the daemon does not know the model; `CS_ERR_NOT_SUPPORTED`: it is older than 3.1.0;
-    /// otherwise as any request: see [`Error`].
+    /// As any request: see [`Error`].
     #[doc(hidden)]
     pub fn select_model(&self, model: u32) -> Result<bool, Error> {
         if model == MODEL_V0 {
             return self.flag(GetType::new().as_bytes(), reply_id::GET_TYPE);
         }
-        self.session.require(Feature::QuorumModel1)?;
         let request = ModelGetType::new(model);
-        self.flag(request.as_bytes(), reply_id::MODEL_GET_TYPE)
+        let send = || self.flag(request.as_bytes(), reply_id::MODEL_GET_TYPE);
+        self.session.if_supported(send)
     }
 
     /// Returns whether the local node's partition is quorate.

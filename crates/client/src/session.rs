@@ -8,88 +8,78 @@
 //!
 //! [`Session`] checks the replies, and the macros define the methods that all sessions have.
 
-mod features;
-
-use crate::{CsError, Error, Options};
-pub(crate) use features::Feature;
-use features::Features;
+use crate::{Cmap, CsError, Error, Options};
 use quorate_ipc::client::{Call, RecvArray, RecvBuf};
 use quorate_ipc::header::ResponseHeader;
 use quorate_ipc::{Connection, Error as IpcError, Service};
 use quorate_proto::{ReplyError, check_reply};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
-/// Defines the methods that wait for events, for a type with a field `session`.
-macro_rules! waiting_methods {
-    () => {
-        /// Waits for an event, at most for `limit`. Holds no lock meanwhile.
-        ///
-        /// # Errors
-        ///
-        /// [`Error::Ipc`](crate::Error::Ipc): the daemon has ended, the session was closed, or a system
-        /// call failed.
-        pub fn wait(
-            &self,
-            limit: Option<std::time::Duration>,
-        ) -> Result<quorate_ipc::client::Wait, $crate::Error> {
-            Ok(self.session.link.wait_event(limit)?)
-        }
-
-        /// Whether an event is known to be queued, without a system call.
-        pub fn has_event(&self) -> bool {
-            self.session.link.has_event()
-        }
-
-        /// The descriptors to poll together with others: see
-        /// [`quorate_ipc::Connection::descriptors`].
-        pub fn descriptors(&self) -> [std::os::fd::BorrowedFd<'_>; 2] {
-            self.session.link.descriptors()
-        }
-
-        /// Checks that the daemon reads requests now. Otherwise a request waits until corosync's queue has room and its
-        /// ring has synchronized.
-        ///
-        /// # Errors
-        ///
-        /// As [`quorate_ipc::Connection::check_flow_control`].
-        pub fn check_flow_control(&self) -> Result<(), $crate::Error> {
-            Ok(self.session.link.check_flow_control()?)
-        }
-    };
-}
-pub(crate) use waiting_methods;
-
-/// Defines the iterators over owned events, `fd` and `close`, for a type with a method
-/// `take_event`. The attributes give these methods the names of their C functions.
+/// Defines the methods that wait for events, iterate over them and close the session. The session's
+/// type needs a field `session` and a method `take_event`, and its module a type `Event`. The
+/// literals are the names of the C functions that these methods replace.
 macro_rules! event_methods {
-    (
-        $Session:ident, $Event:ty,
-        #[$events:meta] events, #[$fd:meta] fd, $(#[$close:meta])* close,
-    ) => {
+    ($Session:ident, $dispatch:literal, $fd_get:literal, $finalize:literal) => {
         impl $Session {
+            /// Waits for an event, at most for `limit`. Holds no lock meanwhile.
+            ///
+            /// # Errors
+            ///
+            /// [`Error::Ipc`](crate::Error::Ipc): the daemon has ended, the session was closed, or a system
+            /// call failed.
+            pub fn wait(
+                &self,
+                limit: Option<std::time::Duration>,
+            ) -> Result<quorate_ipc::client::Wait, $crate::Error> {
+                Ok(self.session.link.wait_event(limit)?)
+            }
+
+            /// Whether an event is known to be queued, without a system call.
+            pub fn has_event(&self) -> bool {
+                self.session.link.has_event()
+            }
+
+            /// The descriptors to poll together with others: see
+            /// [`quorate_ipc::Connection::descriptors`].
+            pub fn descriptors(&self) -> [std::os::fd::BorrowedFd<'_>; 2] {
+                self.session.link.descriptors()
+            }
+
+            /// Checks that the daemon reads requests now. Otherwise a request waits until corosync's queue has room and its
+            /// ring has synchronized.
+            ///
+            /// # Errors
+            ///
+            /// As [`quorate_ipc::Connection::check_flow_control`].
+            pub fn check_flow_control(&self) -> Result<(), $crate::Error> {
+                Ok(self.session.link.check_flow_control()?)
+            }
+
             /// Iterates over events, and waits for each. Ends after an error, and when another thread calls
             /// [`Self::close`].
-            #[$events]
-            pub fn events(&self) -> impl Iterator<Item = Result<$Event, $crate::Error>> {
+            #[doc(alias = $dispatch)]
+            pub fn events(&self) -> impl Iterator<Item = Result<Event, $crate::Error>> {
                 $crate::session::events(self.session.link.connection(), true, || self.take_event())
             }
 
             /// Iterates over the events that are queued now, and then yields an error if the daemon has ended. Never
             /// waits. Take all before waiting for the descriptor.
-            #[$events]
-            pub fn queued_events(&self) -> impl Iterator<Item = Result<$Event, $crate::Error>> {
+            #[doc(alias = $dispatch)]
+            pub fn queued_events(&self) -> impl Iterator<Item = Result<Event, $crate::Error>> {
                 $crate::session::events(self.session.link.connection(), false, || self.take_event())
             }
 
             /// The descriptor to poll for events. Do not read or close it.
-            #[$fd]
+            #[doc(alias = $fd_get)]
             pub fn fd(&self) -> std::os::fd::BorrowedFd<'_> {
                 self.session.link.fd()
             }
 
-            /// Closes the connection. Waits in other threads return.
-            $(#[$close])*
+            /// Closes the connection. Waits in other threads return at once. A [`Cpg`](crate::Cpg)
+            /// then waits until corosync has read its messages.
+            #[doc(alias = $finalize)]
             pub fn close(&self) {
                 self.session.link.close();
             }
@@ -142,10 +132,10 @@ pub(crate) fn events<E>(
     })
 }
 
-/// Defines a session's buffer for one event, and its methods that start to connect and that decode
-/// events in that buffer. The session's type must have a field `session`.
+/// Defines a session's buffer for one event, and its methods that decode events in that
+/// buffer. The session's type must have a field `session`.
 macro_rules! linked_session {
-    ($Session:ident, $service:expr, $Event:ident, $Buffer:ident[$len:expr]) => {
+    ($Session:ident, $Event:ident, $Buffer:ident[$len:expr]) => {
         /// A buffer for one event.
         #[derive(Debug, Default)]
         #[doc(hidden)]
@@ -191,7 +181,9 @@ macro_rules! linked_session {
                 Ok(taken.into_event())
             }
 
-            $crate::session::waiting_methods!();
+            fn take_event(&self) -> Result<Option<Event>, $crate::Error> {
+                Ok(self.next_event(&mut $Buffer::new())?.map(Event::from))
+            }
         }
 
         impl<L: $crate::session::Link> $Session<L> {
@@ -206,9 +198,8 @@ macro_rules! linked_session {
                 &self,
                 buffer: &'a mut $Buffer,
             ) -> Result<$crate::raw::Taken<$Event<'a>>, $crate::Error> {
-                self.next(buffer, |event| {
-                    self.session.link.try_take_event(&mut event.into())
-                })
+                let connection = self.session.link.connection();
+                self.next(buffer, |event| connection.try_take_event(&mut event.into()))
             }
 
             fn next<'a>(
@@ -307,23 +298,14 @@ pub trait Link {
     /// # Errors
     ///
     /// As [`Connection::call_patiently`].
-    fn call_patiently(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
-        self.call(request, reply)
-    }
+    fn call_patiently(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError>;
 
-    /// Sends a request that has no reply. The two parts are its header and its data.
+    /// Sends a request that has no reply, from up to [`quorate_ipc::client::MAX_PARTS`] slices.
     ///
     /// # Errors
     ///
     /// As [`Connection::send_only`].
-    fn send(&self, request: [&[u8]; 2]) -> Result<(), IpcError>;
-
-    /// Sends a request that has no reply like [`Self::send`], but from up to
-    /// [`quorate_ipc::client::MAX_PARTS`] slices. Returns `None`, and sends nothing, if this link
-    /// requires the caller to join the slices first.
-    fn send_parts(&self, _request: &[&[u8]]) -> Option<Result<(), IpcError>> {
-        None
-    }
+    fn send(&self, request: &[&[u8]]) -> Result<(), IpcError>;
 
     /// Prepares for the next request of an operation that sends several, such as a join that is
     /// repeated, and lets `delay` pass first. A blocking link sleeps. A non-blocking link fails
@@ -336,15 +318,6 @@ pub trait Link {
 
     /// Returns the connection that carries the requests.
     fn connection(&self) -> &Connection;
-
-    /// Takes the next queued event without blocking; returns its length.
-    ///
-    /// # Errors
-    ///
-    /// As [`Connection::try_take_event_or_end`].
-    fn try_take_event(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, IpcError> {
-        self.connection().try_take_event_or_end(event)
-    }
 }
 
 impl Link for Connection {
@@ -357,7 +330,7 @@ impl Link for Connection {
         Connection::call_patiently(self, request, reply)
     }
 
-    fn send(&self, request: [&[u8]; 2]) -> Result<(), IpcError> {
+    fn send(&self, request: &[&[u8]]) -> Result<(), IpcError> {
         self.send_only(request)
     }
 
@@ -368,32 +341,6 @@ impl Link for Connection {
 
     fn connection(&self) -> &Connection {
         self
-    }
-}
-
-impl<L: Link> Link for &L {
-    fn call(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
-        (**self).call(request, reply)
-    }
-
-    fn call_patiently(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
-        (**self).call_patiently(request, reply)
-    }
-
-    fn send(&self, request: [&[u8]; 2]) -> Result<(), IpcError> {
-        (**self).send(request)
-    }
-
-    fn restart(&self, delay: Duration) -> Result<(), IpcError> {
-        (**self).restart(delay)
-    }
-
-    fn connection(&self) -> &Connection {
-        (**self).connection()
-    }
-
-    fn try_take_event(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, IpcError> {
-        (**self).try_take_event(event)
     }
 }
 
@@ -426,12 +373,8 @@ impl Link for Resumable<'_> {
         self.connection.advance_patiently(self.call, request, reply)
     }
 
-    fn send(&self, request: [&[u8]; 2]) -> Result<(), IpcError> {
+    fn send(&self, request: &[&[u8]]) -> Result<(), IpcError> {
         self.connection.advance_send(self.call, request)
-    }
-
-    fn send_parts(&self, request: &[&[u8]]) -> Option<Result<(), IpcError>> {
-        Some(self.connection.advance_send_parts(self.call, request))
     }
 
     fn restart(&self, delay: Duration) -> Result<(), IpcError> {
@@ -441,54 +384,68 @@ impl Link for Resumable<'_> {
     fn connection(&self) -> &Connection {
         self.connection
     }
-
-    fn try_take_event(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, IpcError> {
-        self.connection.try_take_event(event)
-    }
 }
 
 /// Sends requests over a `Link`, and validates the replies and events.
 #[derive(Debug)]
 pub(crate) struct Session<L = Connection> {
     pub(crate) link: L,
-    /// A cache of which newer requests the daemon supports, because an unknown request crashes an
-    /// old corosync. It is `None` if the session wraps an existing connection. Such a session sends
-    /// every request unchecked, as corosync's C libraries do.
-    features: Option<Box<Features>>,
+    /// The options with which the session has connected. They are `None` if it wraps an existing
+    /// connection. Such a session sends every request unchecked, as corosync's C libraries do.
+    options: Option<Box<Options>>,
+    /// Whether the daemon is known to be corosync 3.0.0 or later.
+    is_corosync_3: AtomicBool,
 }
 
 impl<L> From<L> for Session<L> {
     #[inline(always)]
     fn from(link: L) -> Self {
-        let features = None;
-        Self { link, features }
+        Self {
+            link,
+            options: None,
+            is_corosync_3: false.into(),
+        }
     }
 }
 
 impl Session {
     pub(crate) fn connect(service: Service, options: &Options) -> Result<Self, Error> {
         let limits = options.for_connection(service);
-        let link = Connection::connect(service, &options.endpoint, limits)?;
-        let features = Some(Box::new(Features::new(options)));
-        Ok(Self { link, features })
+        let mut session = Self::from(Connection::connect(service, &options.endpoint, limits)?);
+        session.options = Some(Box::new(options.clone()));
+        Ok(session)
     }
 }
 
 impl<L: Link> Session<L> {
-    /// Returns whether the daemon has a feature. Always true for a session that wraps an existing
-    /// connection.
-    pub(crate) fn has(&self, feature: Feature) -> Result<bool, Error> {
-        let features = self.features.as_ref();
-        features.map_or(Ok(true), |features| features.has(feature))
-    }
-
-    /// Fails with `CS_ERR_NOT_SUPPORTED` if the daemon is too old for a feature, whose requests
-    /// would crash it.
-    pub(crate) fn require(&self, feature: Feature) -> Result<(), Error> {
-        if self.has(feature)? {
-            return Ok(());
+    /// Runs `send` for a request that corosync has only since some release of version 3. Fails with
+    /// `CS_ERR_NOT_SUPPORTED` if the daemon is older.
+    ///
+    /// Corosync 3 answers an unknown request with `CS_ERR_INVALID_PARAM`, but corosync 2 crashes.
+    /// Neither reports its version, so the session first looks for a cmap key that came with 3.0.0.
+    pub(crate) fn if_supported<T>(
+        &self,
+        send: impl FnOnce() -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let Some(options) = &self.options else {
+            return send();
+        };
+        let unsupported_if = |code, error: Error| match error {
+            Error::Reply(ReplyError::Rejected(found)) if found == code => {
+                ReplyError::Rejected(CsError::CS_ERR_NOT_SUPPORTED).into()
+            }
+            other => other,
+        };
+        if !self.is_corosync_3.load(Ordering::Relaxed) {
+            let probe = |cmap: Cmap| cmap.with_value("runtime.force_gather", 0, |_| ());
+            match Cmap::connect(options).and_then(probe) {
+                Ok(()) => self.is_corosync_3.store(true, Ordering::Relaxed),
+                // The daemon has ended, which the request will report.
+                Err(Error::Ipc(error)) if error.is_unreachable() => {}
+                Err(error) => return Err(unsupported_if(CsError::CS_ERR_NOT_EXIST, error)),
+            }
         }
-        Err(ReplyError::Rejected(CsError::CS_ERR_NOT_SUPPORTED).into())
+        send().map_err(|error| unsupported_if(CsError::CS_ERR_INVALID_PARAM, error))
     }
 
     /// Receives the next event of a known type into `buffer`. Discards the events of unknown types

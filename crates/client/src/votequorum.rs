@@ -6,7 +6,7 @@
 //! under a name, and then polls regularly to cast or withhold its votes.
 
 use crate::flags::flags;
-use crate::session::{Feature, Link, Session, event_methods, linked_session, nodes, text};
+use crate::session::{Link, Session, event_methods, linked_session, nodes, text};
 use crate::{Error, Options, TrackFlags};
 use quorate_ipc::client::RecvArray;
 use quorate_ipc::{Connection, Service};
@@ -193,33 +193,15 @@ impl VoteQuorum {
         let session = Session::connect(Service::VoteQuorum, options)?;
         Ok(Self { session })
     }
-
-    fn take_event(&self) -> Result<Option<Event>, Error> {
-        let mut buffer = EventBuffer::new();
-        Ok(self.next_event(&mut buffer)?.map(Event::from))
-    }
 }
 
-// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
-// The aliases name the C functions that these methods replace.
-event_methods! {
-    VoteQuorum, Event,
-    #[doc(alias = "votequorum_dispatch")]
-    events,
-    #[doc(alias = "votequorum_fd_get")]
-    fd,
-    #[doc(alias = "votequorum_finalize")]
-    close,
-}
-
-// Defines `EventBuffer`, a buffer of `EVENT_MAX` bytes, and the methods that wait for an event and
-// decode it there, such as `wait` and `next_event`: see `session.rs`.
-linked_session!(
+event_methods!(
     VoteQuorum,
-    Service::VoteQuorum,
-    RawEvent,
-    EventBuffer[EVENT_MAX]
+    "votequorum_dispatch",
+    "votequorum_fd_get",
+    "votequorum_finalize"
 );
+linked_session!(VoteQuorum, RawEvent, EventBuffer[EVENT_MAX]);
 
 impl<L: Link> VoteQuorum<L> {
     /// Returns the votes of a node and of its partition. Node 0 means the local node.
@@ -418,8 +400,7 @@ impl<L: Link> VoteQuorum<L> {
         let message = SetExtraInfo::encode(info, &mut buffer).ok_or(Error::Argument(
             "extra information has more than 4096 bytes",
         ))?;
-        self.session.require(Feature::ExtraInfo)?;
-        self.status(message)
+        self.session.if_supported(|| self.status(message))
     }
 
     /// Returns the bytes, at most 4,096, that are attached to a node's quorum device. Here node 0 is
@@ -442,13 +423,12 @@ impl<L: Link> VoteQuorum<L> {
         nodeid: u32,
         read: impl FnOnce(&[u8]) -> T,
     ) -> Result<T, Error> {
-        self.session.require(Feature::ExtraInfo)?;
         let mut reply = ExtraInfoReply::new_zeroed();
         let (request, id) = (GetExtraInfo::new(nodeid), reply_id::GET_EXTRA_INFO);
         let least = ExtraInfoReply::EMPTY_LEN;
-        let len = self
-            .session
-            .call_at_least(request.as_bytes(), id, &mut reply, least)?;
+        let session = &self.session;
+        let send = || session.call_at_least(request.as_bytes(), id, &mut reply, least);
+        let len = session.if_supported(send)?;
         match reply.info(len) {
             Some(info) => Ok(read(info)),
             None => {

@@ -2,28 +2,30 @@
 //!
 //! A peer on another CPU often answers in less time than a thread needs to block and wake up.
 //! Spinning saves that time, but only wastes the CPU if the peer is idle or needs this very CPU. So
-//! a wait spins only after a *streak* of consecutive quick waits, and each failed spin raises the
-//! length of the streak that is required:
+//! a wait spins only after a *streak* of quick waits, and each failed spin raises the length of the
+//! streak that is required:
 //!
 //! ```text
 //! 4 quick waits   ──► the next wait spins
-//! the spin fails  ──► the streak starts again, and must reach 16; then 64, and so on up to 4096
+//! the spin fails  ──► the streak starts again, and must reach 16; then 64, and so on up to 1024
 //! a spin succeeds ──► the next wait spins too, and the required streak is halved, down to 4
 //! ```
+//!
+//! Only the last four waits of a streak must be consecutive. Programs pause long before they have
+//! made 1024 calls, so a few failed spins would otherwise end the spinning for good.
 
 use std::time::{Duration, Instant};
 
-/// The longest time that a wait spins before it blocks.
-const MAX_SPIN: Duration = Duration::from_micros(50);
 /// The duration below which a wait counts as quick. Such a wait consists mostly of blocking and
-/// waking up, so spinning is worthwhile.
+/// waking up, so spinning is worthwhile. The first spin may need most of this time, because a
+/// virtual machine takes tens of microseconds to wake the peer's idle CPU.
 const QUICK_WAIT: Duration = Duration::from_micros(100);
 /// The shortest streak that can be required before a wait spins.
 const MIN_STREAK: u32 = 4;
 /// The factor by which a failed spin raises the required streak.
 const BACKOFF: u32 = 4;
 /// The longest streak that can be required.
-const MAX_STREAK: u32 = 4096;
+const MAX_STREAK: u32 = 1024;
 
 /// The number of polls after which a spin stops if the clock has not advanced at all. Time is then
 /// virtual, as in a simulation, and the peer answers only when this thread blocks.
@@ -62,7 +64,7 @@ impl BusyPoll {
     ) -> Result<Option<T>, E> {
         let start = Instant::now();
         if self.is_worthwhile() {
-            return match self.spin(limit.unwrap_or(MAX_SPIN), poll)? {
+            return match self.spin(limit.unwrap_or(QUICK_WAIT), poll)? {
                 Some(found) => Ok(Some(found)),
                 None => sleep(limit.map(|limit| limit.saturating_sub(start.elapsed()))),
             };
@@ -79,7 +81,8 @@ impl BusyPoll {
         limit: Duration,
         mut poll: impl FnMut() -> Result<Option<T>, E>,
     ) -> Result<Option<T>, E> {
-        let (start, limit) = (Instant::now(), limit.min(self.longest).min(MAX_SPIN));
+        let start = Instant::now();
+        let limit = limit.min(self.longest);
         let mut polls = 0;
         loop {
             if let Some(found) = poll()? {
@@ -89,8 +92,10 @@ impl BusyPoll {
             polls += 1;
             let spun = start.elapsed();
             if spun >= limit || (spun.is_zero() && polls == FROZEN_CLOCK_POLLS) {
-                self.end_streak();
-                self.needed = (self.needed * BACKOFF).min(MAX_STREAK);
+                *self = Self {
+                    needed: (self.needed * BACKOFF).min(MAX_STREAK),
+                    ..Self::default()
+                };
                 return Ok(None);
             }
             std::hint::spin_loop();
@@ -102,18 +107,18 @@ impl BusyPoll {
     }
 
     /// Records a wait that has blocked for `time`, and whether it has `found` a message. A quick,
-    /// successful wait extends the streak, and any other wait ends it.
+    /// successful wait extends the streak, and any other wait interrupts it.
     pub(crate) fn record_wait(&mut self, time: Duration, found: bool) {
         if found && time < QUICK_WAIT {
             self.streak += 1;
             self.longest = self.longest.max(time);
         } else {
-            self.end_streak();
+            self.interrupt_streak();
         }
     }
 
-    pub(crate) fn end_streak(&mut self) {
-        self.streak = 0;
+    pub(crate) fn interrupt_streak(&mut self) {
+        self.streak = self.streak.min(self.needed - MIN_STREAK);
         self.longest = Duration::ZERO;
     }
 
@@ -197,6 +202,17 @@ mod tests {
     }
 
     #[test]
+    fn short_bursts_spin_again_after_failed_spins() {
+        let mut busy_poll = BusyPoll::restore([0, MAX_STREAK, 0]);
+        for _ in 0..MAX_STREAK / 16 {
+            busy_poll.interrupt_streak();
+            assert!(!busy_poll.is_worthwhile());
+            block_quickly(&mut busy_poll, 16);
+        }
+        assert!(busy_poll.is_worthwhile());
+    }
+
+    #[test]
     fn failed_spins_back_off() {
         let mut busy_poll = BusyPoll::default();
         let mut needed = Vec::new();
@@ -210,7 +226,7 @@ mod tests {
             block_quickly(&mut busy_poll, 1);
             assert!(busy_poll.is_worthwhile());
         }
-        assert_eq!(needed, [16, 64, 256, 1024, 4096, 4096, 4096]);
+        assert_eq!(needed, [16, 64, 256, 1024, 1024, 1024, 1024]);
         for _ in 0..10 {
             let found = || Ok::<_, Infallible>(Some(()));
             assert_eq!(busy_poll.spin(Duration::ZERO, found), Ok(Some(())));

@@ -51,9 +51,9 @@ pub enum Error {
     /// datagram sockets.
     #[error("connection type {0} is not supported")]
     UnknownTransport(u32),
-    /// A directory or file named by the environment or the daemon is untrusted: wrong owner,
-    /// writable by others, or not a plain path.
-    #[error("untrusted path: {0}")]
+    /// Another user serves the daemon's socket, or a directory or file that the environment or the
+    /// daemon has named is not safe to use. The text says which.
+    #[error("untrusted: {0}")]
     Untrusted(&'static str),
     /// An allocation failed.
     #[error("out of memory")]

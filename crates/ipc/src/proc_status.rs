@@ -1,4 +1,4 @@
-//! Reads `/proc/PID/status`, to learn about a process without calls such as `getpid` or `kill`.
+//! Reads the calling thread's status in `/proc`, to learn about it without calls such as `getpid`.
 //!
 //! A program's seccomp filter may allow only the system calls that corosync's own libraries make,
 //! so this module makes no others. It also allocates no memory.
@@ -9,27 +9,19 @@
 //! ```text
 //! Tgid:     4711
 //! NStgid:   4711  7
-//! VmPTE:    56 kB
-//! Threads:  2
 //! Seccomp:  0
 //! ```
 
-use std::fmt::Display;
 use std::fs::File;
-use std::io::{Read as _, Write as _};
+use std::io::Read as _;
 
-/// The first 2 KiB of a `/proc/PID/status` file, or zeros if the file cannot be read.
+/// The first 2 KiB of the status file, or zeros if the file cannot be read.
 pub(crate) struct ProcStatus([u8; 2048]);
 
 impl ProcStatus {
-    /// Reads the status file of `process`, which is a process id or "thread-self".
-    pub(crate) fn of(process: impl Display) -> Self {
-        // Format the path on the stack. The unused bytes stay NUL, and are trimmed below.
-        let mut path = [0; 32];
-        let _ = write!(&mut path[..], "/proc/{process}/status");
-        let path = std::str::from_utf8(&path).unwrap_or_default();
+    pub(crate) fn read() -> Self {
         let mut text = [0; 2048];
-        let _ = File::open(path.trim_end_matches('\0')).and_then(|mut file| file.read(&mut text));
+        let _ = File::open("/proc/thread-self/status").and_then(|mut file| file.read(&mut text));
         Self(text)
     }
 
@@ -47,12 +39,6 @@ impl ProcStatus {
     pub(crate) fn process_id(&self) -> Option<u32> {
         // A long list of groups can push the id in the innermost namespace out of the buffer.
         self.last_number(b"NStgid:").or(self.last_number(b"Tgid:"))
-    }
-
-    /// Returns whether any thread of the process still runs. A main thread that has ended is still
-    /// counted in `Threads:`, but has no page tables (`VmPTE:`).
-    pub(crate) fn is_running(&self) -> bool {
-        self.last_number(b"Threads:") > Some(1) || self.last_number(b"VmPTE:").is_some()
     }
 
     /// Returns the last number in the line that starts with `field`, unless that line was cut off.

@@ -14,7 +14,6 @@
 //! ```
 
 use crate::error::Error;
-use crate::proc_status::ProcStatus;
 use crate::sys::thread;
 pub use crate::sys::thread::Signals;
 #[doc(hidden)]
@@ -23,9 +22,8 @@ pub use crate::sys::thread::Thread;
 pub use crate::sys::unseen::prints_unseen;
 use crate::sys::{self, close_on_fork};
 use once_cell::race::OnceBool;
-use std::ffi::{CStr, OsString};
+use std::ffi::OsString;
 use std::hash::{DefaultHasher, Hasher};
-use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::SystemTime;
 
@@ -38,7 +36,7 @@ static FORKS: AtomicU32 = AtomicU32::new(0);
 /// array's length. An id is 0 if it is unknown.
 static ANCESTORS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 /// For each process in `ANCESTORS`, the kernel's id of the thread that has last called `fork` in
-/// it. While that thread runs, a child knows without reading `/proc` that this ancestor is alive.
+/// it. While that thread runs, a child knows that this ancestor is alive.
 static FORKING_THREADS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 
 /// Whether `watch_forks` has succeeded in registering the fork handlers. It is unset before the
@@ -184,20 +182,15 @@ impl Forks {
     }
 }
 
-/// Returns whether a process is known to have ended.
-///
-/// The cheap test comes first: the process lives if its main thread or the thread that has forked
-/// still runs, as in the parent of most workers. A process can outlive both threads, so `/proc` is
-/// asked next. Where `/proc` cannot be read, the two threads decide alone.
+/// Returns whether a process counts as ended: its main thread and the thread that has forked have
+/// both ended. `/proc` would know of other threads, but a seccomp filter may kill for opening it.
 fn has_ended(process: u32) -> bool {
     let is_process = |ancestor: &AtomicU32| ancestor.load(Ordering::Relaxed) == process;
     // For a process that is not in the table, only the main thread is known.
     let at = ANCESTORS.iter().position(is_process);
     let forking_thread = at.map_or(process, |at| FORKING_THREADS[at].load(Ordering::Relaxed));
-    let have_threads_ended =
-        || sys::has_thread_ended(process) && sys::has_thread_ended(forking_thread);
     // The id 0 stands for an unknown process, which is assumed to be alive.
-    process != 0 && have_threads_ended() && !ProcStatus::of(process).is_running()
+    process != 0 && sys::has_thread_ended(process) && sys::has_thread_ended(forking_thread)
 }
 
 /// Returns whether the program is set-user-ID or set-group-ID, or has file capabilities. Such a
@@ -237,21 +230,6 @@ pub fn random<const N: usize>() -> [u8; N] {
 /// `std::thread::current`.
 pub fn this_thread() -> usize {
     thread::this_thread()
-}
-
-/// Starts a detached thread; `stack` is the size of its stack in bytes.
-///
-/// # Errors
-///
-/// The error from pthreads, if no thread can be started.
-pub fn start_thread(
-    name: &'static CStr,
-    stack: usize,
-    signals: Signals,
-    code: impl FnOnce() + Send + 'static,
-) -> io::Result<()> {
-    // Dropping a `Thread` detaches it.
-    Thread::start(name, stack, signals, code).map(drop)
 }
 
 #[cfg(test)]
@@ -332,7 +310,7 @@ mod tests {
         ] {
             let sender = sender.clone();
             let code = move || sender.send(blocked()).unwrap();
-            start_thread(c"of-a-test", 256 << 10, signals, code).unwrap();
+            Thread::start(c"of-a-test", 256 << 10, signals, code).unwrap();
             assert_eq!(receiver.recv().unwrap() & sigterm_and_sigusr1, expected);
         }
         assert_eq!(blocked(), before);
@@ -347,7 +325,7 @@ mod tests {
             // harness captures only the output of threads that `std::thread` has started.
             std::panic::resume_unwind(Box::new("on purpose"));
         };
-        start_thread(c"of-a-test", 256 << 10, Signals::Inherited, code).unwrap();
+        Thread::start(c"of-a-test", 256 << 10, Signals::Inherited, code).unwrap();
         assert!(receiver.recv().is_ok(), "the thread has run");
         assert!(
             receiver.recv().is_err(),

@@ -266,17 +266,12 @@ pub struct NodeStatus {
     pub nodeid: u32,
     /// 1 if at least one link to the node is connected, otherwise 0.
     pub reachable: u8,
-    /// 1 if the node is reached through another node, otherwise 0.
+    /// This flag and the next are always 0, because knet implements neither.
     pub remote: u8,
-    /// 1 if knet has learned of the node from another node and not from the configuration,
-    /// otherwise 0.
     pub external: u8,
-    /// The lowest version of knet's packet format that the node supports. knet reports it only for
-    /// the local node, and gives 0 for other nodes.
+    /// The versions of knet's packet format, which no release of knet up to 1.90 reports.
     pub onwire_min: u8,
-    /// The highest version of knet's packet format that the node supports.
     pub onwire_max: u8,
-    /// The version of knet's packet format that the node uses.
     pub onwire_version: u8,
     pad: [u8; 2],
     /// The state of each possible link to the node. A link that is not configured is all zeros.

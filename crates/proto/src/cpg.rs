@@ -89,6 +89,20 @@ requests! {
     without reply: MCAST;
 }
 
+impl Membership {
+    /// The start of the request by which a join counts the members: the id, and a mark in the
+    /// padding behind it, which corosync ignores. A simulated node does not take a request with
+    /// this mark for a call of the program.
+    pub const OF_JOIN: [u8; 8] =
+        zerocopy::transmute!([request_id::MEMBERSHIP, i32::from_ne_bytes(*b"join")]);
+
+    pub fn for_join(group: &[u8]) -> [u8; size_of::<Self>()] {
+        let mut request: [u8; size_of::<Self>()] = zerocopy::transmute!(Self::new(group));
+        request[..Self::OF_JOIN.len()].copy_from_slice(&Self::OF_JOIN);
+        request
+    }
+}
+
 impl Mcast {
     /// The request's length in bytes without the payload.
     pub const FIXED_LEN: usize = size_of::<Self>();

@@ -72,6 +72,33 @@ fn ipv6_addresses_are_same() {
     assert!(text.contains("20010db8"), "{text}");
 }
 
+/// The original gives every address the family of the first.
+#[quorate_testkit::test(NEEDS)]
+fn links_of_both_families_keep_their_addresses() {
+    const IPV4: &str = " length 16 020000000a4d0001";
+    const IPV6: &str = " length 28 0a0000000000000020010db800000000000000000000000100000000";
+    let cluster = Cluster::builder().prepare();
+    let node = cluster.node(1);
+    let mut add = node.command("ip");
+    add.args(["address", "add", "2001:db8::1", "dev", "lo", "nodad"]);
+    assert!(add.status().expect("ip runs").success());
+    let text = std::fs::read_to_string(node.config_path()).unwrap();
+    for (links, expected) in [
+        ("10.77.0.1\nring1_addr: 2001:db8::1", [IPV4, IPV6]),
+        ("2001:db8::1\nring1_addr: 10.77.0.1", [IPV6, IPV4]),
+    ] {
+        node.write_config(&text.replace("10.77.0.1", links));
+        node.start();
+        cluster.wait_all_members();
+        let [original, ours] = Library::BOTH
+            .map(|library| run(node, &program(), &["addresses", "1"], library, Load::Path));
+        assert!(ours.contains(&expected.concat()), "{ours}");
+        assert!(original.contains(expected[0]), "{original}");
+        assert!(!original.contains(expected[1]), "{original}");
+        node.stop();
+    }
+}
+
 /// Accepted attempts, each of which ends the daemon.
 #[quorate_testkit::test(NEEDS)]
 fn shutdown_returns_same_results() {

@@ -83,23 +83,19 @@ fn assert_events_then_end(way: &str, mut read: impl FnMut() -> Result<bool, Erro
 }
 
 macro_rules! sessions {
-    ($suite:expr, $($Session:ident: $Buffer:ident $(, $fragments:expr)?;)*) => {$(
+    ($suite:expr, $($Session:ident: $Buffer:ident;)*) => {$(
         for (ipc_type, transport) in IpcType::ALL {
             let service = Service::$Session;
             let name = format!("{}_{transport}_reports_end_after_events", service.name());
             let test = move || {
                 let session = || $Session::from(abandoned(service, ipc_type));
-                let mut buffer = $Buffer::new();
+                let mut buffer = $Buffer::default();
                 let it = session();
                 assert_events_then_end("events", || Ok(it.events().next().transpose()?.is_some()));
                 let it = session();
                 assert_events_then_end("queued_events", || Ok(it.queued_events().next().transpose()?.is_some()));
                 let it = session();
                 assert_events_then_end("next_event", || Ok(it.next_event(&mut buffer)?.is_some()));
-                let it = session();
-                assert_events_then_end("try_next_event", || {
-                    Ok(it.try_next_event(&mut buffer $(, $fragments)?)?.into_event().is_some())
-                });
                 let it = session();
                 assert_events_then_end("wait", || {
                     Ok(it.wait(None)? == Wait::Ready && it.next_event(&mut buffer)?.is_some())
@@ -118,6 +114,6 @@ fn cases(suite: &mut Suite) {
         Quorum: QuorumBuffer;
         Cmap: CmapBuffer;
         Cfg: CfgBuffer;
-        Cpg: CpgBuffer, &mut Default::default();
+        Cpg: CpgBuffer;
     }
 }

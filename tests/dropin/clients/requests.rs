@@ -137,8 +137,15 @@ fn record(library: Library, part: &str) -> String {
 fn every_function_sends_same_requests() {
     let original = record(Library::Original, "same");
     assert!(original.lines().count() > 90, "{original}");
-    // The one listed difference: votequorum, quorum and cfg ask for smaller rings.
-    let expected = original
+    // The listed differences: a join counts the members, and three services ask for smaller rings.
+    let with_count = |line: &str| match line.strip_prefix("168 Join { group: ") {
+        Some(rest) => format!(
+            "152 Membership {{ group: {}] }}\n{line}\n",
+            rest.split(']').next().unwrap()
+        ),
+        None => format!("{line}\n"),
+    };
+    let expected = String::from_iter(original.lines().map(with_count))
         .replace("quorum 1048576", "quorum 262144")
         .replace("cfg 1048576", "cfg 262144");
     assert_ne!(expected, original);

@@ -7,7 +7,9 @@ use std::process::{Command, Output};
 use quorate_client::{Cpg, Options};
 use quorate_ipc::Service;
 use quorate_proto::CsError::{self, CS_ERR_INTERRUPT, CS_ERR_TRY_AGAIN, CS_OK};
-use quorate_proto::cpg::{Address, Event, MembershipReply, Request, fragment_kind, reply_id};
+use quorate_proto::cpg::{
+    Address, Event, Membership, MembershipReply, Request, fragment_kind, reply_id,
+};
 use quorate_proto::status;
 use quorate_testkit::Library;
 use quorate_testkit::daemon::{
@@ -33,8 +35,10 @@ fn start_daemon(reply: impl Reply) -> FakeDaemon {
             let (mut replies, mut count) = (CorrectReplies::default(), 0);
             while let Some(bytes) = connection.next_request() {
                 let request = Request::decode(&bytes).expect("the clients are correct");
-                count += 1;
-                if !reply(&mut connection, &request, count) {
+                // Only our join sends this request, so it gets no number.
+                let is_count = bytes.starts_with(&Membership::OF_JOIN);
+                count += usize::from(!is_count);
+                if is_count || !reply(&mut connection, &request, count) {
                     for (message_type, message) in replies.answer(service, &bytes) {
                         connection.send(message_type, &message);
                     }

@@ -1,6 +1,6 @@
 /*
  * Which of the processes that share a connection ends it: one whose ancestors have all ended, and
- * no other. A process lives as long as any of its threads.
+ * no other. A process lives as long as its main thread or the thread that has forked.
  */
 #include "one_service.h"
 #include "filters.h"
@@ -68,14 +68,14 @@ TEST(worker_forked_after_main_has_ended_leaves_parent_usable, .ours = "worker 0 
 	end_main_before(fork_and_finalize);
 }
 
-TEST(worker_forked_before_main_has_ended_leaves_parent_usable, .ours = "worker 0 usable 1\n")
+TEST(worker_of_main_thread_succeeds_parent_without_main, .both = "worker 0 usable 0\n")
 {
 	shared = opened();
 	fork_worker(NULL);
 	end_main_before(finalize_in_worker);
 }
 
-TEST(worker_of_ended_thread_leaves_parent_usable, .ours = "worker 0 usable 1\n")
+TEST(worker_of_ended_thread_succeeds_parent_without_main, .both = "worker 0 usable 0\n")
 {
 	pthread_t thread;
 
@@ -83,16 +83,6 @@ TEST(worker_of_ended_thread_leaves_parent_usable, .ours = "worker 0 usable 1\n")
 	pthread_create(&thread, NULL, fork_worker, NULL);
 	pthread_join(thread, NULL);
 	end_main_before(finalize_in_worker);
-}
-
-/* As after chroot(2), the worker cannot read /proc. */
-TEST(worker_without_proc_leaves_parent_usable, .ours = "worker 0 usable 1\n")
-{
-	shared = opened();
-	/* pthread_exit needs this library. */
-	dlopen("libgcc_s.so.1", RTLD_NOW);
-	refuse(SYS_openat);
-	end_main_before(fork_and_finalize);
 }
 
 /* Goes into the background, confines itself, and finalizes while it has a copy of the descriptor. */
@@ -110,6 +100,7 @@ static void finalize_in_background(void)
 	}
 	votequorum_fd_get(shared, &copy.fd);
 	copy.fd = dup(copy.fd);
+	forbid(SYS_openat);
 	forbid(SYS_pidfd_open);
 	forbid(SYS_kill);
 	forbid(SYS_getppid);

@@ -102,7 +102,7 @@ fn next<'a>(cpg: &Cpg, buffer: &'a mut CpgBuffer) -> CpgEvent<'a> {
 
 fn use_cpg(options: &Options) {
     let cpg = Cpg::connect(options).expect("cpg");
-    let mut buffer = CpgBuffer::new();
+    let mut buffer = CpgBuffer::default();
     assert_eq!(cpg.local_nodeid().expect("an answer").0, 1);
     cpg.join(b"quorate.test").expect("a group can be joined");
 

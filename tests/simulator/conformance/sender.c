@@ -1,6 +1,6 @@
 /*
- * Without an argument, connects once, and prints each message of a group. With "exit", "finalize"
- * or "leave", sends 50 messages and then ends in that way.
+ * Without an argument, connects once, and prints each message of a group. With "exit", "return",
+ * "finalize" or "leave", sends 50 messages and then ends in that way.
  */
 #include <corosync/cpg.h>
 #include <err.h>
@@ -37,5 +37,7 @@ int main(int argc, char **argv)
         cpg_finalize(cpg);
     if (strcmp(argv[1], "leave") == 0)
         cpg_leave(cpg, &group);
+    if (strcmp(argv[1], "return") == 0)
+        return 0;
     _exit(0);
 }

@@ -36,6 +36,42 @@ END
     passes quorate run --scenario send.toml --check-determinism -- sh send.sh
 }
 
+case_exit_with_libraries_of_quorate_loses_nothing() {
+    cat > send.sh << 'END'
+./sender > received &
+until corosync-cpgtool | grep -q last; do sleep 0.1; done
+SECONDS=0
+for _ in $(seq 20); do ./sender return; done
+echo $SECONDS > virtual-seconds
+sleep 2
+kill $!
+END
+    printf 'schedule = "seeded"\ncluster.nodes = 1\nexpect.allow = ["unread-events"]\n' > send.toml
+    { cat send.toml; echo 'fault = [{ function = "cpg_mcast_joined", delay = "10ms" }]'; } > delayed.toml
+    for scenario in send.toml delayed.toml; do
+        passes quorate run --libraries quorate --scenario $scenario -- bash send.sh
+        test "$(grep -c return received)" = 1000
+        test "$(< virtual-seconds)" -lt 5
+    done
+}
+
+# Quorate's cpg_join first counts the members, which is no call of the program.
+case_join_meets_same_faults_with_either_library() {
+    cat > join.toml << 'END'
+cluster.nodes = 1
+fault = [
+    { function = "cpg_membership_get", delay = "5s" },
+    { service = "cpg", nth = 2, delay = "1s" },
+]
+END
+    for libraries in installed quorate; do
+        passes quorate run --libraries $libraries --scenario join.toml --log $libraries.jsonl -- ./sender finalize
+        grep -E '"(request|reply|fault)"' $libraries.jsonl > $libraries.calls
+    done
+    has 'cpg_mcast_joined is delayed' quorate.calls
+    diff installed.calls quorate.calls
+}
+
 case_next_program_sees_expected_votes_of_previous_one() {
     printf 'cluster.nodes = 3\nsetup = [{ leave = [2, 3] }]' > alone.toml
     for daemons in "${clusters[@]}"; do

@@ -48,7 +48,12 @@ fn output(steps: &str, argument: &str) -> String {
         );
         printed(&output)
     });
-    assert_same(steps, &original, &ours);
+    // With a seeded schedule, the extra request of Quorate's `cpg_join` takes some microseconds.
+    let without_times = |output: &str| {
+        let lines = output.split_inclusive('\n');
+        String::from_iter(lines.filter_map(|line| line.rsplit("env: ").next()))
+    };
+    assert_same(steps, &without_times(&original), &without_times(&ours));
     ours
 }
 

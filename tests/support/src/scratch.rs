@@ -6,6 +6,7 @@ use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 const PREFIX: &str = "qrt-";
+const SHM: &str = "/dev/shm";
 
 /// A temporary directory, removed when dropped.
 #[derive(Debug)]
@@ -22,12 +23,22 @@ impl Scratch {
     /// If it can't be created.
     #[must_use]
     pub fn new(purpose: &str) -> Self {
+        Self::below(&std::env::temp_dir(), purpose)
+    }
+
+    /// Creates a directory like [`Self::new`], where libqb keeps the files of connections.
+    #[must_use]
+    pub fn in_shm(purpose: &str) -> Self {
+        Self::below(Path::new(SHM), purpose)
+    }
+
+    fn below(parent: &Path, purpose: &str) -> Self {
         static SWEEP: Once = Once::new();
         static COUNTER: AtomicU32 = AtomicU32::new(0);
         SWEEP.call_once(sweep);
         let number = COUNTER.fetch_add(1, Ordering::Relaxed);
         let name = format!("{PREFIX}{}-{number}-{purpose}", std::process::id());
-        let path = std::env::temp_dir().join(name);
+        let path = parent.join(name);
         fs::create_dir(&path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
         Self { path }
     }
@@ -62,10 +73,10 @@ pub fn sweep() {
 
 /// The directories of test processes that no longer exist.
 fn leftovers() -> Vec<PathBuf> {
-    let Ok(entries) = fs::read_dir(std::env::temp_dir()) else {
-        return Vec::new();
-    };
-    entries
+    [std::env::temp_dir(), SHM.into()]
+        .into_iter()
+        .filter_map(|parent| fs::read_dir(parent).ok())
+        .flatten()
         .filter_map(|entry| {
             let entry = entry.ok()?;
             let name = entry.file_name().into_string().ok()?;

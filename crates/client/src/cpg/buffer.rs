@@ -22,15 +22,6 @@ pub struct CpgBuffer {
 }
 
 impl CpgBuffer {
-    /// Creates an empty buffer, without allocating.
-    pub const fn new() -> Self {
-        Self {
-            words: Vec::new(),
-            len: 0,
-            message: Vec::new(),
-        }
-    }
-
     /// Frees the last reassembled message, which can have any size. The buffer then holds at most 1
     /// MiB.
     pub fn shrink(&mut self) {

@@ -11,8 +11,9 @@
 
 use super::Cpg;
 use crate::Error;
-use crate::session::Link;
+use crate::session::{Link, Resumable};
 use quorate_ipc::Error as IpcError;
+use quorate_ipc::client::Call;
 use quorate_proto::CsError;
 use quorate_proto::cpg::{Finalize, Leave, reply_id};
 use std::cell::Cell;
@@ -76,7 +77,17 @@ impl<L: Link> Cpg<L> {
     /// As any request: see [`Error`].
     #[doc(alias = "cpg_finalize")]
     pub fn finalize(&self) -> Result<(), Error> {
-        self.state.finalize(self, &CpgFinalizing::default())
+        // Unlike a blocking link, this one has a single deadline for all attempts.
+        let call = Call::new();
+        let progress = CpgFinalizing::default();
+        let mut cpg = Cpg::from(Resumable::new(self.session.link.connection(), &call));
+        cpg.pid = self.pid;
+        loop {
+            match self.state.finalize(&cpg, &progress) {
+                Err(Error::Ipc(IpcError::Pending(pause))) => pause.wait(),
+                done => return done,
+            }
+        }
     }
 
     /// Ends the session like [`Self::finalize`], but records in `progress` which requests are done,
@@ -91,10 +102,10 @@ impl<L: Link> Cpg<L> {
                     progress.0.set(self.first_step(group));
                     continue;
                 }
-                Step::AnnounceClose => return self.request_finalize(),
+                Step::AnnounceClose => last_step(self.request_finalize()),
                 Step::Leave(pid) => self.remove_member(group, pid).map(|()| Step::Retire),
                 Step::Retire => self.retire().map(|()| Step::Done),
-                Step::Flush => return self.local_nodeid().map(drop),
+                Step::Flush => last_step(self.local_nodeid().map(drop)),
                 Step::Done => return Ok(()),
             };
             // After a success, prepare the link for the next request. Repeat a request for which
@@ -162,6 +173,15 @@ impl<L: Link> Cpg<L> {
     fn request_finalize(&self) -> Result<(), Error> {
         let request = Finalize::new();
         self.session.status(request.as_bytes(), reply_id::FINALIZE)
+    }
+}
+
+/// Takes a busy daemon's reply for success, because it proves that the daemon has read all earlier
+/// messages. A request that has found the ring full must still be repeated.
+fn last_step(result: Result<(), Error>) -> Result<Step, Error> {
+    match result {
+        Err(error @ Error::Reply(_)) if is_busy(&error) => Ok(Step::Done),
+        result => result.map(|()| Step::Done),
     }
 }
 

@@ -28,11 +28,6 @@ struct Unfinished {
 }
 
 impl CpgFragments {
-    /// Creates a collection without unfinished messages.
-    pub const fn new() -> Self {
-        Self(Vec::new())
-    }
-
     /// Adds a fragment to its sender's unfinished message, and returns the message if it is
     /// complete. `total` is the length of the whole message, and `kind` is the fragment's position
     /// from `fragment_kind`. If memory is out or the lengths do not add up, the message is dropped.
@@ -125,7 +120,7 @@ mod tests {
     /// The messages that fragments of one sender yield. None may remain unfinished.
     fn delivered(all: &[(u32, u32, &str)]) -> Vec<String> {
         let of_sender = |&(total, kind, text)| (SENDER, total, kind, text);
-        let mut fragments = CpgFragments::new();
+        let mut fragments = CpgFragments::default();
         let messages = add_all(&mut fragments, &Vec::from_iter(all.iter().map(of_sender)));
         assert!(fragments.0.is_empty(), "{fragments:?}");
         messages
@@ -152,7 +147,10 @@ mod tests {
             (OTHER_PROCESS, 2, LAST, "f"),
             (OTHER_NODE, 2, LAST, "d"),
         ];
-        assert_eq!(add_all(&mut CpgFragments::new(), &all), ["ab", "ef", "cd"]);
+        assert_eq!(
+            add_all(&mut CpgFragments::default(), &all),
+            ["ab", "ef", "cd"]
+        );
     }
 
     #[test]
@@ -181,7 +179,7 @@ mod tests {
     #[test]
     fn sender_that_leaves_loses_only_its_message() {
         let senders = [SENDER, OTHER_NODE, OTHER_PROCESS];
-        let mut fragments = CpgFragments::new();
+        let mut fragments = CpgFragments::default();
         add_all(
             &mut fragments,
             &senders.map(|sender| (sender, 2, FIRST, "a")),
@@ -197,7 +195,7 @@ mod tests {
 
     #[test]
     fn memory_is_bounded_by_received_and_announced_length() {
-        let mut fragments = CpgFragments::new();
+        let mut fragments = CpgFragments::default();
         add_all(&mut fragments, &[(SENDER, u32::MAX, FIRST, "abcd")]);
         assert!(fragments.allocated() <= 8, "{}", fragments.allocated());
         add_all(&mut fragments, &[(SENDER, 5, FIRST, "abcd")]);

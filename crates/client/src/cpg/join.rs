@@ -1,5 +1,8 @@
 //! Joins and leaves a group.
 //!
+//! Corosync admits any number of processes to a group, but with more than `MEMBERS_MAX`, the daemon
+//! of the next node to join dies of heap corruption. So a join first counts the members.
+//!
 //! Corosync answers a join with `CS_ERR_BUSY` while the connection is still leaving another group,
 //! and its own library repeats the request. But since corosync 3.0.3, a defect keeps a connection
 //! busy for ever once it has left a group. To avoid an endless loop, a busy join asks whether the
@@ -8,7 +11,7 @@
 use super::{Cpg, Member, rejected, validate_group};
 use crate::Error;
 use crate::session::Link;
-use quorate_proto::cpg::{Address, Join, Leave, reply_id};
+use quorate_proto::cpg::{Address, Join, Leave, MEMBERS_MAX, Membership, reply_id};
 use quorate_proto::{CsError, NodeId, ReplyError};
 use std::cell::Cell;
 use std::time::Duration;
@@ -25,14 +28,17 @@ const RETRY: Duration = Duration::from_millis(1);
 #[derive(Debug, Default)]
 pub struct CpgJoining(Cell<JoinStep>);
 
-/// The request that `Cpg::try_join` sends next. Usually one `Join` suffices.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// The request that `Cpg::try_join` sends next. Usually one `Count` and one `Join` suffice.
+#[derive(Clone, Copy, Debug, Default)]
 enum JoinStep {
     #[default]
+    Count,
+    /// Count a full group again without this process, whose node the field names. A process that is
+    /// a member already must get corosync's own answer.
+    Recount(NodeId),
     Join,
-    /// After a busy join, ask for the local node's id, which is needed to look for this process
-    /// among the members of its previous group.
-    LocalNode,
+    /// Ask for the local node's id, and pass it to the next step.
+    LocalNode(fn(NodeId) -> JoinStep),
     /// Ask for the members of the previous group, to see whether this process is still among them.
     /// The field is the local node's id.
     Members(NodeId),
@@ -49,20 +55,23 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// `CS_ERR_TRY_AGAIN`: try again; `CS_ERR_EXIST`: the session is in a group, or has left one and the daemon
-    /// allows no other.
+    /// allows no other; `CS_ERR_NO_RESOURCES`: the group has 128 members.
     #[doc(alias = "cpg_join")]
     pub fn join(&self, group: impl AsRef<[u8]>) -> Result<(), Error> {
-        self.join_with(group.as_ref(), INITIAL_TOTEM_CONFCHG)
+        let progress = CpgJoining::default();
+        self.state
+            .join(self, &progress, group.as_ref(), INITIAL_TOTEM_CONFCHG)
     }
 
-    /// Joins a group like [`Self::join`], with the given flags. With 1, the session also receives
-    /// an `Event::TotemConfchg` that lists the cluster's current nodes. With 0, it does not.
+    /// Joins a group like [`Self::join`], but leaves it to the caller to count the members. With
+    /// the flag 1, the session also receives an `Event::TotemConfchg` that lists the current nodes.
     #[doc(hidden)]
     pub fn join_with(&self, group: &[u8], flags: u32) -> Result<(), Error> {
-        self.state.join(self, &CpgJoining::default(), group, flags)
+        let progress = CpgJoining(Cell::new(JoinStep::Join));
+        self.state.join(self, &progress, group, flags)
     }
 
-    /// Joins a group like [`Self::join_with`], but records in `progress` which request is next, so
+    /// Joins a group like [`Self::join`], but records in `progress` which request is next, so
     /// that it can be called again after `IpcError::Pending`. `left` is the group that the
     /// connection has left last, or empty.
     #[doc(hidden)]
@@ -77,7 +86,8 @@ impl<L: Link> Cpg<L> {
         if group.is_empty() {
             return Err(Error::Argument("the group's name is empty"));
         }
-        let request = Join::new(validate_group(group)?, self.pid(), flags);
+        let pid = self.pid();
+        let request = Join::new(validate_group(group)?, pid, flags);
         // A daemon without the defect would let a retired connection (see `finalize.rs`) join, and
         // never send it an event.
         if self.is_retired() {
@@ -85,6 +95,13 @@ impl<L: Link> Cpg<L> {
         }
         loop {
             let (next, delay) = match progress.0.get() {
+                JoinStep::Count if self.is_full(group, None)? => {
+                    (JoinStep::LocalNode(JoinStep::Recount), Duration::ZERO)
+                }
+                JoinStep::Recount(node) if self.is_full(group, Some(Member { node, pid }))? => {
+                    return Err(rejected(CsError::CS_ERR_NO_RESOURCES));
+                }
+                JoinStep::Count | JoinStep::Recount(_) => (JoinStep::Join, Duration::ZERO),
                 step @ (JoinStep::Join | JoinStep::LastJoin) => {
                     match self.session.status(request.as_bytes(), reply_id::JOIN) {
                         Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_BUSY))) => {}
@@ -95,14 +112,13 @@ impl<L: Link> Cpg<L> {
                         failed => return failed,
                     }
                     // A daemon with the defect stays busy for ever.
-                    if step == JoinStep::LastJoin || left.is_empty() {
+                    if matches!(step, JoinStep::LastJoin) || left.is_empty() {
                         return Err(rejected(CsError::CS_ERR_EXIST));
                     }
-                    (JoinStep::LocalNode, Duration::ZERO)
+                    (JoinStep::LocalNode(JoinStep::Members), Duration::ZERO)
                 }
-                JoinStep::LocalNode => (JoinStep::Members(self.local_nodeid()?), Duration::ZERO),
+                JoinStep::LocalNode(next) => (next(self.local_nodeid()?), Duration::ZERO),
                 JoinStep::Members(node) => {
-                    let pid = self.pid();
                     let is_own = |address: &Address| Member::from(address) == Member { node, pid };
                     if self.with_members(left, |members| members.iter().any(is_own))? {
                         (JoinStep::Join, RETRY)
@@ -113,6 +129,17 @@ impl<L: Link> Cpg<L> {
             };
             progress.0.set(next);
             self.session.link.restart(delay)?;
+        }
+    }
+
+    /// Asks whether a group has `MEMBERS_MAX` members apart from `own`.
+    fn is_full(&self, group: &[u8], own: Option<Member>) -> Result<bool, Error> {
+        let is_other = |address: &&Address| Some(Member::from(*address)) != own;
+        let count = |members: &[Address]| members.iter().filter(is_other).count();
+        match self.request_members(&Membership::for_join(group), count) {
+            // A daemon that is too busy to count may still admit the process.
+            Err(Error::Reply(_)) => Ok(false),
+            count => Ok(count? >= MEMBERS_MAX),
         }
     }
 

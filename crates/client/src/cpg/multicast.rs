@@ -111,13 +111,14 @@ impl<L: Link> Cpg<L> {
     pub fn multicast_parts<'p>(
         &self,
         guarantee: Guarantee,
-        mut parts: impl Iterator<Item = &'p [u8]> + Clone,
+        parts: impl Iterator<Item = &'p [u8]> + Clone,
     ) -> Result<(), Error> {
         let total: usize = parts.clone().map(<[u8]>::len).sum();
         // Corosync accepts slightly longer requests, but their events do not fit a receiver's buffer.
         if total > CPG_ATOMIC_MAX {
-            let _sending = self.sending.lock();
-            return match self.multicast_fragments(&mut CpgOutgoing::default(), guarantee, parts) {
+            let mut message = CpgOutgoing::default();
+            let send = |_: &mut ()| self.multicast_fragments(&mut message, guarantee, parts);
+            return match self.sending.with(send) {
                 // A link that does not block would lose the progress, and then repeat a fragment.
                 Err(Error::Ipc(IpcError::Pending(_))) => Err(rejected(CsError::CS_ERR_TOO_BIG)),
                 sent => sent,
@@ -126,23 +127,14 @@ impl<L: Link> Cpg<L> {
         if let Some(sent) = self.multicast_in_place(guarantee, parts.clone()) {
             return Ok(sent?);
         }
-        // The link takes only a header and one slice, so several parts must be joined first.
-        let mut gathered = Vec::new();
-        let all = parts.clone();
-        // Without a second part, there is nothing to join.
-        let data = match [parts.next(), parts.next()] {
-            [first, None] => first.unwrap_or_default(),
-            _ => {
-                gather(&mut gathered, 0, all, 0, total)?;
-                &gathered
-            }
-        };
-        let header = Mcast::header(guarantee.0, data.len());
-        Ok(self.session.link.send([&header, data])?)
+        let mut data = Vec::new();
+        gather(&mut data, 0, parts, 0, total)?;
+        let header = Mcast::header(guarantee.0, total);
+        Ok(self.session.link.send(&[&header, &data])?)
     }
 
     /// Multicasts `parts` as one message, without first copying them into one buffer. Returns
-    /// `None`, and sends nothing, if the session's `Link` cannot take so many parts.
+    /// `None`, and sends nothing, if there are too many parts for that.
     #[inline(always)]
     fn multicast_in_place<'p>(
         &self,
@@ -160,7 +152,7 @@ impl<L: Link> Cpg<L> {
         }
         let header = Mcast::header(guarantee.0, len);
         request[0] = &header;
-        self.session.link.send_parts(&request[..count])
+        Some(self.session.link.send(&request[..count]))
     }
 
     /// Multicasts `parts` as one message of more than [`CPG_ATOMIC_MAX`] bytes, in fragments.

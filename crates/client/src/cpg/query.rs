@@ -83,11 +83,16 @@ impl<L: Link> Cpg<L> {
         group: &[u8],
         read: impl FnOnce(&[Address]) -> T,
     ) -> Result<T, Error> {
+        self.request_members(Membership::new(validate_group(group)?).as_bytes(), read)
+    }
+
+    pub(super) fn request_members<T>(
+        &self,
+        request: &[u8],
+        read: impl FnOnce(&[Address]) -> T,
+    ) -> Result<T, Error> {
         let mut reply = RecvArray::<{ MembershipReply::LEN }>::new();
-        let request = Membership::new(validate_group(group)?);
-        self.session
-            .link
-            .call(request.as_bytes(), &mut (&mut reply).into())?;
+        self.session.link.call(request, &mut (&mut reply).into())?;
         match MembershipReply::decode(reply.filled()) {
             Ok(members) => Ok(read(members)),
             Err(error) => Err(self.session.refused_or_malformed(error)),

@@ -7,7 +7,7 @@
 
 use super::{Cpg, CpgBuffer, CpgEvent, CpgFragments, Event};
 use crate::Error;
-use crate::session::{Link, MAX_SKIPPED, Taken, event_methods, waiting_methods};
+use crate::session::{Link, MAX_SKIPPED, Taken, event_methods};
 use quorate_ipc::Error as IpcError;
 use quorate_ipc::client::{RecvArray, RecvBuf};
 use quorate_proto::ReplyError;
@@ -29,16 +29,20 @@ impl Cpg {
     /// As [`Self::wait`]; `IpcError::Protocol`: the event is malformed, and the session has ended.
     #[doc(hidden)]
     pub fn next_event<'a>(&self, buffer: &'a mut CpgBuffer) -> Result<Option<CpgEvent<'a>>, Error> {
-        let taken = self.state.with_fragments(|fragments| {
+        let taken = self.state.fragments.with(|fragments| {
             self.next(buffer, fragments, |room| self.session.link.take_event(room))
         })?;
         Ok(taken.into_event())
     }
 
     fn take_event(&self) -> Result<Option<Event>, Error> {
-        let mut buffer = CpgBuffer::new();
+        let take = |buffer: &mut CpgBuffer| {
+            let event = self.next_event(buffer).map(|event| event.map(Event::new));
+            buffer.shrink();
+            event
+        };
         for _ in 0..MAX_SKIPPED {
-            match self.next_event(&mut buffer)?.map(Event::new) {
+            match self.state.buffer.with(take)? {
                 // The event was a fragment of an unfinished message.
                 Some(None) => {}
                 event => return Ok(event.flatten()),
@@ -47,25 +51,15 @@ impl Cpg {
         Ok(None)
     }
 
-    // Defines `wait`, `has_event`, `descriptors` and the like: see `session.rs`.
-    waiting_methods!();
+    /// Closes the connection without waiting, so corosync discards the messages that it has not
+    /// read.
+    #[doc(hidden)]
+    pub fn close_at_once(&self) {
+        self.session.link.close_at_once();
+    }
 }
 
-// Defines `events`, `queued_events`, `fd` and `close` by means of `take_event`: see `session.rs`.
-// The aliases name the C functions that these methods replace.
-event_methods! {
-    Cpg, Event,
-    #[doc(alias = "cpg_dispatch")]
-    events,
-    #[doc(alias = "cpg_fd_get")]
-    fd,
-    #[doc(alias = "cpg_finalize")]
-    ///
-    /// This does not wait, so corosync discards the messages that it has not read yet, although
-    /// [`Self::multicast`] has accepted them. To keep them, call [`Self::finalize`] first, or only
-    /// drop the session.
-    close,
-}
+event_methods!(Cpg, "cpg_dispatch", "cpg_fd_get", "cpg_finalize");
 
 impl<L: Link> Cpg<L> {
     /// Takes the next queued event into `buffer` like [`Cpg::next_event`], but never blocks.
@@ -81,7 +75,7 @@ impl<L: Link> Cpg<L> {
         fragments: &mut CpgFragments,
     ) -> Result<Taken<CpgEvent<'a>>, Error> {
         self.next(buffer, fragments, |mut room| {
-            self.session.link.try_take_event(&mut room)
+            self.session.link.connection().try_take_event(&mut room)
         })
     }
 
@@ -122,7 +116,7 @@ impl<L: Link> Cpg<L> {
             event,
             |event| {
                 let event = &mut RecvBuf::from(event).without_truncation();
-                self.session.link.try_take_event(event)
+                self.session.link.connection().try_take_event(event)
             },
             RecvArray::filled,
             is_known,

@@ -3,18 +3,22 @@
 //! A [`Cpg`] contains this state. libcpg keeps the state beside its connection, because it makes a
 //! new `Cpg` each time that it resumes a call after a wait.
 
-use super::{Cpg, CpgFinalizing, CpgFragments, CpgJoining, validate_group};
+use super::{Cpg, CpgBuffer, CpgFinalizing, CpgFragments, CpgJoining, validate_group};
 use crate::Error;
 use crate::session::Link;
 use quorate_ipc::process;
 use quorate_proto::cpg::GroupName;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
 /// The state of a cpg session. The methods never abort for lack of memory.
 #[derive(Debug, Default)]
 pub struct CpgState {
-    fragments: ForkSafeMutex<CpgFragments>,
+    /// The unfinished messages. The mutex is held while an event is taken, so that concurrent
+    /// threads store the fragments in order.
+    pub fragments: ForkSafeMutex<CpgFragments>,
+    /// The buffer of `Cpg::events`. A new one for each large message would cost page faults.
+    pub(super) buffer: ForkSafeMutex<CpgBuffer>,
     /// The group that was joined last.
     group: ForkSafeMutex<Option<GroupName>>,
 }
@@ -33,9 +37,8 @@ impl CpgState {
         flags: u32,
     ) -> Result<(), Error> {
         self.with_group(|left| cpg.try_join(progress, group, flags, left.unwrap_or_default()))?;
-        if let Some(mut joined) = self.group.lock() {
-            *joined = Some(GroupName::new(group));
-        }
+        let name = GroupName::new(group);
+        self.group.with(|joined| *joined = Some(name));
         Ok(())
     }
 
@@ -61,46 +64,39 @@ impl CpgState {
         self.with_group(|joined| cpg.try_finalize(progress, joined.unwrap_or_default()))
     }
 
-    /// Lends the unfinished messages to `take_event`. A mutex is held for the whole call, so that
-    /// concurrent threads store the fragments in order.
-    pub fn with_fragments<T>(&self, take_event: impl FnOnce(&mut CpgFragments) -> T) -> T {
-        match self.fragments.lock() {
-            Some(mut fragments) => take_event(&mut fragments),
-            // This forked child misses the fragments that its parent takes anyway.
-            None => take_event(&mut CpgFragments::new()),
-        }
-    }
-
     fn with_group<T>(&self, request: impl FnOnce(Option<&[u8]>) -> T) -> T {
         // Copy the name, so that the mutex is not held while the request waits.
-        let group = self.group.lock().and_then(|group| *group);
+        let group = self.group.with(|group| *group);
         request(group.as_ref().and_then(GroupName::get))
     }
 }
 
 /// A mutex that does not block a forked child if a thread of the parent held it during the fork.
 #[derive(Debug, Default)]
-pub(super) struct ForkSafeMutex<T> {
+pub struct ForkSafeMutex<T> {
     mutex: Mutex<T>,
     /// The [`process::generation`] (the depth in the tree of forks) of the process that has used
     /// the mutex last, or 0 before its first use.
     generation: AtomicU32,
 }
 
-impl<T> ForkSafeMutex<T> {
-    /// Locks the mutex. Returns `None` in a forked child if the mutex has been locked ever since
-    /// the fork, because its holder is a thread that the child does not have.
-    pub(super) fn lock(&self) -> Option<MutexGuard<'_, T>> {
+impl<T: Default> ForkSafeMutex<T> {
+    /// Runs `act` with the mutex locked. In a forked child, `act` gets a default value if the mutex
+    /// has been locked ever since the fork, because its holder is a thread that the child lacks.
+    pub fn with<R>(&self, act: impl FnOnce(&mut T) -> R) -> R {
         let generation = process::generation();
-        // The mutex is unused (0), or was last used by this process, so any holder is one of its
-        // threads.
-        if [0, generation].contains(&self.generation.load(Ordering::Relaxed)) {
+        let mut guard = if [0, generation].contains(&self.generation.load(Ordering::Relaxed)) {
+            // The mutex is unused (0), or was last used by this process, so any holder is one of
+            // its threads.
             self.generation.store(generation, Ordering::Relaxed);
-            return Some(self.mutex.lock().unwrap_or_else(PoisonError::into_inner));
-        }
-        // This is the first use since a fork. Waiting is safe only once the mutex was seen free.
-        let guard = self.mutex.try_lock().ok()?;
-        self.generation.store(generation, Ordering::Relaxed);
-        Some(guard)
+            self.mutex.lock().unwrap_or_else(PoisonError::into_inner)
+        } else if let Ok(guard) = self.mutex.try_lock() {
+            // This is the first use since a fork. Waiting is safe only once the mutex was seen free.
+            self.generation.store(generation, Ordering::Relaxed);
+            guard
+        } else {
+            return act(&mut T::default());
+        };
+        act(&mut guard)
     }
 }

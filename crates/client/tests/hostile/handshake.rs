@@ -9,7 +9,7 @@ use quorate_testkit::daemon::{
     BAD_WORDS, Channel, FakeConnection, FakeDaemon, IpcType, header, serve_client,
 };
 use quorate_testkit::random::{is_long, rounds};
-use quorate_testkit::{Random, Suite, wait_until};
+use quorate_testkit::{Random, Scratch, Suite, wait_until};
 use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, symlink};
@@ -52,6 +52,41 @@ fn closed_at_every_byte_leaks_nothing() {
 #[quorate_testkit::test]
 fn never_answered_leaks_nothing() {
     assert_no_leaks(never_answered);
+}
+
+/// In a rootless container, any user can be such a daemon.
+#[quorate_testkit::test]
+fn daemon_of_unknown_user_cannot_name_files_of_program() {
+    let home = Scratch::new("home");
+    let shm = Scratch::in_shm("trap");
+    let link = shm.path().join("link");
+    symlink(home.path(), &link).unwrap();
+    let bases = [
+        home.path().join("db"),
+        home.path().join("qb-db"),
+        link.join("qb-linked"),
+        shm.path().join("db"),
+    ];
+    for base in bases {
+        let files = ["-header", "-data"].map(|end| format!("{}{end}", base.display()));
+        files
+            .iter()
+            .for_each(|file| fs::write(file, "kept").unwrap());
+        IpcType::UnknownUserRings.run_isolated(|| {
+            let (daemon, _) = spoiling(IpcType::UnknownUserRings, move |_, connection| {
+                let mut bytes = connection.response.as_bytes().to_vec();
+                let path = [base.as_os_str().as_bytes(), b"\0"].concat();
+                bytes[PATHS[0]..][..path.len()].copy_from_slice(&path);
+                bytes
+            });
+            let result = connect_and_ask(&daemon, LONG);
+            assert!(
+                matches!(result, Err(Error::Ipc(IpcError::Untrusted(_)))),
+                "{result:?}"
+            );
+        });
+        assert_eq!(files.map(|file| fs::read(file).unwrap()), [b"kept"; 2]);
+    }
 }
 
 /// Passes the response to each client through `spoil`; the counter is the number of the next client.

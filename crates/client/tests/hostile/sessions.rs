@@ -145,7 +145,7 @@ fn cmap(to: &Options, call: impl Fn(&Cmap) -> Result<(), Error>) -> Result<(), E
 
 fn cpg(to: &Options, call: impl Fn(&Cpg) -> Result<(), Error>) -> Result<(), Error> {
     let session = Cpg::connect(to)?;
-    let mut buffer = CpgBuffer::new();
+    let mut buffer = CpgBuffer::default();
     let called = call(&session);
     let drained = drain(
         |limit| session.wait(limit),

@@ -297,7 +297,7 @@ impl<T: Transport> CallStep<'_, T> {
             let is_rare = self.record_wait_start();
             let spins = self.state.reply_poll.change(|busy_poll| {
                 if is_rare {
-                    busy_poll.end_streak();
+                    busy_poll.interrupt_streak();
                 }
                 busy_poll.is_worthwhile()
             });

@@ -73,7 +73,7 @@ impl Connecting {
         let setup = endpoint.connect(service)?;
         // Learn the process id, which forked children need, and whether a seccomp filter may forbid
         // system calls that corosync's own libraries do not make.
-        let own_status = ProcStatus::of("thread-self");
+        let own_status = ProcStatus::read();
         if let Some(id) = own_status.process_id() {
             process::record_own_id(id);
         }
@@ -147,7 +147,10 @@ impl Connecting {
             reports_refusals: !self.is_system && self.options.max_msg_size != MARKED_MESSAGE_SIZE,
             // No process has sent a request without a reply yet.
             sender: 0.into(),
+            last_message: 0.into(),
+            closing: None,
             closed: AtomicBool::new(false),
+            is_shut_down: AtomicBool::new(false),
             broken: AtomicBool::new(false),
             daemon_gone: AtomicBool::new(false),
         })
@@ -181,7 +184,12 @@ impl Connection {
     /// time.
     pub fn connect(service: Service, endpoint: &Endpoint, options: Options) -> Result<Self, Error> {
         let mut connecting = Connecting::start(service, endpoint, options, CallbackSet::UNKNOWN)?;
-        complete(|| connecting.advance())
+        let mut connection = complete(|| connecting.advance())?;
+        // Only cpg has messages for which `close` waits.
+        if service == Service::Cpg {
+            connection.closing = Some(sys::unix_socket(libc::SOCK_DGRAM)?);
+        }
+        Ok(connection)
     }
 }
 

@@ -37,6 +37,14 @@ pub(super) fn open(field: &[u8], suffix: &str, daemon: Daemon) -> Result<(File, 
         if !is_file || !is_trusted_owner(meta.st_uid) {
             return Err(Error::Untrusted("a connection's file is not this user's"));
         }
+        // Any user may be behind an unknown daemon, and could name this user's own files. The
+        // device is checked because a symbolic link can lead out of `/dev/shm`.
+        let name = path.file_name().unwrap_or_default().as_encoded_bytes();
+        let is_in_shm = || sys::stat(c"/dev/shm").is_some_and(|shm| shm.st_dev == meta.st_dev);
+        let is_of_libqb = || name.starts_with(b"qb-") && path.starts_with(SHM) && is_in_shm();
+        if daemon == Daemon::UnknownUser && !is_of_libqb() {
+            return Err(Error::Untrusted("a connection's file is not libqb's"));
+        }
     }
     Ok((file, path))
 }

@@ -108,6 +108,7 @@ impl Transport for Datagrams {
                 // Count the request only if it expects a reply.
                 add(&state.sent, has_reply.into());
                 self.control.count(Counter::Requests, 1)?;
+                add(&state.posts, 1);
                 Ok(true)
             }
             Transfer::WouldBlock => Ok(false),

@@ -22,9 +22,11 @@
 //! * `shared_state.rs` holds the counters that a process shares with its forked children, and
 //!   `relaxed.rs` reads and writes them.
 //! * `offer.rs` lets a caller take a backlog of events without a lock.
+//! * `close.rs` ends a connection without losing the messages that were sent.
 
 mod call;
 mod channel;
+mod close;
 mod connect;
 mod connection_files;
 mod control_file;
@@ -42,13 +44,14 @@ use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::process::{self, Forks};
 use crate::ring::parts_len;
-use crate::side_channels::{self, Hint};
+use crate::side_channels::Hint;
 use crate::sys;
 use crate::sys::lock::{ForkShared, LockResult, Locked};
 pub use crate::sys::{EventWait, MAX_PARTS, Pause, PollResult, RecvArray, RecvBuf};
 pub use call::Call;
 use call::{CHECK_INTERVAL, CallStep, OOM_RETRY_DELAY};
 use channel::{Channel, with_transport};
+pub use close::wait_while;
 pub use connect::Connecting;
 pub use offer::Offer;
 use shared_state::SharedState;
@@ -62,10 +65,6 @@ use transport::Transport;
 /// has closed the connection. Closing normally ends such a wait by shutting down the socket. A
 /// child must not do that, because its parent still uses the socket.
 pub const CLOSE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// How long dropping a connection waits for the daemon to read the messages that were sent.
-/// Together with the last sleep, the wait stays below the documented limit of one second.
-const LINGER: Duration = Duration::from_millis(990);
 
 /// The settings that a client chooses when it connects.
 #[derive(Clone, Copy, Debug)]
@@ -109,12 +108,18 @@ pub struct Connection {
     /// can log them. The multicasts of libncssdk are not reported.
     reports_refusals: bool,
     /// The [`process::generation`] (the depth in the tree of forks) of the process that has last
-    /// sent a request without a reply, such as a multicast, or 0 if there was no such request. When
-    /// that process drops the connection, it waits for the daemon to read the request. A forked
-    /// child inherits a copy of this value.
+    /// sent a request without a reply, such as a multicast, or 0 if there was no such request. A
+    /// forked child inherits a copy of this value.
     sender: AtomicU32,
-    /// Whether this process has called [`Self::close`].
+    /// The value of `SharedState::posts` after that request.
+    last_message: AtomicU32,
+    /// An unconnected socket, whose shutdown ends [`Self::wait_event`] while `setup` must stay open.
+    /// It is no eventfd, because a seccomp filter may forbid those.
+    closing: Option<OwnedFd>,
+    /// Whether this process has begun to close the connection, so that its calls fail.
     closed: AtomicBool,
+    /// Whether it has also finished waiting for the daemon to read its messages.
+    is_shut_down: AtomicBool,
     /// Whether an error has made the connection unusable.
     broken: AtomicBool,
     /// Whether the connection is broken because the daemon has ended or hung up. Queued events can
@@ -262,13 +267,13 @@ impl Connection {
         let _ = busy_poll.change(|busy_poll| busy_poll.spin(CHECK_INTERVAL, poll));
     }
 
-    /// Sends a request that has no reply, given as its header and its payload. Unlike
+    /// Sends a request that has no reply, from up to [`MAX_PARTS`] slices. Unlike
     /// [`Self::call`], this fails with [`Error::FlowControl`] at every level of flow control.
     ///
     /// # Errors
     ///
     /// As [`Self::call`].
-    pub fn send_only(&self, request: [&[u8]; 2]) -> Result<(), Error> {
+    pub fn send_only(&self, request: &[&[u8]]) -> Result<(), Error> {
         let call = Call::new();
         complete(|| self.advance_send(&call, request))
     }
@@ -323,14 +328,7 @@ impl Connection {
     /// # Errors
     ///
     /// [`Error::Pending`]: call again after the wait; else as [`Self::send_only`].
-    pub fn advance_send(&self, call: &Call, request: [&[u8]; 2]) -> Result<(), Error> {
-        self.advance_send_parts(call, &request)
-    }
-
-    /// Sends a request like [`Self::advance_send`], but from up to [`MAX_PARTS`] slices, which
-    /// saves the caller from joining them. Internal to Quorate.
-    #[doc(hidden)]
-    pub fn advance_send_parts(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
+    pub fn advance_send(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
         let sent = self.try_send(call, request);
         if matches!(sent, Err(Error::FlowControl)) && self.reports_refusals {
             Hint::RefusedMulticast.give();
@@ -351,8 +349,10 @@ impl Connection {
                 if transport.flow_control().map_err(|error| self.mark_broken(error))? != 0 {
                     return Err(self.flow_control_error());
                 }
-                CallStep { conn: self, transport, state, call }.send(request, false)?;
+                let step = CallStep { conn: self, transport, state, call };
+                step.send(request, false)?;
                 call.sent_without_reply();
+                self.last_message.store(relaxed::get(&step.state.posts), Ordering::Relaxed);
                 self.sender.store(process::generation(), Ordering::Relaxed);
             }
             self.announce(transport, call)
@@ -368,28 +368,19 @@ impl Connection {
     /// returned first.
     pub fn take_event<'a>(&self, event: impl Into<RecvBuf<'a>>) -> Result<Option<usize>, Error> {
         let mut event = event.into();
-        complete(|| self.try_take_event_or_end(&mut event))
-    }
-
-    /// Takes the next queued event like [`Self::take_event`], but never blocks. If no event is
-    /// queued, also checks whether the daemon has ended, and fails if so. Fails with
-    /// [`Error::Pending`] while the connection's lock is held by a process that is stopped.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::try_take_event`].
-    pub fn try_take_event_or_end(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
-        if let Some(len) = self.try_take_event(event)? {
-            return Ok(Some(len));
-        }
-        match self.examine(self.event_pause().wait(Duration::ZERO))? {
-            Wait::Ready => self.try_take_event(event),
-            Wait::Nothing => Ok(None),
-        }
+        complete(|| {
+            if let Some(len) = self.try_take_event(&mut event)? {
+                return Ok(Some(len));
+            }
+            match self.examine(self.event_pause().wait(Duration::ZERO))? {
+                Wait::Ready => self.try_take_event(&mut event),
+                Wait::Nothing => Ok(None),
+            }
+        })
     }
 
     /// Takes the next queued event, for a caller that polls the descriptor itself. Unlike
-    /// [`Self::try_take_event_or_end`], this function does not check whether the daemon has ended:
+    /// [`Self::take_event`], this function never blocks, and does not check whether the daemon has ended:
     /// [`Self::examine`] does that after the poll.
     ///
     /// # Errors
@@ -419,15 +410,21 @@ impl Connection {
     /// [`Error::Closed`], [`Error::Disconnected`]; [`Error::System`]: a system call
     /// failed.
     pub fn wait_event(&self, limit: Option<Duration>) -> Result<Wait, Error> {
+        let is_child = process::generation() != self.forks.generation();
+        let closing = self.closing.as_ref().unwrap_or(&self.setup);
+        let closing = if is_child { &self.setup } else { closing };
         let wait = |limit| {
             self.check_readable()?;
-            let polled = self.event_pause().wait(limit);
-            complete(|| self.examine(polled))
+            let ends = [&self.setup, closing].map(|socket| (socket.as_fd(), sys::END));
+            let fds = [(self.fd(), sys::READ), ends[0], ends[1]];
+            let [mut ready, setup, _] = sys::wait_ready(fds, Some(limit))?;
+            ready.hung_up |= setup.hung_up;
+            complete(|| self.examine(PollResult { ready, errno: 0 }))
         };
         let mut left = limit.unwrap_or(Duration::MAX);
-        // In a forked child, `close` may leave the socket open and so not end the wait. Wait in
+        // In a forked child, `close` may leave the sockets open and so not end the wait. Wait in
         // slices there, and check the connection before each slice.
-        while left > CLOSE_CHECK_INTERVAL && process::generation() != self.forks.generation() {
+        while left > CLOSE_CHECK_INTERVAL && is_child {
             let start = Instant::now();
             let result = wait(CLOSE_CHECK_INTERVAL)?;
             // A slice that ends early without an event was interrupted, for example by a signal.
@@ -557,48 +554,6 @@ impl Connection {
         }
     }
 
-    /// Closes the connection for this process: waits in other threads fail with [`Error::Closed`].
-    /// The descriptor is closed when the value is dropped.
-    ///
-    /// A forked child closes only its own copy, as long as an ancestor with the connection runs.
-    pub fn close(&self) {
-        if self.closed.swap(true, Ordering::AcqRel) {
-            return;
-        }
-        self.withdraw_offer();
-        // `mark_broken` may have shut the socket down, after which a hang-up proves nothing.
-        let daemon_gone = if self.broken.load(Ordering::Acquire) {
-            self.daemon_gone.load(Ordering::Acquire)
-        } else {
-            self.has_daemon_ended().unwrap_or(false)
-        };
-        if self.is_own() {
-            sys::shutdown(self.setup.as_fd());
-            with_transport!(&self.channel, t => t.close());
-            // Wake the calls that wait for an earlier call to finish.
-            sys::futex_wake(&self.state.get().received, i32::MAX);
-        }
-        // A daemon that has crashed cannot remove the connection's files.
-        if daemon_gone {
-            with_transport!(&self.channel, t => t.clean_up());
-        }
-    }
-
-    /// Returns whether closing the connection now would lose a request without a reply, such as a
-    /// multicast, that the running daemon has not read yet. It is true only in the process that has
-    /// sent such a request, or in the child that has taken over from it by `daemon(3)`.
-    fn has_unread_messages(&self) -> Result<bool, Error> {
-        self.check_usable()?;
-        let has_messages = with_transport!(&self.channel, transport => {
-            // One unread request may belong to a call, and is not worth waiting for.
-            let has_unanswered_call = self.state.get().awaits_reply() && !transport.has_reply()?;
-            transport.unread_requests()? > u32::from(has_unanswered_call)
-        });
-        let sender = self.sender.load(Ordering::Relaxed);
-        let is_sender = sender == process::generation() || (sender != 0 && self.is_own());
-        Ok(has_messages && is_sender && !self.has_daemon_ended()?)
-    }
-
     /// Makes the connection unusable after a malformed message, because later messages cannot be
     /// trusted. Returns the error to report, with `why` as its reason.
     pub fn distrust(&self, why: &'static str) -> Error {
@@ -686,24 +641,6 @@ fn complete<T>(mut step: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
     }
 }
 
-/// When a connection closes, corosync discards the messages that it has not read yet. So unless the
-/// connection was closed before, dropping it gives corosync up to a second to read these messages.
-impl Drop for Connection {
-    fn drop(&mut self) {
-        let mut start = None;
-        // The sleeps are counted too, because a test's manual clock stands still meanwhile.
-        for _ in 0..LINGER.as_millis() {
-            if !self.has_unread_messages().unwrap_or(false)
-                || start.get_or_insert_with(Instant::now).elapsed() > LINGER
-            {
-                break;
-            }
-            side_channels::sleep(Duration::from_millis(1));
-        }
-        self.close();
-    }
-}
-
 #[cfg(all(test, feature = "server"))]
 mod tests {
     use super::*;
@@ -774,7 +711,7 @@ mod tests {
         let result = connection.advance(&waiting, request.as_bytes(), &mut RecvBuf::none());
         assert!(matches!(result, Err(Error::Pending { .. })), "{result:?}");
         assert_eq!(waiters(), 1);
-        connection.send_only([request.as_bytes(), &[]]).unwrap();
+        connection.send_only(&[request.as_bytes()]).unwrap();
         assert_eq!(waiters(), 1);
     }
 

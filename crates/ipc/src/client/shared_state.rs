@@ -45,8 +45,8 @@ pub(crate) struct SharedState {
     pub(super) reply_index: AtomicU32,
     /// The index, in words, of the next event in the event ring.
     pub(super) event_index: AtomicU32,
-    /// The number of requests, with or without a reply, that were written to the ring. Each of them
-    /// has posted the ring's semaphore once.
+    /// The number of requests, with or without a reply, that were sent. With rings, each of them
+    /// has posted the request ring's semaphore once.
     pub(super) posts: AtomicU32,
     /// The number of requests whose notification byte was sent, or is about to be. Changed without
     /// the lock.

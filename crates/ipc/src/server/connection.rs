@@ -11,6 +11,7 @@ use super::ring::Producer;
 use super::runtime_dir::RingSet;
 use super::sys::has_unread;
 use super::{ClientInfo, ConnId, Server};
+use crate::Service;
 use crate::error::Error;
 use crate::header::DISCONNECT;
 use crate::ring::CHUNK_HEADER;
@@ -139,6 +140,10 @@ impl Connection {
             self.unanswered += 1;
             batch.bytes += bytes.len();
             batch.requests.push(bytes);
+        }
+        // A multicast has no reply, so a client that ends waits until the ring shows it as read.
+        if self.client.service == Service::Cpg && !batch.requests.is_empty() {
+            self.rings.requests.publish()?;
         }
         Ok(())
     }

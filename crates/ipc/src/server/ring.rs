@@ -107,9 +107,8 @@ fn create(path: &Path) -> Result<File, Error> {
 /// The server's end of a request ring.
 ///
 /// The server reports what it has read by the shared read index and the semaphore, which the client
-/// needs only to compute the free space. To save system calls, the server updates both late: after
-/// at most [`MAX_LAG`] requests, and always in time to leave room for the service's largest
-/// request.
+/// needs to compute the free space. To save system calls, the server updates both late: after at
+/// most [`MAX_LAG`] requests, and always in time to leave room for the service's largest request.
 ///
 /// Requests that were read are not marked as consumed. A client that increments the semaphore
 /// without writing therefore makes the server read old requests again.
@@ -188,7 +187,7 @@ impl Consumer {
 
     /// Lets the client reuse the space of the requests that were taken: subtracts them from the
     /// semaphore, and stores the new read index.
-    fn publish(&mut self) -> Result<(), Error> {
+    pub(super) fn publish(&mut self) -> Result<(), Error> {
         let chunks = std::mem::take(&mut self.lag_chunks);
         self.lag_words = 0;
         // The count is at most `MAX_LAG`, so it fits into an `i8`.

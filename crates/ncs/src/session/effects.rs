@@ -170,7 +170,7 @@ impl Membership {
                 // safe. The reader ends the membership when it finds the connection closed.
                 Err(_) => {
                     self.outbox.clear();
-                    self.connections.cpg.close();
+                    self.connections.cpg.close_at_once();
                 }
             }
         }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
+use quorate_proto::cpg::Membership;
 use quorate_proto::{CsError, ncs_report};
 
 use crate::api::{MCAST, SERVICES, api};
@@ -86,9 +87,13 @@ impl Function {
     }
 
     /// Returns the function that has sent an encoded request, which begins with the request's id.
-    /// Returns `None` if the service does not know the request.
+    /// Returns `None` if the service does not know the request, or if it is the count of members
+    /// that Quorate's `cpg_join` adds. Scenarios thus see the same calls with either library.
     #[must_use]
     pub fn of_request(service: Service, bytes: &[u8]) -> Option<Self> {
+        if is_count_of_join(service, bytes) {
+            return None;
+        }
         let id = i32::from_ne_bytes(*bytes.first_chunk()?);
         let mut functions = api(service).functions.iter();
         let (name, _) = functions.find(|(_, request)| *request == id)?;
@@ -147,6 +152,12 @@ impl Function {
     pub fn has_reply(self) -> bool {
         self.name != MCAST
     }
+}
+
+/// Returns whether a request is the one by which Quorate's `cpg_join` counts the group's members.
+#[must_use]
+pub fn is_count_of_join(service: Service, bytes: &[u8]) -> bool {
+    service == Service::Cpg && bytes.starts_with(&Membership::OF_JOIN)
 }
 
 /// Returns the corosync service with this name, such as `cpg`.

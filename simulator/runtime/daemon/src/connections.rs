@@ -5,6 +5,7 @@ use quorate_ipc::Service;
 use quorate_ipc::server::{ClientInfo, ConnId};
 use quorate_proto::cpg::{Join, Leave, Request};
 use quorate_proto::ncs_report::{MARKED_MESSAGE_SIZE, PROBE_MESSAGE_SIZE};
+use quorate_scenario::Vendor;
 use quorate_scenario::log::LogEvent;
 use zerocopy::IntoBytes;
 
@@ -57,6 +58,7 @@ impl SimDaemons {
         // The model also numbers the connections to other services, so that the log has one
         // sequence.
         let number = client.map_or_else(|| self.cluster.number(), |client| client.0);
+        let library = self.libraries.admitted_vendor(info);
         let connection = Connection {
             node,
             service,
@@ -66,6 +68,7 @@ impl SimDaemons {
             is_check: self.counters.belongs_to_check(process),
             is_internal: is_opened_by_ncssdk(info),
             is_probe: info.requested_size == PROBE_MESSAGE_SIZE,
+            awaits_multicasts: library == Some(Vendor::Quorate),
             is_subscribed: false,
             expects_events: service != Service::Cpg,
             answers_from: query_rate_limit::first_answer_time(&self.cluster, node, service),
@@ -81,7 +84,7 @@ impl SimDaemons {
         let event = LogEvent::ClientConnected {
             client: number,
             service: service.name().into(),
-            library: self.libraries.admitted_vendor(info),
+            library,
             ncssdk: connection.is_internal,
         };
         self.cluster.record_on(node, event);

@@ -11,7 +11,7 @@ use quorate_ipc::Service;
 use quorate_ipc::server::ConnId;
 use quorate_proto::CsError::*;
 use quorate_proto::{BadRequest, CsError, cpg, status};
-use quorate_scenario::fault::Function;
+use quorate_scenario::fault::{Function, is_count_of_join};
 use quorate_scenario::log::LogEvent;
 
 use crate::node_services::NodeServices;
@@ -218,12 +218,17 @@ impl SimDaemons {
 
     /// Logs a request and hands it to its service, regardless of faults and flow control.
     pub(crate) fn handle_request(&mut self, conn: ConnId, bytes: &[u8]) -> Result<(), DaemonError> {
+        let is_count_of_join = self.is_count_of_join(conn, bytes);
         let Some(connection) = self.connections.get_mut(&conn) else {
             return Ok(());
         };
         connection.requests += 1;
         let connection = *connection;
-        self.trace_request(connection, bytes);
+        if is_count_of_join {
+            self.trace_sent();
+        } else {
+            self.trace_request(connection, bytes);
+        }
         self.record_subscription(conn, bytes);
         match self.dispatch_to_service(conn, connection, bytes) {
             Ok(None) => {}
@@ -243,7 +248,16 @@ impl SimDaemons {
                 None => self.server.skip_reply(conn),
             },
         }
+        if is_count_of_join {
+            // The log lists the program's calls, so it leaves out this reply too.
+            self.server.take_sent();
+        }
         Ok(())
+    }
+
+    pub(crate) fn is_count_of_join(&self, conn: ConnId, bytes: &[u8]) -> bool {
+        let connection = self.connections.get(&conn);
+        connection.is_some_and(|connection| is_count_of_join(connection.service, bytes))
     }
 
     /// Answers a request to votequorum with an error, and logs the refusal, because the model logs

@@ -137,10 +137,12 @@ impl SimDaemons {
     ) -> Result<(), DaemonError> {
         let now = self.cluster.now();
         // Slow down a busy loop of retries, or else one of queries.
-        let delay = self
-            .retries
-            .delay(conn, now)
-            .or_else(|| self.charge_query(conn, bytes));
+        let delay = if self.is_count_of_join(conn, bytes) {
+            None
+        } else {
+            let retry = self.retries.delay(conn, now);
+            retry.or_else(|| self.charge_query(conn, bytes))
+        };
         let own_time = delay.map(|delay| now + delay);
         // Requests of a connection stay in order.
         if let Some(at) = self.injector.last_due(conn).or(own_time) {

@@ -155,6 +155,8 @@ struct Connection {
     /// steps ignore the calls on such a connection, so that they hit the calls that the scenario's
     /// author knows of.
     is_probe: bool,
+    /// Whether the client uses Quorate's library, which waits until its multicasts are read.
+    awaits_multicasts: bool,
     /// Whether the client has asked for events (by tracking, or by joining a group), and has not
     /// cancelled that since.
     is_subscribed: bool,

@@ -2,7 +2,8 @@
 //!
 //! When a client hangs up, libqb closes the connection and discards the requests that corosync has
 //! not yet read. Only multicasts can be among these requests, because every other call waits for
-//! its reply. So nothing is lost after `cpg_finalize` or `cpg_leave`.
+//! its reply. So nothing is lost after `cpg_finalize` or `cpg_leave`. Quorate's library also waits
+//! when the process calls `exit`, whereas corosync's does not.
 //!
 //! In lockstep, the seed decides how far corosync had read. Otherwise corosync has always read
 //! everything.
@@ -43,7 +44,11 @@ impl SimDaemons {
             unread.push(bytes);
         }
         unread.extend(self.injector.take_delayed(conn));
-        let lost = self.draw_loss(conn, unread.iter().rev());
+        // These requests have left the ring, so Quorate's library could not wait for them.
+        let lost = match self.connections.get(&conn) {
+            Some(connection) if connection.awaits_multicasts => 0,
+            _ => self.draw_loss(conn, unread.iter().rev()),
+        };
         for bytes in &unread[..unread.len() - lost] {
             self.handle_request(conn, bytes)?;
         }

@@ -19,7 +19,7 @@ use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 use std::{fs, io};
 
-use quorate_ipc::process::{Signals, start_thread};
+use quorate_ipc::process::{Signals, Thread};
 use quorate_ipc::server::read_proc_file;
 use quorate_preload_protocol::programs::CLIENT_LIBRARIES;
 use rustix::io::Errno;
@@ -279,7 +279,8 @@ fn watch_exit(process: u32) -> io::Result<OwnedFd> {
     // Nobody writes to the socket, so a read times out until the caller closes its end. That
     // timeout is also the pause between two polls.
     let mut is_open = move || theirs.read(&mut [0]).is_err();
-    start_thread(c"exit", 256 << 10, Signals::Blocked, move || {
+    // Dropping the `Thread` detaches it.
+    Thread::start(c"exit", 256 << 10, Signals::Blocked, move || {
         while stat.read_at(&mut [0], 0).is_ok() && !is_zombie(process) && is_open() {}
     })?;
     Ok(ours.into())

@@ -2,10 +2,9 @@
 //!
 //! Each test starts this program again on a real node, where it runs one of [`PROGRAMS`].
 
-use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::Stdio;
 use std::time::Duration;
-use std::{env, io, thread};
+use std::{env, thread};
 
 use quorate_client::cmap::Map;
 use quorate_client::cpg::{Event, Guarantee};
@@ -14,6 +13,7 @@ use quorate_testkit::{
     CProgram, Cluster, Library, Load, Node, NodeCommand, Requirements, Suite, Transport,
 };
 
+mod endings;
 mod forks;
 
 /// The argument with which this program runs on a node. The name of a function follows it.
@@ -28,9 +28,10 @@ macro_rules! named {
 }
 
 /// The programs that are whole tests.
-const PROGRAMS: [(&str, fn()); 7] = named![
-    dropped_session_delivers_its_messages,
+const PROGRAMS: [(&str, fn()); 8] = named![
+    endings::dropped_session_delivers_its_messages,
     event_with_locked_memory_maps_no_buffer,
+    large_events_share_one_buffer,
     statistics_are_added_and_deleted,
     device_name_that_starts_with_nul_is_refused,
     forks::close_in_child_ends_its_waits,
@@ -39,7 +40,12 @@ const PROGRAMS: [(&str, fn()); 7] = named![
 ];
 
 /// The programs that a test of this file accompanies.
-const PARTS: [(&str, fn()); 2] = named![send_sizes_at_limits, drop_after_a_line];
+const PARTS: [(&str, fn()); 4] = named![
+    send_sizes_at_limits,
+    endings::drop_waits_for_frozen_daemon,
+    endings::close_ends_waits_and_then_waits_for_frozen_daemon,
+    endings::every_ending_gives_up_after_timeout,
+];
 
 pub(crate) fn run_on_node(name: &str) {
     let mut programs = PROGRAMS.into_iter().chain(PARTS);
@@ -63,10 +69,10 @@ fn cases(suite: &mut Suite) {
             let title = format!("{}/{ipc_type}", name.replace(' ', "").replace("::", "/"));
             suite.test_with(&title, &needs, move || run(start().node(1), name));
         }
-        let title = format!("drop_gives_up_on_stopped_daemon/{ipc_type}");
-        suite.test_with(&title, &needs, move || {
-            drop_gives_up_on_stopped_daemon(&start())
-        });
+        for (name, _) in &PARTS[1..] {
+            let title = format!("{}/{ipc_type}", name.replace(' ', "").replace("::", "/"));
+            suite.test_with(&title, &needs, move || endings::run(start().node(1), name));
+        }
     }
 }
 
@@ -96,57 +102,16 @@ fn retry(call: impl Fn() -> Result<(), Error>) {
 
 /// Joins the group with this number in place of the process id.
 fn member(number: u32) -> Cpg {
-    let mut cpg = Cpg::connect(&options()).unwrap();
+    member_with(&options(), number)
+}
+
+fn member_with(options: &Options, number: u32) -> Cpg {
+    let mut cpg = Cpg::connect(options).unwrap();
     cpg.rename(number);
     retry(|| cpg.join(GROUP));
     let has_joined = |event: &Event| matches!(event, Event::Confchg { .. });
     cpg.events().map(Result::unwrap).find(has_joined).unwrap();
     cpg
-}
-
-fn dropped_session_delivers_its_messages() {
-    const MESSAGES: usize = 100;
-    let observer = member(1);
-    for number in 2..22 {
-        let sender = member(number);
-        for _ in 0..MESSAGES {
-            retry(|| sender.multicast(b"bye"));
-        }
-        drop(sender);
-        let is_leave =
-            |event: &Event| matches!(event, Event::Confchg { left, .. } if !left.is_empty());
-        let events = observer.events().map(Result::unwrap);
-        let before_leave = events.take_while(|event| !is_leave(event));
-        let delivered = before_leave.filter(|event| matches!(event, Event::Deliver { .. }));
-        assert_eq!(delivered.count(), MESSAGES, "sender {number}");
-    }
-}
-
-fn drop_gives_up_on_stopped_daemon(cluster: &Cluster) {
-    let node = cluster.node(1);
-    let mut command = command(node, "drop_after_a_line");
-    command.stdin(Stdio::piped()).stdout(Stdio::piped());
-    let mut program = command.spawn().expect("this program starts again");
-    let mut output = BufReader::new(program.stdout.take().expect("a pipe"));
-    output.read_line(&mut String::new()).expect("text");
-    node.pause();
-    drop(program.stdin.take());
-    let status = program.wait().expect("the program is a child");
-    node.resume();
-    assert!(status.success(), "{status}");
-}
-
-fn drop_after_a_line() {
-    let sender = member(1);
-    io::stdout().write_all(b"joined\n").unwrap();
-    io::stdin().read_line(&mut String::new()).unwrap();
-    sender.multicast(b"unread").unwrap();
-    // A worker does not wait for its parent's message. Waiting takes hundreds of short sleeps.
-    let mut sender = Some(sender);
-    forks::in_child(|| {
-        drop(sender.take());
-        assert!(resource_usage().ru_nvcsw < 50, "the worker has waited");
-    });
 }
 
 fn resource_usage() -> libc::rusage {
@@ -174,6 +139,21 @@ fn event_with_locked_memory_maps_no_buffer() {
         cpg.events().next().unwrap().unwrap();
     }
     assert!(page_faults() - before < 5 * MESSAGES);
+}
+
+/// Two buffers of this size make malloc return its memory to the kernel after each message.
+fn large_events_share_one_buffer() {
+    const MESSAGES: i64 = 40;
+    let cpg = member(1);
+    let message = message(200_000);
+    let before = resource_usage().ru_minflt;
+    for _ in 0..MESSAGES {
+        retry(|| cpg.multicast(&message));
+        cpg.events().next().unwrap().unwrap();
+    }
+    // The rings and the first buffers need their pages once.
+    let faults = resource_usage().ru_minflt - before;
+    assert!(faults < 1000 + 10 * MESSAGES, "{faults}");
 }
 
 fn statistics_are_added_and_deleted() {

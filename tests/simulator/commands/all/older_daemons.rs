@@ -1,4 +1,4 @@
-//! The command, libncssdk and `quorate-client` send no request that the daemon at hand lacks.
+//! The command, libncssdk and `quorate-client` work with older daemons, and crash none.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -40,7 +40,7 @@ fn quorate(older: &OlderDaemon, arguments: &[&str]) -> Command {
 /// A session that is made from a connection sends every request, as the C libraries do.
 #[quorate_testkit::test]
 fn unchecked_request_ends_daemon() {
-    let older = OlderDaemon::start(Release::V3_0_4);
+    let older = OlderDaemon::start(Release::V2_4_6);
     let mut connecting = options(&older)
         .start(Service::Quorum, CallbackSet::UNKNOWN)
         .unwrap();
@@ -62,6 +62,7 @@ fn rust_quorum_session_reports_quorum() {
         assert!(events.iter().any(is_quorate), "{events:?}");
         let is_list = |event: &Event| matches!(event, Event::NodeList { .. });
         assert_eq!(events.iter().any(is_list), release == Release::V3_1_0);
+        assert_eq!(quorum.has_node_lists().unwrap(), release == Release::V3_1_0);
     });
 }
 

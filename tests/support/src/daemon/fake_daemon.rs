@@ -100,7 +100,10 @@ impl FakeDaemon {
         ipc_type: IpcType,
         script: impl Fn(Service, FakeConnection) + Send + Sync + 'static,
     ) -> Self {
-        let scratch = Scratch::new("fake-daemon");
+        let scratch = match ipc_type {
+            IpcType::UnknownUserRings => Scratch::in_shm("fake-daemon"),
+            _ => Scratch::new("fake-daemon"),
+        };
         private(&scratch.path().join("run"));
         let home = private(&scratch.path().join("rings"));
         let stop = Arc::new(AtomicBool::new(false));

@@ -1,11 +1,12 @@
-//! A stand-in for earlier releases of corosync, which crash on a request that they do not know.
+//! A stand-in for earlier releases of corosync. Version 2 crashes on a request that it does not know,
+//! and version 3 refuses it.
 
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorate_ipc::Service;
 use quorate_ipc::header::RequestHeader;
-use quorate_proto::cmap::{GetReply, Request, reply_id};
+use quorate_proto::cmap::{GetReply, Request};
 use quorate_proto::{CsError, status};
 use zerocopy::FromBytes as _;
 
@@ -34,11 +35,7 @@ impl Release {
 
     /// Whether the release has a key below `runtime.`; only those in which releases differ are here.
     fn has_key(self, key: &[u8]) -> bool {
-        match key {
-            b"runtime.force_gather" => self >= Self::V3_0_4,
-            b"runtime.services.cfg.4.tx" => self >= Self::V3_1_0,
-            _ => false,
-        }
+        key == b"runtime.force_gather" && self >= Self::V3_0_4
     }
 
     /// The reply to a request of cmap, if it is not that of every daemon.
@@ -46,13 +43,12 @@ impl Release {
         let missing = CsError::CS_ERR_NOT_EXIST;
         match Request::decode(request).ok()? {
             Request::Get { name, .. } if !self.has_key(name) => Some(GetReply::refusal(missing)),
-            Request::AdjustInt { .. } => Some(status(reply_id::ADJUST_INT, missing).to_vec()),
             _ => None,
         }
     }
 }
 
-/// All five services of one quorate node. After a request that the release lacks, it ends every connection at its next request.
+/// All five services of one quorate node. Once it has crashed, it ends every connection at its next request.
 #[derive(Debug)]
 pub struct OlderDaemon {
     /// Its sockets.
@@ -94,6 +90,13 @@ fn serve(
         let (header, _) =
             RequestHeader::read_from_prefix(&request).expect("a request has a header");
         if header.id >= release.requests(service) {
+            if release > Release::V2_4_6 {
+                connection.send(
+                    MessageType::Reply,
+                    &status(0, CsError::CS_ERR_INVALID_PARAM),
+                );
+                continue;
+            }
             crash.lock().get_or_insert((service, header.id));
         }
         if crash.lock().is_some() {

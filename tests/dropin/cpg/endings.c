@@ -1,0 +1,239 @@
+/* However a sender ends in an orderly way, the group gets the messages that it has sent. */
+#include "cpg_common.h"
+#include "test.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+
+static cpg_handle_t handle;
+static int delivered, changes, departures, exits_in_callback;
+static int to_observer[2], to_sender[2];
+
+static void on_message(cpg_handle_t unused, const struct cpg_name *name, uint32_t node, uint32_t pid,
+		       void *data, size_t len)
+{
+	(void)unused, (void)name, (void)node, (void)pid, (void)data, (void)len;
+	delivered++;
+}
+
+static void on_change(cpg_handle_t unused, const struct cpg_name *name, const struct cpg_address *members,
+		      size_t member_count, const struct cpg_address *left, size_t left_count,
+		      const struct cpg_address *joined, size_t joined_count)
+{
+	(void)unused, (void)name, (void)members, (void)member_count, (void)left, (void)joined, (void)joined_count;
+	changes++;
+	departures += (int)left_count;
+	if (exits_in_callback) {
+		exit(0);
+	}
+}
+
+static void connect_and_join(void)
+{
+	cpg_callbacks_t callbacks = { on_message, on_change };
+	struct cpg_name group = named("endings");
+
+	changes = 0;
+	if (cpg_initialize(&handle, &callbacks) != CS_OK || join(handle, &group) != CS_OK) {
+		_exit(2);
+	}
+}
+
+static void tell(int *pipe_ends, int number)
+{
+	if (write(pipe_ends[1], &number, sizeof(number)) != sizeof(number)) {
+		_exit(2);
+	}
+}
+
+static int hear(int *pipe_ends)
+{
+	int number;
+
+	if (read(pipe_ends[0], &number, sizeof(number)) != sizeof(number)) {
+		_exit(2);
+	}
+	return number;
+}
+
+/* Sends until the library refuses, at most `count` messages, and tells the observer how many. */
+static void send_some(int count, size_t bytes)
+{
+	struct iovec part = { calloc(1, bytes), bytes };
+	int accepted = 0;
+
+	while (accepted < count && cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1) == CS_OK) {
+		accepted++;
+	}
+	free(part.iov_base);
+	tell(to_observer, accepted);
+}
+
+/*
+ * Runs `send_and_end` in a process of the group, with the event of its join still queued. Corosync
+ * is frozen from before the first message until a moment after the last, or until the sender has ended.
+ */
+static void observe(void (*send_and_end)(void), bool stays_frozen)
+{
+	int accepted, status = -1;
+	pid_t sender;
+
+	connect_and_join();
+	fflush(NULL);
+	if (pipe(to_observer) != 0 || pipe(to_sender) != 0 || (sender = fork()) == 0) {
+		connect_and_join();
+		hear(to_sender);
+		send_and_end();
+		exit(0);
+	}
+	while (changes < 2) {
+		cpg_dispatch(handle, CS_DISPATCH_ONE);
+	}
+	daemon_order("stop");
+	tell(to_sender, 0);
+	accepted = hear(to_observer);
+	if (stays_frozen) {
+		waitpid(sender, &status, 0);
+		daemon_order("continue");
+		printf("the sender has ended with status %d\n", status);
+		return;
+	}
+	usleep(100000);
+	daemon_order("continue");
+	while (departures == 0) {
+		cpg_dispatch(handle, CS_DISPATCH_ONE);
+	}
+	waitpid(sender, &status, 0);
+	printf("sender %d, %s\n", status, accepted > 0 && delivered == accepted ? "all delivered" : "some lost");
+}
+
+#define DELIVERED "sender 0, all delivered\n"
+#define ENDED "the sender has ended with status 0\n"
+#define LOST "sender 0, some lost\n"
+
+static void send_hundred(void)
+{
+	send_some(100, 10);
+}
+
+TEST(exit_delivers_messages, .original = LOST, .ours = DELIVERED)
+{
+	observe(send_hundred, false);
+}
+
+TEST(exit_gives_up_on_frozen_daemon, .both = ENDED)
+{
+	observe(send_hundred, true);
+}
+
+static bool sends_in_destructor;
+
+__attribute__((destructor)) static void last_words(void)
+{
+	if (sends_in_destructor) {
+		send_hundred();
+	}
+}
+
+static void send_in_destructor(void)
+{
+	sends_in_destructor = true;
+}
+
+TEST(exit_delivers_messages_of_destructor, .original = LOST, .ours = DELIVERED)
+{
+	observe(send_in_destructor, false);
+}
+
+static void exit_in_callback(void)
+{
+	send_hundred();
+	exits_in_callback = 1;
+	cpg_dispatch(handle, CS_DISPATCH_ONE);
+	_exit(3);
+}
+
+TEST(exit_in_callback_delivers_messages, .original = LOST, .ours = DELIVERED)
+{
+	observe(exit_in_callback, false);
+}
+
+static void *ask(void *unused)
+{
+	cpg_local_get(handle, &local);
+	return unused;
+}
+
+static void exit_during_call(void)
+{
+	pthread_t thread;
+
+	pthread_create(&thread, NULL, ask, NULL);
+	usleep(20000);
+	send_some(1, 10);
+}
+
+TEST(exit_during_call_of_other_thread_delivers_message, .ours = DELIVERED)
+{
+	observe(exit_during_call, false);
+}
+
+static void exit_in_background(void)
+{
+	pid_t parent = getpid();
+
+	send_hundred();
+	if (fork() != 0) {
+		_exit(0);
+	}
+	while (getppid() == parent) {
+		usleep(1000);
+	}
+}
+
+TEST(exit_after_daemon_delivers_messages_of_parent, .original = LOST, .ours = DELIVERED)
+{
+	observe(exit_in_background, false);
+}
+
+static void exit_in_worker(void)
+{
+	struct rusage usage;
+
+	send_hundred();
+	if (fork() == 0) {
+		exit(0);
+	}
+	/* Waiting takes hundreds of short sleeps. */
+	wait3(NULL, 0, &usage);
+	_exit(usage.ru_nvcsw > 50);
+}
+
+TEST(exit_of_worker_does_not_wait_for_messages_of_parent, .both = ENDED)
+{
+	observe(exit_in_worker, true);
+}
+
+static void fill_ring_and_finalize(void)
+{
+	static char message[1 << 19];
+	int accepted = 0;
+
+	/* Ever shorter messages leave hardly a byte of the ring free, with any size of pages. */
+	for (size_t bytes = sizeof(message); bytes > 0; bytes /= 2) {
+		struct iovec part = { message, bytes - 1 };
+
+		while (cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1) == CS_OK) {
+			accepted++;
+		}
+	}
+	tell(to_observer, accepted);
+	_exit(cpg_finalize(handle) != CS_OK);
+}
+
+TEST(finalize_with_full_ring_delivers_messages, .ours = DELIVERED)
+{
+	observe(fill_ring_and_finalize, false);
+}
