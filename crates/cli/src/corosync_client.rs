@@ -33,12 +33,15 @@ pub(crate) fn options() -> anyhow::Result<Options> {
     Ok(options)
 }
 
-pub(crate) fn connection_error(error: &Error) -> String {
-    match error {
-        Error::Ipc(cause) if cause.is_unreachable() => {
-            format!("corosync: {error}; is corosync running?")
-        }
-        _ => format!("corosync: {error}"),
+pub(crate) fn connection_error(error: &Error, options: &Options) -> String {
+    if !matches!(error, Error::Ipc(cause) if cause.is_unreachable()) {
+        return format!("corosync: {error}");
+    }
+    match Cmap::connect(options).and_then(|cmap| cmap.get("quorum.provider")) {
+        Ok(None) => "corosync runs without a quorum provider, so it counts no votes; set \
+            'provider: corosync_votequorum' in the section quorum of corosync.conf, and restart corosync"
+            .to_owned(),
+        _ => format!("corosync: {error}; is corosync running?"),
     }
 }
 

@@ -98,7 +98,7 @@ struct Process {
 impl LockGroup {
     /// Asks the processes that use libncssdk for their lock table.
     pub(crate) fn observe(options: &Options) -> anyhow::Result<Self> {
-        let failed = |error| anyhow!(connection_error(&error));
+        let failed = |error| anyhow!(connection_error(&error, options));
         let lone_node = LoneNode::find(options).map_err(failed)?;
         let observation = if matches!(lone_node, Some(LoneNode::AwaitsFencing)) {
             // No process answers before fencing has ended.

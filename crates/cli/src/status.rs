@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
         let cmap = Cmap::connect(&options)?;
         Snapshot::take(&votequorum, &cmap)
     });
-    let mut snapshot = connected.map_err(|error| anyhow!(connection_error(&error)))?;
+    let mut snapshot = connected.map_err(|error| anyhow!(connection_error(&error, &options)))?;
     snapshot.ncssdk = group;
     snapshot.add_links(&options);
     if arguments.json {
@@ -125,9 +125,6 @@ struct Node {
     qdevice: Vec<&'static str>,
     /// The network links from the local node to this node, or `None` if corosync cannot tell.
     links: Option<Vec<Link>>,
-    /// Whether the nodelist has the node. Votequorum remembers nodes that have been removed.
-    #[serde(skip)]
-    is_configured: bool,
 }
 
 /// A network link from the local node to a peer.
@@ -171,13 +168,18 @@ impl Snapshot {
         let mut nodes = configured_nodes(cmap)?;
         let cluster = text(cmap, "totem.cluster_name")?;
         let QuorumState { local, ring, view } = query(votequorum)?;
+        let has_nodelist = !nodes.is_empty();
         for seen in &view.nodes {
             let configured = nodes.remove(&seen.id);
+            let state = NodeState::from(seen.state);
+            // Votequorum remembers a node that has been stopped and removed from corosync.conf.
+            if has_nodelist && configured.is_none() && state != NodeState::Member {
+                continue;
+            }
             let node = Node {
                 id: seen.id,
-                is_configured: configured.is_some(),
                 name: configured.and_then(|node| node.name),
-                state: seen.state.into(),
+                state,
                 votes: seen.votes,
                 qdevice: flags(seen.device),
                 links: None,
@@ -205,18 +207,13 @@ impl Snapshot {
         })
     }
 
-    /// Asks corosync for the state of its links to each other node. An error only leaves the links
-    /// unknown. In particular, `Cfg` refuses to send the request to an old corosync, which would
-    /// crash.
+    /// Asks corosync for the state of its links to each other node. An error, as from an old
+    /// corosync, only leaves the links unknown.
     fn add_links(&mut self, options: &Options) {
         let Ok(cfg) = Cfg::connect(options) else {
             return;
         };
         for node in &mut self.nodes {
-            // A question about a removed node makes corosync log an error.
-            if !node.is_configured && node.state != NodeState::Member {
-                continue;
-            }
             let links = match cfg.node_status(node.id) {
                 Ok(_) if node.id == self.node => Vec::new(),
                 Ok(status) => status.links,
@@ -322,7 +319,6 @@ fn configured_nodes(cmap: &Cmap) -> Result<BTreeMap<u32, Node>, Error> {
             },
             qdevice: Vec::new(),
             links: None,
-            is_configured: true,
         };
         nodes.insert(id, node);
     }

@@ -92,7 +92,7 @@ impl Source {
                     if was_connected {
                         add_event(page, &format!("disconnected from corosync: {error}"));
                     }
-                    anyhow!(connection_error(&error))
+                    anyhow!(connection_error(&error, options))
                 })
             }
         };

@@ -1,6 +1,6 @@
 #!/bin/bash
 # `quorate status` shows the links as corosync-cfgtool does, in the simulation and on real daemons.
-# requires: ip corosync-cfgtool
+# requires: ip corosync-cfgtool corosync-cmapctl unshare
 # shellcheck disable=SC2016 # The programs expand their own variables.
 export NODE='ring0_addr: 192.0.2.%;ring1_addr: 198.51.100.%'
 corosync_conf 1 2 3 > links.conf
@@ -44,7 +44,7 @@ case_node_that_has_never_been_seen_is_listed() {
     done
 }
 
-case_removed_node_causes_no_error_in_log_of_corosync() {
+case_removed_node_is_omitted_and_causes_no_error_in_log_of_corosync() {
     corosync_conf 1 2 > removed.conf
     passes quorate run -q --real --timeout 5m --config links.conf --other-machine -- sh -ec '
         quorate ctl leave 3
@@ -56,7 +56,8 @@ case_removed_node_causes_no_error_in_log_of_corosync() {
         quorate status
         sleep 1
         test "$(complaints)" = "$before"'
-    grep -E '^ +3 +dead' out
+    has ' n2'
+    lacks dead
 }
 
 case_udpu_has_only_address_of_peer() {
@@ -71,4 +72,16 @@ case_corosync_that_cannot_tell_does_not_fail_command() {
     printf 'cluster.nodes = 3\nfault = [{ service = "cfg", error = "CS_ERR_NOT_SUPPORTED" }]\n' > old.toml
     passes quorate run -q --scenario old.toml -- quorate status --json
     test "$(grep -o '"links": *null' out | wc -l)" = 3
+}
+
+case_corosync_without_quorum_provider_is_not_taken_for_stopped() {
+    NODE='ring0_addr: 127.0.0.1' SECTIONS='system {;sched_rr: no;state_dir: /run;};logging {;to_syslog: no;}' \
+        corosync_conf 1 | grep -v provider > plain.conf
+    exits 1 unshare --map-root-user --net --mount --pid --fork --kill-child --mount-proc sh -c '
+        ip link set lo up && mount -t tmpfs none /run && mount -t tmpfs none /dev/shm || exit 2
+        corosync -f -c plain.conf & daemon=$!
+        until corosync-cmapctl -g runtime.config.totem.token; do kill -0 $daemon || exit 2; sleep 0.1; done
+        quorate status'
+    has 'corosync runs without a quorum provider'
+    lacks 'is corosync running'
 }
