@@ -47,10 +47,17 @@ fn with_knet(program: &Path) -> Vec<Row> {
         "sending and receiving 1,000 bytes, in a stream",
         1.15,
     );
+    let call = ["getinfo 500", "getinfo"];
+    let unpinned = time(free, call, "a call, on any CPU", 0.62);
+    let short_bursts = time(
+        free,
+        ["getinfo 20", "getinfo"],
+        "a call in a burst of 20, on any CPU",
+        0.62,
+    );
     driver::pin(node, "0");
     let same = &mut Pair::start_on("0", node, program);
     let apart = &mut Pair::start_on("1", node, program);
-    let call = ["getinfo 500", "getinfo"];
     vec![
         time(
             same,
@@ -58,6 +65,8 @@ fn with_knet(program: &Path) -> Vec<Row> {
             "connecting and disconnecting, libvotequorum",
             0.45,
         ),
+        unpinned,
+        short_bursts,
         time(apart, call, "a call, with corosync on another CPU", 0.62),
         time(same, call, "a call, with corosync on the same CPU", 1.12),
         time(
@@ -111,7 +120,7 @@ fn with_udpu(program: &Path) -> Vec<Row> {
 }
 
 /// The time to take one queued message, in the settings in which a buffer is most expensive.
-fn single_messages(program: &Path) -> [Row; 3] {
+fn single_messages(program: &Path) -> [Row; 4] {
     let [rings, sockets] = ["shm", "socket"].map(|ipc_type| {
         let builder = Cluster::builder().transport(Transport::Udpu);
         let cluster = builder.system(&format!("qb_ipc_type: {ipc_type}")).start();
@@ -130,6 +139,12 @@ fn single_messages(program: &Path) -> [Row; 3] {
             &mut Pair::start_rust_on("1", rings.node(1), program).with_locked_memory(),
             large,
             "receiving 9,000 bytes, with locked memory, in Rust",
+            2.0,
+        ),
+        time(
+            &mut Pair::start_rust_on("1", rings.node(1), program),
+            ["receipt 500000 3", "receipt"],
+            "receiving 500,000 bytes, in Rust",
             2.0,
         ),
         time(
