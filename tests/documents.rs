@@ -163,6 +163,14 @@ fn visible_aliases(source: &str) -> Vec<String> {
         .collect()
 }
 
+/// The names that a source file passes to `event_methods!`, which makes aliases of them.
+fn aliases_of_event_methods(source: &str) -> Vec<String> {
+    let calls = source.split("\nevent_methods!(").skip(1);
+    let arguments = calls.filter_map(|rest| rest.split(')').next());
+    let names = arguments.flat_map(|arguments| arguments.split('"').skip(1).step_by(2));
+    names.map(str::to_owned).collect()
+}
+
 #[test]
 fn client_documentation_has_alias_for_every_c_function() {
     let root = source_root();
@@ -170,7 +178,8 @@ fn client_documentation_has_alias_for_every_c_function() {
     let mut paths = vec![root.join("crates/proto/src/corotypes.rs")];
     files_below(&root.join("crates/client/src"), &["rs"], &mut paths);
     let sources = paths.iter().map(|path| fs::read_to_string(path).unwrap());
-    let aliases = Vec::from_iter(sources.flat_map(|source| visible_aliases(&source)));
+    let aliases = sources.flat_map(|it| [visible_aliases(&it), aliases_of_event_methods(&it)]);
+    let aliases = Vec::from_iter(aliases.flatten());
 
     let mut functions = Vec::new();
     for library in [
