@@ -50,6 +50,7 @@ const LIBRARIES: [(&str, &str, &[&str]); 3] = [
             "serde_derive",
             "serde_json",
             "serde_spanned",
+            "shlex",
             "strsim",
             "syn",
             "thiserror",
