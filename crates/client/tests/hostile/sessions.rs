@@ -151,6 +151,8 @@ fn cpg(to: &Options, call: impl Fn(&Cpg) -> Result<(), Error>) -> Result<(), Err
         |limit| session.wait(limit),
         || Ok(session.next_event(&mut buffer)?.is_some()),
     );
+    // The fake daemon does not mark a datagram as read, for which a drop would wait.
+    session.close_at_once();
     called.and(drained)
 }
 
