@@ -16,14 +16,14 @@ use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::fcntl::OFlag;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, SigmaskHow};
 use nix::unistd::{dup2_stderr, dup2_stdout, pipe2};
 use rustix::io::ioctl_fionread;
-use rustix::time::{ClockId, Timespec, clock_gettime};
+use rustix::time::Timespec;
 
 use crate::signals::{self, PIPE_BUF};
 
@@ -31,7 +31,7 @@ use crate::signals::{self, PIPE_BUF};
 /// has this size.
 const MAX_DISCARDED: usize = 4096;
 
-/// The longest time for which output is discarded.
+/// The longest time for which output is discarded. On a simulated node, this time is virtual.
 const MAX_DISCARD_TIME: Duration = Duration::from_secs(10);
 
 /// The poll timeout while output is being discarded. After each timeout, the clock is compared with
@@ -231,8 +231,8 @@ fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> 
 /// closed. The time limit applies even without any output, because `tail -f` ends only when it sees
 /// that its pipe has no reader.
 fn discard(mut backlog: Backlog, stop: &OwnedFd) {
-    let end = real_time() + MAX_DISCARD_TIME;
-    while backlog.bytes.len() <= MAX_DISCARDED && real_time() < end {
+    let end = Instant::now() + MAX_DISCARD_TIME;
+    while backlog.bytes.len() <= MAX_DISCARDED && Instant::now() < end {
         let mut fds = [
             PollFd::new(stop.as_fd(), PollFlags::POLLIN),
             PollFd::new(backlog.source.as_fd(), PollFlags::POLLIN),
@@ -244,10 +244,4 @@ fn discard(mut backlog: Backlog, stop: &OwnedFd) {
             return;
         }
     }
-}
-
-/// Reads the monotonic clock with a direct system call, because the C library's clock is virtual in
-/// a command that runs on a simulated node.
-fn real_time() -> Duration {
-    Duration::try_from(clock_gettime(ClockId::Monotonic)).unwrap_or_default()
 }

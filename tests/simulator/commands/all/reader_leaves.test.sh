@@ -28,13 +28,15 @@ case_reader_of_socket_may_leave() {
     has one
 }
 
-case_virtual_time_does_not_count_against_ten_seconds() {
-    echo 'int main() { for (int i = 0; i < 4; i++) puts("line"), sleep(60); }' |
+case_ten_seconds_are_virtual_in_a_run() {
+    echo 'int main() { for (int i = 0; i < 4; i++) puts("line"), sleep(2); }' |
         cc -include stdio.h -include unistd.h -x c - -o slow
     quorate run -q --pace idle -- bash -o pipefail -c 'quorate exec -- ./slow | grep -q line'
+    echo ready > log
+    passes quorate run -q --pace idle -- bash -c 'quorate exec -- tail -f log | grep -q ready; ((SECONDS < 20))'
 }
 
-case_idiom_of_manual_lets_no_virtual_time_pass() {
+case_process_substitution_lets_no_virtual_time_pass() {
     echo ready > log
     passes quorate run -q --pace idle -- bash -c 'grep -q ready < <(quorate exec -- tail -f log) && echo "after $SECONDS s"'
     has 'after 0 s'
