@@ -82,6 +82,14 @@ enum quorate_error {
      * The cluster could not be started, its process has ended, or a system call has failed.
      */
     QUORATE_ERR_SYSTEM = 5,
+    /**
+     * From quorate_stop(): a program is broken, or an expectation has not held.
+     */
+    QUORATE_ERR_FAILED = 123,
+    /**
+     * From quorate_stop(): the test has no verdict, because something was not tested.
+     */
+    QUORATE_ERR_UNTESTED = 125,
 };
 
 /**
@@ -225,7 +233,7 @@ quorate_t *quorate_start(uint32_t nodes);
 
 /**
  * Starts a simulated cluster with options of the command 'quorate serve': --config, --scenario,
- * --seed, --compat, --log, --pace and --speed. The default pace is manual.
+ * --seed, --allow, --compat, --log, --pace and --speed. The default pace is manual.
  *
  * @param arguments the options, terminated by NULL
  *
@@ -242,9 +250,10 @@ quorate_t *quorate_start_with(const char *const *arguments);
  * invalid afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID.
  *
  * Prints the cluster's failures and warnings on standard error, such as the crash of a child
- * process or an expectation that did not hold. They do not change the function's result.
+ * process or an expectation that did not hold.
  *
- * @return QUORATE_OK; QUORATE_ERR_HANDLE; QUORATE_ERR_SYSTEM: the cluster has already ended;
+ * @return QUORATE_OK; QUORATE_ERR_FAILED; QUORATE_ERR_UNTESTED; QUORATE_ERR_HANDLE;
+ * QUORATE_ERR_SYSTEM: the cluster has already ended;
  * QUORATE_ERR_TIMEOUT: the cluster does not reply; QUORATE_ERR_INVALID: QUORATE_TIMEOUT_MS is not
  * a number
  */

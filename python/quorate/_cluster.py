@@ -27,7 +27,7 @@ class Cluster(Operations):
 
     It has a number of `nodes` (3 by default), those of a corosync.conf (`config`, which may be that of other machines),
     or those of a `scenario`. With `real`, the nodes are private corosync daemons, and time is real.
-    `options` are further options of `quorate serve`.
+    `allow` has words of a scenario's key `allow`, such as "restart". `options` are further options of `quorate serve`.
     """
 
     def __init__(
@@ -38,6 +38,7 @@ class Cluster(Operations):
         scenario: str | os.PathLike[str] | None = None,
         seed: int | None = None,
         real: bool | None = None,
+        allow: Sequence[str] = (),
         options: Sequence[str] = (),
     ) -> None:
         __tracebackhide__ = True
@@ -45,6 +46,7 @@ class Cluster(Operations):
             seed = session_options["seed"]
         values = {"nodes": nodes, "config": config, "scenario": scenario, "seed": seed}
         words = [f"--{name}={value}" for name, value in values.items() if value is not None]
+        words += [f"--allow={word}" for word in ([allow] if isinstance(allow, str) else allow)]
         if config is not None and "--other-machine" not in options:
             words.append("--other-machine")
         if session_options.get("real") if real is None else real:
@@ -72,8 +74,8 @@ class Cluster(Operations):
     def stop(self) -> None:
         """Ends the programs, first by SIGTERM, and removes all files.
 
-        Raises if an expectation of the scenario did not hold, a quorum invariant was violated, or a program that
-        the test has not seen fail has crashed or has a sanitizer's report. Warns of the cluster's other findings.
+        Raises if a program is broken, an expectation of the scenario did not hold or was not tested, or a quorum
+        invariant was violated. Warns of the limits of the simulation that programs have met.
         """
         __tracebackhide__ = True
         if self._is_stopped:

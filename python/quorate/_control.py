@@ -16,7 +16,7 @@ from ._errors import Error, InvalidError, StateError, WaitTimeoutError
 _REFUSALS = {"invalid": InvalidError, "state": StateError, "timeout": WaitTimeoutError}
 
 #: The version of the control protocol, as in the crate quorate-control-protocol.
-VERSION = 2
+VERSION = 3
 
 DAY = 24 * 60 * 60
 

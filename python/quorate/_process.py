@@ -99,9 +99,9 @@ def _is_ready(fd: int, event: int) -> bool:
 class Process(Spawned):
     """A program on a node. Virtual time passes in `wait`, in `communicate`, and while its pipes are read.
 
-    Timeouts are virtual seconds. What is not redirected goes to `output`. A crash or a sanitizer's report fails the
-    test, unless it has collected a status other than 0 by `wait`, `poll` or `communicate`. If you `terminate` or
-    `kill` the dead program before `wait` or `communicate`, you get a warning.
+    Timeouts are virtual seconds. What is not redirected goes to `output`. A crash, a sanitizer's report or a client's
+    error fails the test, unless it has collected a status other than 0 by `wait`, `poll` or `communicate`, and has not
+    called `terminate` or `kill` before.
     """
 
     def __init__(self, server: Server, node: int, args: Any, **options: Any) -> None:
@@ -138,7 +138,7 @@ class Process(Spawned):
 
     def _has_exited(self) -> bool:
         """Polls as a part of `wait` or `communicate`."""
-        self._is_unseen = self._was_ended_too_late
+        self._is_unseen = self._was_ended
         return subprocess.Popen.poll(self) is not None
 
     def wait(self, timeout: float | None = None) -> int:

@@ -24,10 +24,7 @@ from ._spawned import Spawned
 _USAGE = 64
 #: The real time after which a stopping server that does not answer is given up.
 _STOP_SECONDS = 60
-_HOW_TO_PASS_KEYS = (
-    "To set a key of a scenario, write it into a TOML file that also has `cluster.nodes = 3` or `cluster.config`, "
-    "and pass that file by `@pytest.mark.cluster(scenario=FILE)` or `Cluster(scenario=FILE)`."
-)
+_HOW_TO_ALLOW = 'Pass a word of `allow` by `@pytest.mark.cluster(allow=["WORD"])` or `Cluster(allow=["WORD"])`.'
 _numbers = itertools.count()
 
 #: Its attribute `active` is true while a thread starts a process that no `with node` block may move to its node.
@@ -84,7 +81,8 @@ def output_of(*words: str) -> str:
 
 def _failures(reply: dict[str, Any]) -> list[str]:
     """The failures in a verdict, followed by their backtraces."""
-    return list(filter(None, [*reply["failures"], reply["evidence"].rstrip()]))
+    advice = _HOW_TO_ALLOW if any("`allow = " in failure for failure in reply["failures"]) else ""
+    return list(filter(None, [*reply["failures"], advice, reply["evidence"].rstrip()]))
 
 
 class Server:
@@ -152,8 +150,6 @@ class Server:
         with contextlib.suppress(Error), contextlib.closing(self.connection):
             reply = self.connection.ask("stop")
         status = self._end()
-        if reply["warnings"]:
-            reply["warnings"].append(_HOW_TO_PASS_KEYS)
         if of_stop := _failures(reply):
             failures += [*of_stop, *reply["warnings"]]
         elif status != 0:

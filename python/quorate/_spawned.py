@@ -24,36 +24,36 @@ class Spawned(_Popen):
     """A program on a node.
 
     `Popen` also collects a status in `terminate` and at the end of a `with` block. A test that only tidies up in these
-    ways has not seen its program crash. Nor has a test that waits for a dead program which it has just tried to end.
+    ways has not seen its program crash. Nor has a test that waits for a program which it has tried to end.
     """
 
     #: The file with what the program prints, unless that is redirected.
     _output_file: str | None = None
     _is_unseen = False
-    _was_ended_too_late = False
+    _was_ended = False
     #: The signals that the test has sent while the program was alive.
     _sent_signals: frozenset[object] = frozenset()
 
     # These methods precede those of the user's own subclass of `Popen`, which may have other parameters.
 
     def poll(self, *arguments: Any, **options: Any) -> int | None:
-        self._is_unseen = self._was_ended_too_late = False
+        self._is_unseen = self._was_ended = False
         return super().poll(*arguments, **options)
 
     def wait(self, *arguments: Any, **options: Any) -> int:
-        self._is_unseen = self._was_ended_too_late
+        self._is_unseen = self._was_ended
         return super().wait(*arguments, **options)
 
     def send_signal(self, *arguments: Any, **options: Any) -> None:
         number = arguments[0] if arguments else options.get("sig")
         status = peek(self)
-        was_too_late = self._was_ended_too_late
         with self._tidying() as was_seen:
             self._signal(*arguments, **options)
         if status is None:
             self._sent_signals |= {number}
-        elif not was_seen and not self._sent_signals & {-status, *_ENDING}:
-            self._was_ended_too_late = was_too_late or number in _ENDING
+        # A test that has sent a signal such as SIGABRT knows what has killed its program.
+        is_known = was_seen or (status is not None and -status in self._sent_signals)
+        self._was_ended |= number in _ENDING and not is_known
 
     def _signal(self, *arguments: Any, **options: Any) -> None:
         super().send_signal(*arguments, **options)
@@ -80,11 +80,11 @@ class Spawned(_Popen):
             "output": self._output_file,
             "status": status if status is None or status >= 0 else 128 - status,
             "is_unseen": self._is_unseen,
-            "is_signalled": bool(self._sent_signals),
+            "is_signalled": bool(self._sent_signals & {*_ENDING, signal.SIGINT, signal.SIGQUIT}),
         }
 
     def _needs_note(self) -> bool:
-        return self.returncode is None or (self._is_unseen and self.returncode != 0)
+        return self.returncode is None or self._is_unseen
 
 
 def as_spawned(process: _Popen) -> Spawned:

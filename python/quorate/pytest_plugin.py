@@ -25,7 +25,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "cluster(nodes, config, scenario, seed, real): describes the fixture `cluster`")
+    config.addinivalue_line("markers", "cluster(nodes, config, scenario, seed, real, allow): describes `cluster`")
     # A test can run pytest in its own process, after which the outer options apply again.
     outer = {"seed": None, "real": False, **session_options}
     config.add_cleanup(lambda: session_options.update(outer))

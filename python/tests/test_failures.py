@@ -136,28 +136,28 @@ def test_connection_across_partition_causes_warning():
         cluster.node(1).run(["bash", "-c", f": > /dev/tcp/127.0.0.1/{listener.output}"], check=True)
 
 
-def test_crash_that_only_tidying_has_collected_warns():
-    with pytest.warns(quorate.NotExaminedWarning, match="SIGSEGV.*worker-crash"), quorate.Cluster() as cluster:  # noqa: SIM117
+def test_crash_that_only_tidying_has_collected_fails():
+    with pytest.raises(quorate.Error, match=r"SIGSEGV.*worker-crash"), quorate.Cluster() as cluster:  # noqa: SIM117
         with cluster.node(1).spawn(CRASH, shell=True) as program:
             program.terminate()
-    with pytest.warns(quorate.NotExaminedWarning, match="SIGSEGV"), quorate.Cluster() as cluster, cluster.node(1):
+    with pytest.raises(quorate.Error, match="SIGSEGV"), quorate.Cluster() as cluster, cluster.node(1):
         subprocess.Popen(CRASH, shell=True).terminate()
 
 
 @pytest.mark.parametrize("in_block", [False, True])
 @pytest.mark.parametrize(("end", "collect"), [("terminate", "wait"), ("kill", "communicate")])
-def test_crash_warns_although_test_ends_and_collects_dead_program(in_block, end, collect):
-    with pytest.warns(quorate.NotExaminedWarning, match="SIGSEGV"), quorate.Cluster() as cluster, cluster.node(1):
+def test_crash_fails_although_test_ends_and_collects_dead_program(in_block, end, collect):
+    with pytest.raises(quorate.Error, match="SIGSEGV"), quorate.Cluster() as cluster, cluster.node(1):
         program = (subprocess.Popen if in_block else cluster.node(1).spawn)(CRASH, shell=True, stdout=subprocess.PIPE)
         getattr(program, end)()
         getattr(program, collect)()
 
 
 @pytest.mark.parametrize("real", [False, True])
-def test_sanitizer_report_warns_although_test_ends_and_collects_dead_program(real):
+def test_sanitizer_report_fails_although_test_ends_and_collects_dead_program(real):
     Path("freed.c").write_text("#include <stdlib.h>\nint main(void) { char *p = malloc(1); free(p); return *p; }")
     subprocess.run(["cc", "-w", "-fsanitize=address", "freed.c"], check=True)
-    with pytest.warns(quorate.NotExaminedWarning, match="use-after-free"), quorate.Cluster(1, real=real) as cluster:
+    with pytest.raises(quorate.Error, match="use-after-free"), quorate.Cluster(1, real=real) as cluster:
         program = cluster.node(1).spawn(["./a.out"])
         os.waitid(os.P_PID, program.pid, os.WEXITED | os.WNOWAIT)
         program.terminate()
@@ -204,12 +204,12 @@ def test_errors_of_tools_and_other_programs_are_silent():
         cluster.node(1).spawn("trap '' TERM; sleep 1000", shell=True)
 
 
-def test_report_of_worker_warns_although_test_has_killed_its_master():
+def test_report_of_worker_fails_although_test_has_killed_its_master():
     Path("worker.c").write_text(
         "int fork(), pause(); int main(int n) { n += !fork() * 2147483647; return pause() + n; }"
     )
     subprocess.run(["cc", "-w", "-fsanitize=undefined", "worker.c"], check=True)
-    with pytest.warns(quorate.NotExaminedWarning, match="sanitizer's report"), quorate.Cluster() as cluster:
+    with pytest.raises(quorate.Error, match="sanitizer's report"), quorate.Cluster() as cluster:
         master = cluster.node(1).spawn(["./a.out"])
         cluster.power_off(1)
         assert master.wait() == -signal.SIGKILL
@@ -300,9 +300,9 @@ def test_crash_while_stopping_shows_output_and_syslog():
 
 
 @pytest.mark.filterwarnings("error")
-def test_wrapper_that_keeps_sigterm_is_named_and_advice_works():
+def test_daemon_of_shell_that_keeps_sigterm_gets_its_own():
     wrapper = ["sh", "-c", "trap : TERM; ./daemon state; true"]
-    with pytest.warns(quorate.NotExaminedWarning, match="its ancestor sh.*power_off"), quorate.Cluster() as cluster:
+    with quorate.Cluster() as cluster:
         cluster.node(1).spawn(wrapper)
     with quorate.Cluster() as cluster:
         cluster.node(1).spawn(wrapper)

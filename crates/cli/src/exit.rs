@@ -26,7 +26,7 @@ pub(crate) enum Exit {
     NoCluster,
     /// A test has failed, such as an expectation or a property of a run, or a history of a search.
     Expectation,
-    /// Quorate itself has failed, rather than the user's programs.
+    /// Quorate itself has failed, or has no verdict on the user's programs.
     Internal,
     /// The user's program cannot be executed.
     NotRunnable,
@@ -41,23 +41,26 @@ impl Exit {
         matches!(self, Self::Success | Self::Program(0))
     }
 
-    /// Returns the exit status for the verdict of a `quorate run` or `quorate serve`: 123 if an
-    /// expectation has failed, else 125 if the event log is incomplete, else the status of a failed
+    /// Returns the exit status for the verdict of a `quorate run` or `quorate serve`: 125 if it is
+    /// void, else 123 if an expectation has failed, else 125 if the event log is incomplete, else the status of a failed
     /// program, or 0. A run for which the machine has lacked memory, descriptors or disk space has
     /// no verdict, and ends with the status 125.
     ///
-    /// The header of `simulator/model/scenario/src/verdict.rs` lists the expectations that give the
-    /// status 123. A run also ends with 123 if a failed program's own status is 123; the run then
-    /// prints no "expectation failed".
+    /// A run also ends with 123 if a failed program's own status is 123; the run then prints no
+    /// "expectation failed".
     pub(crate) fn of_run(verdict: &Verdict) -> Self {
-        if verdict.failed_expectations().next().is_some() {
+        if verdict.is_void() {
+            Self::Internal
+        } else if verdict.failed_expectations().next().is_some() {
             Self::Expectation
         } else if verdict.is_log_incomplete {
             Self::Internal
         } else if let Some(status) = verdict.failed_status {
             Self::Program(status as u8)
-        } else {
+        } else if verdict.is_success() {
             Self::Success
+        } else {
+            Self::Expectation
         }
     }
 }

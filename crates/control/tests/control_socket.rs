@@ -84,10 +84,10 @@ fn invalid_request_is_rejected() {
         &b"\n"[..],
         b"{}\n",
         b"\xff\xfe\0\n",
-        b"{\"version\":2,\"request\":\"fly\"}\n",
-        b"{\"version\":2,\"request\":\"advance\",\"us\":-1}\n",
-        b"{\"version\":2,\"request\":\"change\",\"step\":\"kill = 3\",\"more\":1}\n",
-        b"{\"version\":2,\"request\":\"change\",\"step\":\"]]]\"}\n",
+        b"{\"version\":3,\"request\":\"fly\"}\n",
+        b"{\"version\":3,\"request\":\"advance\",\"us\":-1}\n",
+        b"{\"version\":3,\"request\":\"change\",\"step\":\"kill = 3\",\"more\":1}\n",
+        b"{\"version\":3,\"request\":\"change\",\"step\":\"]]]\"}\n",
         b"[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[\n",
     ] {
         stream.write_all(request).unwrap();
@@ -118,7 +118,7 @@ fn idle_connections_are_evicted() {
     let server = TestServer::start("limits");
     let mut connections: Vec<_> = (0..200).map(|_| server.connect()).collect();
     for half in connections.iter_mut().skip(100) {
-        let _ = half.write_all(b"{\"version\":2,\"request\":\"sta");
+        let _ = half.write_all(b"{\"version\":3,\"request\":\"sta");
     }
     server.assert_works();
     assert_closed(&mut connections[0]);
@@ -132,7 +132,7 @@ fn oldest_wait_is_evicted() {
     for _ in 0..100 {
         // Each one asks before the next one connects, because a silent one would be evicted first.
         let mut one = server.connect();
-        one.write_all(b"{\"version\":2,\"request\":\"wait\",\"limit_ms\":600000}\n")
+        one.write_all(b"{\"version\":3,\"request\":\"wait\",\"limit_ms\":600000}\n")
             .unwrap();
         connections.push(one);
     }
@@ -157,7 +157,7 @@ fn unread_replies_do_not_block_server() {
     let server = TestServer::start("deaf");
     let mut client = server.connect();
     client.set_nonblocking(true).unwrap();
-    let request = b"{\"version\":2,\"request\":\"status\"}\n".repeat(1000);
+    let request = b"{\"version\":3,\"request\":\"status\"}\n".repeat(1000);
     // Until the buffers of both sides are full.
     while client.write(&request).is_ok() {}
     server.assert_works();
@@ -167,8 +167,8 @@ fn unread_replies_do_not_block_server() {
 fn disconnect_during_wait_is_ignored() {
     let server = TestServer::start("leaver");
     for request in [
-        "{\"version\":2,\"request\":\"wait\",\"limit_ms\":600000}\n",
-        "{\"version\":2,\"request\":\"status\"}\n",
+        "{\"version\":3,\"request\":\"wait\",\"limit_ms\":600000}\n",
+        "{\"version\":3,\"request\":\"status\"}\n",
     ] {
         let mut stream = server.connect();
         // With a paused node the cluster is never idle, and the wait does not end.

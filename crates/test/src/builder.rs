@@ -28,6 +28,7 @@ pub struct Builder {
     source: Source,
     /// The seed that the test has set, or `None` to keep the scenario's own.
     seed: Option<u64>,
+    allowed: Vec<String>,
 }
 
 /// Where the nodes and settings of a cluster come from.
@@ -46,7 +47,11 @@ impl From<u32> for Builder {
 
 impl Builder {
     fn new(source: Source) -> Self {
-        Self { source, seed: None }
+        Self {
+            source,
+            seed: None,
+            allowed: Vec::new(),
+        }
     }
 
     /// Describes a cluster of `count` nodes, which have the ids 1, 2, … and one vote each.
@@ -74,6 +79,12 @@ impl Builder {
         self
     }
 
+    /// Excuses a behaviour by a word of the scenario's key `allow`, such as `"restart"`.
+    pub fn allow(mut self, word: impl Into<String>) -> Self {
+        self.allowed.push(word.into());
+        self
+    }
+
     /// Starts the described cluster in a new thread, and records its events in `timeline`.
     pub(crate) fn serve(&self, timeline: Timeline) -> Result<TestCluster> {
         static NUMBER: AtomicU32 = AtomicU32::new(0);
@@ -84,6 +95,10 @@ impl Builder {
             return Err(Error::Setup(format!("{}: {reason}", scenario.file)));
         }
         scenario.seed = self.seed.unwrap_or(scenario.seed);
+        for word in &self.allowed {
+            let invalid = |reason| Error::Setup(format!("allow {word:?}: {reason}"));
+            scenario.allow.push(word.parse().map_err(invalid)?);
+        }
         // Tests run in parallel, in several threads and processes, so the name identifies both the
         // process and the cluster.
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);

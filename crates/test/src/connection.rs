@@ -8,6 +8,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use quorate_control::{Client, Reply, Request, Status, TestCluster};
+use quorate_control_protocol::Note;
+use quorate_scenario::Signal;
 
 use crate::error::{Error, Result};
 use crate::spawned::Spawned;
@@ -21,10 +23,9 @@ pub(crate) struct Connection {
     /// virtual time also advances with real time.
     follower: Mutex<Option<Client>>,
     spawned: Mutex<Vec<Spawned>>,
-    /// The process ids of the programs that were already dead when the test tried to end them, and
-    /// that it has then waited for. The test has not expected their deaths, so the cluster must
-    /// judge them.
-    pub(crate) unseen: Mutex<Vec<u32>>,
+    /// The programs that the test has tried to end. A wait that follows is no question, so the
+    /// cluster must judge them.
+    notes: Mutex<Vec<Note>>,
     server: TestCluster,
 }
 
@@ -34,7 +35,7 @@ impl Connection {
             client: server.client()?.into(),
             follower: None.into(),
             spawned: Mutex::default(),
-            unseen: Mutex::default(),
+            notes: Mutex::default(),
             server,
         })
     }
@@ -75,13 +76,34 @@ impl Connection {
         lock(&self.spawned)
     }
 
+    /// Sends a signal to each uncollected program that `is_meant`.
+    pub(crate) fn signal(&self, signal: Signal, is_meant: impl Fn(&Spawned) -> bool) -> Result {
+        for program in self.spawned().iter().filter(|it| is_meant(it)) {
+            let process = program.process.as_raw_pid().unsigned_abs();
+            let mut notes = lock(&self.notes);
+            if matches!(signal, Signal::Term | Signal::Kill)
+                && notes.iter().all(|it| it.process != process)
+            {
+                let is_signalled = program.is_alive();
+                notes.push(Note {
+                    process,
+                    is_signalled,
+                    is_unseen: true,
+                    ..Note::default()
+                });
+            }
+            program.signal(signal)?;
+        }
+        Ok(())
+    }
+
     /// Stops the cluster and reaps its programs. Returns a message for each failure that must fail
     /// the test.
     pub(crate) fn stop(&mut self) -> Vec<String> {
         let mut failures = Vec::new();
-        if !lock(&self.unseen).is_empty() {
+        if !lock(&self.notes).is_empty() {
             // The request fails only if another client has stopped the cluster.
-            let summary = lock(&self.client).judge_unseen(&lock(&self.unseen));
+            let summary = lock(&self.client).judge(&lock(&self.notes));
             let summary = summary.unwrap_or_default();
             eprint!("{}", summary.evidence);
             failures = summary.failures;

@@ -214,9 +214,8 @@ impl Cluster {
     pub fn signal(&self, node: u32, signal: Signal) -> Result {
         // Fail if the node does not exist.
         self.connection.run_dir(node)?;
-        let spawned = self.connection.spawned();
-        let mut here = spawned.iter().filter(|program| program.node == node);
-        Ok(here.try_for_each(|program| program.signal(signal))?)
+        self.connection
+            .signal(signal, |program| program.node == node)
     }
 
     /// Starts a program on a node, as [`Node::spawn`](crate::Node::spawn) does. Unlike the scenario

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use quorate_control::Request;
 use quorate_scenario::Signal;
-use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
+use rustix::process::Pid;
 
-use crate::connection::{Connection, lock};
+use crate::connection::Connection;
 use crate::error::Result;
 
 /// How much virtual time [`Program::wait`] asks the cluster to advance at once. It repeats the
@@ -20,17 +20,14 @@ const TIME_PER_REQUEST: Duration = Duration::from_secs(10);
 /// Dropping this value does not end the program. The program is ended when its node is powered off
 /// or the cluster is dropped.
 ///
-/// If the program crashes, or a sanitizer reports an error in it, the test fails when the cluster
-/// is dropped. To expect such a failure, collect the program's failing exit status with
-/// [`wait`](Self::wait), [`wait_timeout`](Self::wait_timeout) or [`try_wait`](Self::try_wait). If you
-/// [`signal`](Self::signal) the dead program to end, and then wait for it, you get a warning.
+/// If the program crashes, has a sanitizer's report, or is a client of corosync that exits with an
+/// error, the test fails when the cluster is dropped. To expect such a failure, collect the exit
+/// status with [`wait`](Self::wait), [`wait_timeout`](Self::wait_timeout) or
+/// [`try_wait`](Self::try_wait), without first sending SIGTERM or SIGKILL.
 #[derive(Debug)]
 pub struct Program<'a> {
     connection: &'a Connection,
     child: Child,
-    /// Whether the program was dead when the test first tried to end it, so that the test has not
-    /// expected its death. `None` until the test sends SIGTERM or SIGKILL.
-    was_ended_too_late: Option<bool>,
     /// The pipe to the program's standard input, if the command has requested one.
     pub stdin: Option<ChildStdin>,
     /// The pipe from the program's standard output, if the command has requested one.
@@ -54,7 +51,6 @@ impl<'a> Program<'a> {
             stdout: child.stdout.take(),
             stderr: child.stderr.take(),
             child,
-            was_ended_too_late: None,
         })
     }
 
@@ -66,20 +62,8 @@ impl<'a> Program<'a> {
 
     /// Sends a signal to the program. Does nothing if the program has exited.
     pub fn signal(&mut self, signal: Signal) -> Result {
-        // Test for death before the signal, which may kill the program at once.
         let process = Pid::from_child(&self.child);
-        let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        let is_dead = matches!(waitid(WaitId::Pid(process), peek), Ok(Some(_)));
-        if matches!(signal, Signal::Term | Signal::Kill) {
-            self.was_ended_too_late.get_or_insert(is_dead);
-        }
-        // Look the process up instead of calling `try_wait`. That call would collect the exit
-        // status, and a crash would then count as expected by the test.
-        let spawned = self.connection.spawned();
-        if let Some(program) = spawned.iter().find(|it| it.process == process) {
-            program.signal(signal)?;
-        }
-        Ok(())
+        self.connection.signal(signal, |it| it.process == process)
     }
 
     /// Returns the program's exit status, or `None` if the program is still running. Does not
@@ -105,9 +89,6 @@ impl<'a> Program<'a> {
     pub fn wait_timeout(&mut self, timeout: Duration) -> Result<Option<ExitStatus>> {
         let has_exited = self.connection.advance(timeout, Some(self.id()))?;
         let status = has_exited.then(|| self.child.wait()).transpose()?;
-        if self.was_ended_too_late == Some(true) {
-            lock(&self.connection.unseen).push(self.id());
-        }
         Ok(status.inspect(|_| self.forget()))
     }
 

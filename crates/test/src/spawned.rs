@@ -5,7 +5,9 @@
 
 use std::io;
 
-use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
+use rustix::process::{
+    Pid, Signal, WaitId, WaitIdOptions, WaitOptions, kill_process, waitid, waitpid,
+};
 
 /// A child process that the test has started on a node, and whose exit status it has not yet
 /// collected.
@@ -16,6 +18,11 @@ pub(crate) struct Spawned {
 }
 
 impl Spawned {
+    pub(crate) fn is_alive(&self) -> bool {
+        let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        !matches!(waitid(WaitId::Pid(self.process), peek), Ok(Some(_)))
+    }
+
     /// Sends a signal to the child process. The signal cannot reach another process, because the
     /// kernel does not reuse the id until the child's exit status is collected.
     pub(crate) fn signal(&self, signal: quorate_scenario::Signal) -> io::Result<()> {

@@ -42,10 +42,10 @@ fn crash_fails_test_unless_status_is_collected() -> Result {
         let mut program = cluster
             .node(2)
             .spawn(Command::new("sh").args(["-c", script]))?;
-        program.signal(Signal::Term)?;
         if is_collected {
             program.wait()?;
         }
+        program.signal(Signal::Term)?;
         assert_eq!(failure(cluster).as_deref(), expected, "{script}");
     }
     Ok(())

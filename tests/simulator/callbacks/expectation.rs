@@ -59,8 +59,8 @@ fn backlog_counts_up_to_the_callback_that_hangs() {
 }
 
 #[quorate_testkit::test("cc corosync/votequorum.h")]
-fn lost_callback_fails_and_received_warns() {
-    for (mistake, scenario, cause, warning) in [
+fn lost_callback_fails_with_either_key() {
+    for (mistake, scenario, cause, weakness) in [
         (
             "CALLBACK=NULL",
             "loss",
@@ -81,8 +81,8 @@ fn lost_callback_fails_and_received_warns() {
         shell.expect(&format!("{RUN} {scenario}.toml -- ./broken"), 123, &[cause]);
         shell.expect(
             &format!("{RUN} received.toml -- ./broken"),
-            0,
-            &["warning", warning],
+            123,
+            &[weakness],
         );
         for file in [scenario, "received"] {
             let script = format!("{RUN} {file}.toml -- ./daemon > output");

@@ -48,8 +48,7 @@ fn faults_apply_with_each_schedule_and_pace() {
 #[quorate_testkit::test("cc")]
 fn step_runs_before_its_call_returns() {
     let shell = program();
-    // With the seeded schedule, a main program may lose its power.
-    for (file, status) in [("sdk.toml", 137), ("seeded.toml", 0)] {
+    for file in ["sdk.toml", "seeded.toml"] {
         shell.write(
             file,
             shell.read(file)
@@ -61,7 +60,7 @@ fn step_runs_before_its_call_returns() {
         );
         let output = shell.expect(
             &format!("quorate run -q --scenario {file} -- ./program"),
-            status,
+            137,
             &["locking"],
         );
         assert!(!output.contains("refused"), "{output}");
@@ -107,12 +106,12 @@ fn impossible_fault_is_refused() {
 }
 
 #[quorate_testkit::test("cc")]
-fn fault_of_other_node_causes_warning() {
+fn fault_of_other_node_is_untested() {
     let script = r#"sed -i 's/^]/{ service = "ncssdk", node = 2, error = "NCS_FAILURE" }]/' sdk.toml
         quorate run -q --scenario sdk.toml -- ./program"#;
     program().expect(
         script,
-        0,
-        &["returns NCS_FAILURE: this fault has applied to no call"],
+        125,
+        &["returns NCS_FAILURE: it has applied to no call"],
     );
 }

@@ -59,6 +59,7 @@ END
 case_join_meets_same_faults_with_either_library() {
     cat > join.toml << 'END'
 cluster.nodes = 1
+expect.allow = ["untested"]
 fault = [
     { function = "cpg_membership_get", delay = "5s" },
     { service = "cpg", nth = 2, delay = "1s" },

@@ -86,8 +86,8 @@ fn helpers_neither_fail_program_nor_keep_it_alive() {
         ),
         (
             "./service detaches -b error; sleep 1000",
-            0,
-            "a process ended with 3",
+            123,
+            "in the background: exits successfully: it ended with 3",
         ),
     ] {
         shell.write("helpers.sh", script);
@@ -124,7 +124,7 @@ fn main_program_is_judged_through_power_cuts() {
 }
 
 #[quorate_testkit::test("cc corosync/votequorum.h")]
-fn daemon_that_is_not_followed_causes_warning() {
+fn daemon_that_is_not_followed_is_untested() {
     let shell = inputs();
     for keys in ["", "expect.exit_code = 0\n"] {
         shell.write(
@@ -135,7 +135,7 @@ fn daemon_that_is_not_followed_causes_warning() {
         );
         shell.expect(
             &format!("{RUN} s.toml -- ./service connects-first"),
-            0,
+            125,
             &["pass --stop-at-end"],
         );
         let script = format!("{RUN} s.toml -- sh -c 'sleep 1000 & quorate status > /dev/null'");
@@ -150,24 +150,34 @@ fn search_of_ended_program_fails_without_property_or_fault() {
         "slow.toml",
         indoc! {"
             cluster.nodes = 3
+            expect.exit_code = 0
             fault = [{ delay = '1us', nth = 2, function = 'votequorum_getinfo' }]"},
     );
+    shell.write("ends.toml", "cluster.nodes = 3\nexpect.exit_code = 0");
     let search = "quorate search --seed 1 --runs 2 --steps 2 --timeout 300 --operations partition";
     for program in ["quorate status", "sh -c 'sleep 1000 & quorate status'"] {
         shell.expect(
-            &format!("{search} --junit r.xml -- {program}"),
-            123,
+            &format!("{search} --scenario ends.toml --junit r.xml -- {program}"),
+            125,
             &["tested nothing"],
         );
         assert!(shell.read("r.xml").contains("failures=\"1\""));
-        for options in ["--invariant true", "--check true", "--scenario slow.toml"] {
-            shell.expect(&format!("{search} {options} -- {program}"), 0, &[]);
+        for options in [
+            "ends.toml --invariant true",
+            "ends.toml --check true",
+            "slow.toml",
+        ] {
+            shell.expect(
+                &format!("{search} --scenario {options} -- {program}"),
+                0,
+                &[],
+            );
         }
     }
 }
 
 #[quorate_testkit::test("cc corosync/votequorum.h")]
-fn evicted_program_causes_warning_once_node_has_quorum() {
+fn evicted_program_fails_once_node_has_quorum() {
     let shell = inputs();
     let heal = shell.read("heal.toml");
     shell.write("cut.toml", heal.replace("heal = true", "kill = 3"));
@@ -177,7 +187,7 @@ fn evicted_program_causes_warning_once_node_has_quorum() {
             expect.allow = ['lost-connection']
             {heal}"},
     );
-    for (scenario, bug, warns) in [
+    for (scenario, bug, fails) in [
         ("heal", "evicted", true),
         ("heal", "none", false),
         ("cut", "evicted", false),
@@ -185,10 +195,10 @@ fn evicted_program_causes_warning_once_node_has_quorum() {
     ] {
         for options in ["--stop-at-end", "--node all"] {
             let script = format!("{RUN} {scenario}.toml {options} -- ./member detaches -b {bug}");
-            let output = shell.expect(&script, 0, &[]);
+            let output = shell.expect(&script, if fails { 123 } else { 0 }, &[]);
             assert_eq!(
                 output.contains("has not registered again"),
-                warns,
+                fails,
                 "{script}: {output}"
             );
         }

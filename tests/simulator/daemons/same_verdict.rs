@@ -20,29 +20,67 @@ const WAYS: [(&str, i32, i32); 11] = [
     ("real_pytest", 1, 1),
 ];
 
-/// The ways in which a test controls a cluster, each with its status for a failure and a warning.
-const TESTS: [(&str, i32, i32); 4] = [
-    ("strict_pytest", 1, 1),
-    ("rust", 101, 0),
-    ("c", 0, 0),
-    ("serve", 123, 0),
+/// The ways in which a test controls a cluster, each with its status for a failure.
+const TESTS: [(&str, i32); 4] = [
+    ("strict_pytest", 1),
+    ("rust", 101),
+    ("c", 123),
+    ("serve", 123),
 ];
 
-/// The bugs of `service.c`, whether each fails a test, and a part of the message.
-const BUGS: [(&str, bool, &str); 9] = [
-    ("loss", true, "#0 "),
-    ("stop", true, "SIGABRT"),
-    ("overflow", true, "sanitizer's report"),
-    ("error", false, "ended with 3"),
-    ("minus", false, "ended with 255"),
-    ("pipe", false, "ended with 141"),
-    ("hang", false, "had not stopped 10s after SIGTERM"),
+/// The bugs of `service.c`, each with a part of the message.
+const BUGS: [(&str, &str); 9] = [
+    ("loss", "#0 "),
+    ("stop", "SIGABRT"),
+    ("overflow", "sanitizer's report"),
+    ("error", "ended with 3"),
+    ("minus", "ended with 255"),
+    ("pipe", "ended with 141"),
+    ("hang", "had not stopped 90s after SIGTERM"),
     (
         "resigns",
-        false,
         "did not connect again; if it only retries slowly, raise `settle`",
     ),
-    ("deaf", false, "read none of the events"),
+    ("deaf", "read none of the events"),
+];
+
+/// The six front ends, each with its status without a verdict.
+const FRONT_ENDS: [(&str, i32); 6] = [
+    ("run_steps", 125),
+    ("search_steps", 125),
+    ("serve", 125),
+    ("strict_pytest", 1),
+    ("rust", 101),
+    ("c", 125),
+];
+
+#[derive(Clone, Copy)]
+enum Outcome {
+    Passes,
+    Fails(&'static str),
+    Untested,
+}
+
+const UNUSED_FAULT: &str = r#"fault = [{ function = "cpg_join", error = "CS_ERR_TRY_AGAIN" }]"#;
+
+/// A bug or habit of `service.c`, further keys of the scenario, a word of `allow`, and the outcome.
+#[rustfmt::skip]
+const PROGRAMS: [(&str, &str, &str, Outcome); 15] = [
+    ("none", "", "", Outcome::Passes),
+    ("follows", "", "", Outcome::Passes),
+    ("slow", "", "", Outcome::Passes),
+    ("lingers", "", "", Outcome::Passes),
+    ("loss", "", "", Outcome::Fails("SIGABRT")),
+    ("error", "", "", Outcome::Fails("ended with 3")),
+    ("worker", "", "", Outcome::Fails("worker-crash")),
+    ("worker", "", "worker-crash", Outcome::Passes),
+    ("resigns", "", "", Outcome::Fails("lost-connection")),
+    ("resigns", "", "lost-connection", Outcome::Passes),
+    ("deaf", "", "", Outcome::Fails("unread-events")),
+    ("deaf", "", "unread-events", Outcome::Passes),
+    ("none", UNUSED_FAULT, "", Outcome::Untested),
+    ("none", UNUSED_FAULT, "untested", Outcome::Passes),
+    ("error", UNUSED_FAULT, "", Outcome::Fails("ended with 3")),
 ];
 
 const SHAPES: [(&str, &str); 6] = [
@@ -55,18 +93,20 @@ const SHAPES: [(&str, &str); 6] = [
 ];
 
 /// What else a test does with a program in the foreground: the way, its variables for `start.sh`, the
-/// bug, and a part of the warning if there must be one.
+/// bug, the status, and a part of the message.
 #[rustfmt::skip]
-const HABITS: [(&str, &str, &str, Option<&str>); 9] = [
-    ("pytest", "TIDIES=1", "none", None),
-    ("pytest", "TIDIES=1", "loss", Some("SIGABRT")),
-    ("rust", "TIDIES=1", "none", None),
-    ("rust", "TIDIES=1", "loss", Some("SIGABRT")),
-    ("real_pytest", "TIDIES=1", "loss", Some("SIGABRT")),
-    ("pytest", "", "error", Some("cluster(scenario=FILE)")),
-    ("serve", "", "dozes", Some("stopped reading its events; if it is only slow, raise `settle`")),
-    ("serve", "RESTARTS=1 PROGRAM_KEYS='client = true'", "resigns", None),
-    ("serve", "PROGRAM_KEYS='client = true'", "deaf", None),
+const HABITS: [(&str, &str, &str, i32, &str); 11] = [
+    ("pytest", "TIDIES=1", "none", 0, ""),
+    ("pytest", "TIDIES=1", "loss", 1, "SIGABRT"),
+    ("pytest", "TIDIES=1", "stop", 1, "SIGABRT"),
+    ("rust", "TIDIES=1", "none", 0, ""),
+    ("rust", "TIDIES=1", "loss", 101, "SIGABRT"),
+    ("rust", "TIDIES=1", "stop", 101, "SIGABRT"),
+    ("real_pytest", "TIDIES=1", "loss", 1, "SIGABRT"),
+    ("pytest", "", "error", 1, "cluster(allow="),
+    ("serve", "", "dozes", 123, "stopped reading its events; if it is only slow, raise `settle`"),
+    ("serve", "RESTARTS=1 PROGRAM_KEYS='client = true'", "resigns", 0, ""),
+    ("serve", "PROGRAM_KEYS='client = true'", "deaf", 0, ""),
 ];
 
 fn rust_test() -> PathBuf {
@@ -94,7 +134,7 @@ fn command(way: &str, program: &str) -> String {
 
 #[quorate_testkit::test_table]
 fn tests(suite: &mut Suite) {
-    for (way, at_failure, at_warning) in TESTS {
+    for (way, at_failure) in TESTS {
         for (shape, program) in SHAPES {
             let start = format!("RESTARTS=1 {}", command(way, program));
             let name = format!("{shape}_by_{way}_passes_in_silence_only_if_correct");
@@ -107,7 +147,7 @@ fn tests(suite: &mut Suite) {
                     0,
                     &[],
                 );
-                for (bug, fails, message) in BUGS {
+                for (bug, message) in BUGS {
                     // A test in C ends its children itself.
                     if way == "c" && ["stop", "hang"].contains(&bug) {
                         continue;
@@ -116,11 +156,7 @@ fn tests(suite: &mut Suite) {
                     let swap = if bug == "overflow" { swap } else { ":" };
                     let script =
                         format!("{swap}; {start} -b {bug}; status=$?; {swap}; exit $status");
-                    shell.expect(
-                        &script,
-                        if fails { at_failure } else { at_warning },
-                        &[message],
-                    );
+                    shell.expect(&script, at_failure, &[message]);
                 }
             });
         }
@@ -129,16 +165,45 @@ fn tests(suite: &mut Suite) {
 
 #[quorate_testkit::test_table]
 fn habits(suite: &mut Suite) {
-    for (way, variables, bug, warning) in HABITS {
+    for (way, variables, bug, status, message) in HABITS {
         let start = format!(
             "{variables} {} -b {bug}",
             command(way, "./service foreground")
         );
-        let result = warning.map_or("is_silent", |_| "warns");
-        let name = format!("bug_{bug}_by_{way}_{result}");
+        let name = format!("bug_{bug}_by_{way}_ends_with_{status}");
         suite.test_with(&name, &requirements(way), move || {
-            let output = super::inputs().expect(&start, 0, warning.as_slice());
-            assert_eq!(output.contains("warning"), warning.is_some(), "{output}");
+            let output = super::inputs().expect(&start, status, &[message]);
+            assert!(!output.contains("warning"), "{output}");
+        });
+    }
+}
+
+#[quorate_testkit::test_table]
+fn front_ends(suite: &mut Suite) {
+    for (way, without_verdict) in FRONT_ENDS {
+        let name = format!("{way}_gives_the_common_verdict");
+        suite.test_with(&name, &requirements(way), move || {
+            let shell = super::inputs();
+            for (bug, keys, word, outcome) in PROGRAMS {
+                let allow = if word.is_empty() {
+                    String::new()
+                } else {
+                    format!("ALLOW={word}")
+                };
+                let start = format!(
+                    "printf '%s\\n' '{keys}' cluster.nodes=3 > case.toml
+                    RESTARTS=1 SCENARIO=case.toml {allow} {} -b {bug}",
+                    command(way, "./service foreground")
+                );
+                match outcome {
+                    Outcome::Passes => shell.expect(&start, 0, &[]),
+                    Outcome::Untested => shell.expect(&start, without_verdict, &["no verdict"]),
+                    Outcome::Fails(message) => {
+                        let script = format!("{start} && exit 1; test $? != 125");
+                        shell.expect(&script, 0, &[message])
+                    }
+                };
+            }
         });
     }
 }
@@ -160,11 +225,7 @@ fn cases(suite: &mut Suite) {
             suite.test_with(&name, &needs, move || {
                 let shell = super::inputs();
                 let output = shell.expect(&start, 0, &[]);
-                // Real daemons warn of the rules that they cannot examine.
-                assert!(
-                    way == "real" || !output.contains("not examined"),
-                    "{output}"
-                );
+                assert!(!output.contains("not examined"), "{output}");
                 shell.expect(&format!("{start} -b loss"), at_loss, &["SIGABRT"]);
                 shell.expect(&format!("{start} -b stop"), at_stop, &["SIGABRT"]);
             });

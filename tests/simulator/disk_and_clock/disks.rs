@@ -146,6 +146,12 @@ fn only_listed_files_of_power_cuts_suffer() {
         ),
     ] {
         let shell = with_scenario(head, &(files("write") + &step("40s", operation)));
+        shell.write(
+            "s.toml",
+            shell
+                .read("s.toml")
+                .replace("allow = [", "allow = ['untested', "),
+        );
         for (name, found) in outcomes(&shell, ["unsynced", "rewritten", "replaced"], 6, |_, _| ()) {
             let is_intact = found == BTreeSet::from(["1200n".to_owned()]);
             assert_eq!(
@@ -446,7 +452,7 @@ fn files_elsewhere_are_reported() {
     );
     assert_refused(
         &run_scenario(&shell, &[]),
-        0,
+        125,
         "no node that lost its power had a file in $QUORATE_NODE_DIR",
     );
 }

@@ -212,13 +212,13 @@ fn port_of_other_node_or_job_is_explained() {
     isolated(
         &shell,
         &format!("{SERVER_OF_TEST}quorate run -q -- {program}"),
-        2,
+        125,
         &explained,
     );
     isolated(
         &shell,
         &format!("{SERVER_OF_TEST}quorate search --runs 1 -- {program}"),
-        123,
+        125,
         &explained,
     );
 }

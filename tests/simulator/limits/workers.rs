@@ -12,23 +12,24 @@ const SCENARIO: &str = indoc! {"
 "};
 
 #[quorate_testkit::test("cc")]
-fn only_crash_of_worker_causes_warning() {
+fn only_crash_of_worker_fails() {
     let shell = inputs(COMPILE);
     shell.expect(
         "ulimit -c 0; quorate run -q -- ./worker null",
-        0,
-        &["a worker's crash"],
+        139,
+        &["worker-crash"],
     );
     for schedule in ["", SEEDED] {
         shell.write("s.toml", format!("{schedule}\n{SCENARIO}"));
-        for (end, warning) in [
-            ("null", "crash with SIGSEGV (worker on node 1"),
-            ("unawaited", "crash with SIGSEGV (worker on node 1"),
-            ("abort", "crash with SIGABRT (worker on node 1"),
-            ("overflow", "crash with SIGSEGV (a child process on node 1"),
+        for (end, status, name) in [
+            ("null", 139, "worker"),
+            ("unawaited", 139, "worker"),
+            ("abort", 134, "worker"),
+            ("overflow", 139, "a child process"),
         ] {
-            let output = shell.expect(&format!("{RUN} -- ./worker {end}"), 0, &[warning]);
-            assert_eq!(output.lines().count(), 1, "{output}");
+            let message = format!("node 1: {name} was killed by");
+            let output = shell.expect(&format!("{RUN} -- ./worker {end}"), status, &[&message]);
+            assert_eq!(output.matches("was killed by").count(), 1, "{output}");
         }
         for end in ["exit", "killed", "aborted", "raises-again"] {
             assert_eq!(
@@ -58,12 +59,12 @@ fn expected_crash_causes_no_warning() {
 }
 
 #[quorate_testkit::test("cluster user-namespaces")]
-fn crash_on_real_node_causes_warning() {
+fn crash_on_real_node_fails() {
     let shell = inputs(COMPILE);
     shell.write("s.toml", SCENARIO);
     shell.expect(
         &format!("{RUN} --real -- ./worker null"),
-        0,
-        &["a worker's crash"],
+        139,
+        &["worker-crash"],
     );
 }

@@ -59,9 +59,9 @@ case_served_cluster_allows_abort_of_daemon() {
     lacks SIGABRT
 }
 
-case_abort_before_first_step_causes_warning() {
+case_abort_before_first_step_is_untested() {
     scenario '"abort"' 'mkdir once && kill -ABRT $$; exec ./service'
-    passes quorate run --scenario s.toml
+    breaks quorate run --scenario s.toml
     has 'has aborted before the first step'
 }
 

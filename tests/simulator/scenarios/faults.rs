@@ -112,7 +112,10 @@ fn nth_call_returns_error() {
         ),
     ] {
         let fault = match which.strip_prefix("node = 2\n") {
-            Some(rest) => format!("{}{rest}\n", fault.replace("node = 1", "node = 2")),
+            Some(rest) => format!(
+                "{}{rest}\n[expect]\nallow = ['untested']\n",
+                fault.replace("node = 1", "node = 2")
+            ),
             None => format!("{fault}{which}\n"),
         };
         assert_eq!(

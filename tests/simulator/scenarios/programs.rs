@@ -116,18 +116,16 @@ fn restart_follows_kill_but_not_term_or_power_off() {
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
-fn exit_without_corosync_fails_unless_restarted() {
+fn program_that_exits_without_corosync_is_restarted() {
     let history = steps(&[
         "kill = 2",
         indoc! {"
             after = '2500ms'
             up = 2"},
     ]);
-    assert_fails(
-        &run_scenario(&with_scenario(&[SERVICE, &history]), &[]),
-        1,
-        "node 2: service: ended with 1",
-    );
+    let shell = with_scenario(&[SERVICE, &history]);
+    printed(&run_scenario(&shell, &[]));
+    assert_eq!(life_of(&shell, 2), "start lost start");
     let shell = with_scenario(&[SERVICE, "restart_after = '1s'\n", &history]);
     printed(&run_scenario(&shell, &[]));
     assert_eq!(life_of(&shell, 2), "start lost start lost start lost start");
@@ -413,7 +411,7 @@ fn limit_of_queued_events_is_named() {
     ];
     let shell = with_scenario(&[THREE, program, &steps(&history)]);
     let limit = "node 2 closed a connection to cpg at 1";
-    assert_fails(&run_scenario(&shell, &[]), 1, limit);
+    assert_fails(&run_scenario(&shell, &[]), 125, limit);
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
@@ -580,8 +578,6 @@ fn ctl_acts_on_served_programs() {
     );
     printed(&ctl("kill 1"));
     printed(&ctl("wait"));
-    assert!(
-        printed(&ctl("status")).contains("node 1: service: expected to succeed: it ended with 1")
-    );
+    assert!(!printed(&ctl("status")).contains("expected to succeed"));
     printed(&ctl("stop"));
 }

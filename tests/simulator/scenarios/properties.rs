@@ -7,6 +7,8 @@ use super::service::{
     SERVICE, THREE, assert_fails, life_of, run_scenario, script, steps, with_scenario,
 };
 
+const UNTESTED: &str = "expect.allow = ['untested']\n";
+
 #[quorate_testkit::test("cc corosync/cpg.h")]
 fn invariant_runs_after_each_step_and_between() {
     let history = steps(&[
@@ -187,7 +189,7 @@ fn eventually_follows_repair_of_everything() {
         function = 'cpg_join'
         error = 'CS_ERR_TRY_AGAIN'
     "};
-    let shell = with_scenario(&[SERVICE, fault, &steps(&history)]);
+    let shell = with_scenario(&[UNTESTED, SERVICE, fault, &steps(&history)]);
     let all = "test $(tail -qn 1 kept/node?/life | grep -c 'members 3') = 3";
     printed(&run_scenario(
         &shell,
@@ -216,7 +218,12 @@ fn progress_holds_on_quorate_nodes_before_healing() {
         function = 'cpg_join'
         error = 'CS_ERR_TRY_AGAIN'
     "};
-    let shell = with_scenario(&[&SERVICE.replace('3', "7"), fault, &steps(&history)]);
+    let shell = with_scenario(&[
+        UNTESTED,
+        &SERVICE.replace('3', "7"),
+        fault,
+        &steps(&history),
+    ]);
     let members = |count| format!("tail -n 1 $QUORATE_NODE_DIR/life | grep 'members {count}'");
     let progress = members(4) + " && echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/held";
     printed(&run_scenario(
@@ -254,8 +261,8 @@ fn progress_without_quorate_node_is_not_examined() {
         let shell = with_scenario(&["progress = 'false'\n", SERVICE, &steps(history)]);
         assert_fails(
             &run_scenario(&shell, &[]),
-            0,
-            "not examined: s.toml:1: progress false: none of its nodes was quorate",
+            125,
+            "no verdict: s.toml:1: progress false: none of its nodes was quorate",
         );
     }
 }
@@ -266,6 +273,7 @@ fn property_runs_on_all_nodes_with_power() {
     for (nodes, expected) in [("'all'", "13"), ("[2, 3]", "3")] {
         let invariant = format!("invariant = {{ command = '{command}', nodes = {nodes} }}\n");
         let shell = with_scenario(&[
+            UNTESTED,
             &invariant,
             SERVICE,
             indoc! {"

@@ -1,4 +1,4 @@
-//! `qdevice`: a run reports that a quorum device has let two partitions be quorate at once.
+//! `qdevice`: a quorum device can let two partitions be quorate at once.
 
 use indoc::indoc;
 use quorate_testkit::{Shell, source_root};
@@ -13,7 +13,7 @@ fn shell() -> Shell {
 }
 
 #[quorate_testkit::test]
-fn search_reaches_overlaps() {
+fn search_tolerates_overlaps() {
     let shell = shell();
     shell.write(
         "s.toml",
@@ -21,20 +21,19 @@ fn search_reaches_overlaps() {
             cluster.config = 'corosync.conf'
             expect.allow = ['no-connection']"},
     );
-    shell.expect("quorate search --scenario s.toml --seed 1 --runs 100 --operations partition,qdevice -- sleep 1d", 0, &[OVERLAP]);
+    shell.expect("quorate search --scenario s.toml --seed 1 --runs 100 --operations partition,qdevice -- sleep 1d", 0, &["qdevice"]);
+    // Without its word, the same overlap is a failure.
+    shell.expect("sed s/device-overlap/abort/ device-dies.toml > strict.toml; quorate run -q --stop-at-end --scenario strict.toml -- sleep 1d", 123, &["violations"]);
 }
 
 #[quorate_testkit::test("cluster corosync-qdevice corosync-qnetd corosync-quorumtool setpriv")]
-fn real_daemons_report_overlap_and_rules() {
-    let rules = [
-        OVERLAP,
-        "each program connects",
-        "each program reconnects",
-        "each program reads its events",
-    ];
-    shell().expect(
-        "quorate run -q --real --stop-at-end --scenario device-dies.toml -- sleep 1d",
+fn real_daemons_warn_of_overlap_unless_it_is_allowed() {
+    let shell = shell();
+    let run = "quorate run -q --real --stop-at-end --scenario device-dies.toml -- sleep 1d";
+    assert_eq!(shell.expect(run, 0, &[]), "");
+    shell.expect(
+        &format!("sed -i s/device-overlap/abort/ device-dies.toml; {run}"),
         0,
-        &rules,
+        &[OVERLAP],
     );
 }

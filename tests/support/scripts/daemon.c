@@ -12,6 +12,16 @@ static void drop_lease(void) { *nowhere = 1; }
 static void drop_session(void) { *nowhere = 2; }
 static void die(void) { abort(); }
 
+/* An exit after this is no longer excused by the loss of corosync. */
+static void reconnect(void)
+{
+    quorum_handle_t handle;
+    uint32_t type;
+
+    while (quorum_initialize(&handle, NULL, &type) != CS_OK)
+        sleep(1);
+}
+
 static void raise_again(int number)
 {
     signal(number, SIG_DFL);

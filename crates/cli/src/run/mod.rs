@@ -135,7 +135,15 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         // After a timeout, do not wait for a reader of the output that does not read.
         signals::begin_termination();
     }
-    let exit = Exit::of_run(&verdict);
+    let exit = match Exit::of_run(&verdict) {
+        // A find fails with the status of its search, unless a program cannot be executed.
+        Exit::Program(..126 | 128..)
+            if plan.scenario.found_by.is_some() && verdict.failed_program.is_some() =>
+        {
+            Exit::Expectation
+        }
+        exit => exit,
+    };
     if !exit.is_success() {
         crate::real_daemons::keep_logs(&daemon_logs);
     } else if !arguments.in_search {

@@ -5,11 +5,12 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::Context as _;
 use quorate_conf::input::is_stdio;
 use quorate_programs::signals;
-use quorate_scenario::Verdict;
+use quorate_scenario::{Check, Verdict};
 
 use super::arguments::Arguments;
 use crate::{files, output};
@@ -22,13 +23,9 @@ use crate::{files, output};
 pub(crate) fn print_verdict(verdict: &Verdict) {
     verdict.messages.iter().for_each(output::failure);
     output::eprint(&verdict.evidence);
-    if verdict.is_success() {
-        verdict.warnings().for_each(output::warn);
-    } else {
-        // A worker's crash, or a daemon that was not followed, may explain the failed checks.
-        verdict.limits().for_each(output::warn);
-    }
+    verdict.warnings().for_each(output::warn);
     verdict.expectation_messages().for_each(output::failure);
+    verdict.doubt_messages().for_each(output::failure);
     if verdict.failed_expectations().next().is_some() {
         output::report(format_args!("seed {}", verdict.seed));
     }
@@ -74,6 +71,11 @@ impl<'a> Reports<'a> {
     /// Writes the verdict to the files of `--tap` and `--junit`. A termination signal can interrupt
     /// the writing, because opening a FIFO may block.
     pub(super) fn write(&self, verdict: &Verdict) -> anyhow::Result<()> {
+        // A report of skipped tests alone would look green.
+        let mut verdict = verdict.clone();
+        let doubts = Vec::from_iter(verdict.doubt_messages().map(Some));
+        let failed = |text| Check::new("the run has a verdict", Duration::ZERO, text);
+        verdict.checks.extend(doubts.into_iter().map(failed));
         let write = |file: &Option<PathBuf>, text: String| {
             let Some(file) = file else { return Ok(()) };
             signals::unblocked(|| match self.standard_output.as_ref() {
@@ -83,7 +85,7 @@ impl<'a> Reports<'a> {
                 _ => files::write(file, &text),
             })?
         };
-        write(&self.arguments.tap, crate::tap_junit::tap(verdict))?;
-        write(&self.arguments.junit, crate::tap_junit::junit(verdict))
+        write(&self.arguments.tap, crate::tap_junit::tap(&verdict))?;
+        write(&self.arguments.junit, crate::tap_junit::junit(&verdict))
     }
 }

@@ -102,6 +102,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     written.map_err(CommandError::internal)?;
     Ok(match interrupt.take_status() {
         _ if search.has_failure() => Exit::Expectation,
+        _ if search.doubt().is_some() => Exit::Internal,
         Some(status) => Exit::Program(status),
         // `--runs 0` only examines stored finds, and must not succeed if it has ignored some of
         // them.

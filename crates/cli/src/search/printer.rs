@@ -57,7 +57,9 @@ impl Observer for Printer<'_> {
             Event::Completed(explored, generator) => {
                 let runs = plural(explored.runs, "run");
                 match explored.failures {
-                    0 if explored.has_tested_nothing() => failure(results::NOTHING_TESTED),
+                    0 if explored.doubt().is_some() => {
+                        explored.doubt().into_iter().for_each(failure)
+                    }
                     0 if explored.runs == 1 => report("the only run passed"),
                     0 => report(format_args!("none of {runs} failed")),
                     failures => failure(format_args!("{failures} of {runs} failed")),

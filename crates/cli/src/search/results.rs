@@ -16,7 +16,7 @@ use quorate_scenario::{Check, Verdict};
 use quorate_search::histories::History;
 use quorate_search::runner::LongRuns;
 use quorate_search::stored::Remark;
-use quorate_search::{Explored, FailedRun, Find, FindStatus, Options, Search, find_text};
+use quorate_search::{FailedRun, Find, FindStatus, Options, Search, find_text};
 use quorate_timeline::text::plural;
 
 use super::arguments::Arguments;
@@ -24,10 +24,6 @@ use super::find_status::passed;
 use super::{coverage, html_overview};
 use crate::files::{create, write};
 use crate::output;
-
-/// The error message for a search whose runs have all passed, but prove nothing.
-pub(super) const NOTHING_TESTED: &str = "the search has tested nothing, because no step or fault has \
-    reached a living program; keep your program running, or give the search a property";
 
 /// Writes a failed run to `--output` before it is shrunk, in case the search is killed meanwhile.
 pub(super) fn save_early(arguments: &Arguments, options: &Options, found: &FailedRun) {
@@ -68,8 +64,7 @@ pub(super) fn write_results(
     }
 
     let explored = search.explored.as_ref();
-    let has_tested_nothing = explored.is_some_and(Explored::has_tested_nothing);
-    let error_text = error_text.or(has_tested_nothing.then_some(NOTHING_TESTED));
+    let error_text = error_text.or(search.doubt());
     if let Some(retried) = &search.passed {
         output::report(format_args!(
             "the scenario no longer fails; {}",
@@ -93,7 +88,7 @@ pub(super) fn write_results(
         ..Verdict::default()
     };
     let too_short = timeout_warning(search.long_runs());
-    let warnings = Vec::from_iter(report.warnings().chain(too_short));
+    let warnings = Vec::from_iter(report.skipped().map(Check::warning).chain(too_short));
     warnings.iter().for_each(output::warn);
 
     // Write the HTML overview and the JUnit report, and return the first error of all three
@@ -157,7 +152,7 @@ fn test_cases(
     let mut checks = Vec::new();
     // The case for the runs as a whole is left out if only finds have failed, because these have
     // their own cases.
-    if failure.is_some() || (runs > 0 && !search.has_failure()) {
+    if failure.is_some() || (runs > 0 && !search.has_failure() && search.doubt().is_none()) {
         checks.push(Check::new(
             format!("none of {runs} runs fails"),
             Duration::ZERO,
@@ -184,7 +179,8 @@ fn test_cases(
         checks.extend(retried.skipped.iter().map(skipped));
     }
     if search.found.is_none() {
-        checks.extend(explored.into_iter().flat_map(skipped_test_cases));
+        let warnings = explored.into_iter().flat_map(|it| &it.warnings);
+        checks.extend(warnings.map(|(name, reason)| Check::skipped(name, Duration::ZERO, reason)));
     }
     checks
 }
@@ -235,15 +231,6 @@ fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
             )),
             _ => None,
         })
-}
-
-/// Returns a skipped test case for each check that some runs had to leave out.
-fn skipped_test_cases(explored: &Explored) -> Vec<Check> {
-    let runs = plural(explored.runs, "run");
-    let skipped = explored.skipped.iter();
-    skipped
-        .map(|(what, times)| Check::skipped(what, Duration::ZERO, format!("in {times} of {runs}")))
-        .collect()
 }
 
 /// Saves a history that has exceeded `--timeout` in parallel with other runs, but has passed alone,

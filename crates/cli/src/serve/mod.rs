@@ -47,6 +47,9 @@ pub(crate) struct Arguments {
     cluster: ClusterArguments,
     #[command(flatten)]
     real: RealArguments,
+    /// Excuse a behaviour, as the scenario's key allow does
+    #[arg(long, value_name = "WORD", value_delimiter = ',')]
+    allow: Vec<Allowed>,
     /// How virtual time advances
     #[arg(long, value_enum, default_value_t = Pace::Real, conflicts_with = "real")]
     pace: Pace,
@@ -86,8 +89,9 @@ Exit status:
    64  invalid arguments
   123  an expectation of the scenario did not hold, a quorum invariant
        was violated, or a program has failed
-  125  quorate itself failed, the name is in use, the machine lacks
-       memory or descriptors, or the event log is incomplete
+  125  no verdict: something was not tested, quorate itself failed, the
+       name is in use, the machine lacks memory or descriptors, or the
+       event log is incomplete
 
 Examples:
   quorate serve
@@ -126,6 +130,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         if !arguments.cluster.has_scenario() {
             scenario.allow = Allowed::served_without_scenario();
         }
+        scenario.allow.extend(&arguments.allow);
         inputs.extend(named_by(&scenario, []));
         validate_outputs(&[("--log", &arguments.log)], &inputs).map_err(CommandError::usage)?;
         if scenario.has_commands() {
@@ -225,7 +230,7 @@ fn serve(
     if let Some(shortage) = findings::shortage(&events.testbed) {
         bail!("{shortage}");
     }
-    if !verdict.is_success() {
+    if !verdict.is_success() && !verdict.is_void() {
         real_daemons::keep_logs(&events.testbed.backend.daemon_logs());
         return Ok(Exit::Expectation);
     }

@@ -17,6 +17,8 @@ pub struct Faults {
     list: Vec<(Fault, u64)>,
     /// The indices in `list` of the faults that have applied to at least one call.
     pub(crate) used: BTreeSet<usize>,
+    /// The indices of the faults that have ever been on.
+    enabled: BTreeSet<usize>,
     /// The generator for faults that apply with a probability. It is separate from the cluster's
     /// generators, so that a fault does not change the cluster's other random choices.
     rng: Rng,
@@ -28,6 +30,9 @@ pub struct Faults {
 impl Faults {
     pub(crate) fn new(faults: Vec<Fault>, seed: u64) -> Self {
         Faults {
+            enabled: (0..faults.len())
+                .filter(|number| faults[*number].on)
+                .collect(),
             list: faults.into_iter().map(|fault| (fault, 0)).collect(),
             // The inverted seed gives other numbers than the event queue's generator.
             rng: Rng::new(!seed),
@@ -39,8 +44,9 @@ impl Faults {
     /// Switches all faults with this name on or off, and restarts their counts of matching calls.
     pub(crate) fn switch(&mut self, name: &str, on: bool) {
         self.changes += 1;
-        for (fault, count) in &mut self.list {
+        for (number, (fault, count)) in self.list.iter_mut().enumerate() {
             if fault.name == name {
+                self.enabled.extend(on.then_some(number));
                 (fault.on, *count) = (on, 0);
             }
         }
@@ -70,10 +76,11 @@ impl Faults {
         applied
     }
 
-    /// Returns the faults that have not applied to any call so far.
-    pub fn unused(&self) -> impl Iterator<Item = &Fault> {
-        let unused = (0..self.list.len()).filter(|number| !self.used.contains(number));
-        unused.map(|number| &self.list[number].0)
+    /// Returns the faults for calls that have been on and have not applied, with their indices.
+    pub fn unused(&self) -> impl Iterator<Item = (usize, &Fault)> {
+        let unused = self.enabled.difference(&self.used);
+        let unused = unused.map(|number| (*number, &self.list[*number].0));
+        unused.filter(|(_, fault)| fault.action != Action::HoldEvents)
     }
 
     /// Returns a copy of all faults, in which the field `on` shows whether each is active at

@@ -28,6 +28,8 @@ pub struct Check {
     /// was skipped for such a limit. It is no part of the reason in `skipped`, so that a search can
     /// count equal reasons over many runs.
     pub occasion: Option<String>,
+    /// The result of the run that a skipped check takes away.
+    pub voids: Voids,
     /// The exit status and the output, if the check has run a shell command.
     pub command: Option<CommandResult>,
     /// The kind of failure, such as a timeout or a crashed program, by which the failures of
@@ -37,6 +39,18 @@ pub struct Check {
     /// run. If such a check fails, `quorate` passes that exit status on as its own. All other
     /// checks are called *expectations*.
     pub is_of_exit: bool,
+}
+
+/// Says which result of a run is no verdict because a check was skipped.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Voids {
+    Nothing,
+    /// Something that the user has asked for was not tested.
+    Pass,
+    /// A fault has hit nothing. That is no flaw if a search has generated the fault.
+    PassOfOwnFault,
+    /// A limit of the simulation can make a correct program fail.
+    Failure,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -67,6 +81,7 @@ impl Check {
             failure,
             skipped: None,
             occasion: None,
+            voids: Voids::Nothing,
             command: None,
             cause: None,
             is_of_exit: false,
@@ -95,6 +110,17 @@ impl Check {
             occasion: Some(occasion.into()),
             ..Self::skipped(name, at, reason)
         }
+    }
+
+    /// Creates a skipped check for which the run cannot pass.
+    #[must_use]
+    pub fn untested(name: impl Into<String>, at: Duration, reason: impl Into<String>) -> Self {
+        Self::skipped(name, at, reason).voiding(Voids::Pass)
+    }
+
+    #[must_use]
+    pub fn voiding(self, voids: Voids) -> Self {
+        Self { voids, ..self }
     }
 
     #[must_use]

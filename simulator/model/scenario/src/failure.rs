@@ -21,6 +21,8 @@ pub enum Failure {
         node: u32,
         misuse: Misuse,
     },
+    /// The named program has exited with 0 before the last step.
+    EarlyExit { name: String },
     /// A property has failed. `key` is `invariant`, `progress` or `eventually`.
     Property { key: String, command: String },
     /// The main program has not ended with the scenario's `exit_code`.
@@ -58,6 +60,9 @@ pub enum Misuse {
     /// The program has stopped reading its events with calls such as `cpg_dispatch`: unread events
     /// are waiting on every service that has sent the program any.
     StoppedReading,
+    /// libncssdk has told the program that its node has left the cluster, and the program has not
+    /// registered again although the node has quorum.
+    NotRegistered,
 }
 
 impl Failure {
@@ -88,7 +93,9 @@ impl Misuse {
     pub fn allowed_by(&self) -> Allowed {
         match self {
             Self::NeverConnected => Allowed::NoConnection,
-            Self::NotReconnected | Self::NotResubscribed(_) => Allowed::LostConnection,
+            Self::NotReconnected | Self::NotResubscribed(_) | Self::NotRegistered => {
+                Allowed::LostConnection
+            }
             Self::IgnoresEvents(_) | Self::StoppedReading => Allowed::UnreadEvents,
         }
     }
@@ -100,6 +107,7 @@ impl Misuse {
         match self {
             Self::NeverConnected => "connects to corosync",
             Self::NotReconnected => "reconnects to corosync",
+            Self::NotRegistered => "registers again after Members == 0",
             Self::NotResubscribed(_) => "subscribes to events again",
             Self::IgnoresEvents(_) | Self::StoppedReading => "reads its events",
         }
@@ -113,6 +121,10 @@ impl fmt::Display for Failure {
             Self::Misuse { name, node, misuse } => {
                 write!(f, "node {node}: {name}: {}: {misuse}", misuse.rule())
             }
+            Self::EarlyExit { name } => write!(
+                f,
+                "{name} ended with 0 before the last step; if that is intended, add `exit_code = 0` to `[expect]`"
+            ),
             Self::Property { key, command } => write!(f, "{key} {command} does not hold"),
             Self::ExitStatus { expected, found } => {
                 write!(
@@ -151,6 +163,9 @@ impl fmt::Display for Misuse {
                 write!(f, "lost corosync and did not subscribe to {service} again")
             }
             Self::IgnoresEvents(service) => write!(f, "read none of the events from {service}"),
+            Self::NotRegistered => f.write_str(
+                "has not registered again although the node has quorum; call NCS_Deregister, and poll NCS_Register",
+            ),
             Self::StoppedReading => f.write_str("has stopped reading its events"),
         }?;
         if self.allowed_by() == Allowed::LostConnection {

@@ -66,7 +66,7 @@ mod trigger;
 mod validate;
 mod verdict;
 
-pub use check::{Check, Place};
+pub use check::{Check, Place, Voids};
 pub use condition::{
     COMMAND_TIMEOUT, CheckCommand, CommandResult, Condition, ConditionKind, RETRY_INTERVAL,
     is_empty_command,

@@ -146,7 +146,7 @@ pub enum Allowed {
     LostConnection,
     /// A program reads none of the events that it is sent, or stops reading them.
     UnreadEvents,
-    /// A program exits with an error, and its `restart_after` starts it again.
+    /// A program exits with an error, and its `restart_after` or its test can start it again.
     Restart,
     /// Two partitions are both quorate for a while, because one of them still counts an outdated
     /// vote of the quorum device until that vote expires.
@@ -158,6 +158,8 @@ pub enum Allowed {
     BriefSplit,
     /// A program ends by SIGABRT, as some do on purpose when they lose quorum.
     Abort,
+    /// The run has left something untested, or may have failed for a limit of the simulation.
+    Untested,
 }
 
 impl Allowed {
@@ -165,15 +167,12 @@ impl Allowed {
     /// corosync in any way, but must not crash.
     #[must_use]
     pub fn without_scenario() -> Vec<Self> {
-        Self::ALL
-            .into_iter()
-            .filter(|it| !matches!(it, Self::WorkerCrash | Self::BriefSplit | Self::Abort))
-            .collect()
+        use Allowed::{DeviceOverlap, LostConnection, NoConnection, UnreadEvents};
+        vec![NoConnection, LostConnection, UnreadEvents, DeviceOverlap]
     }
 
     /// Returns what a served cluster allows if the user has given no scenario file: only the brief
-    /// split brain that a quorum device causes. A program's misuse of corosync is left out, so that
-    /// the user sees the warnings about it.
+    /// split brain that a quorum device causes.
     #[must_use]
     pub fn served_without_scenario() -> Vec<Self> {
         vec![Self::DeviceOverlap]
@@ -184,7 +183,7 @@ impl Allowed {
         format!("add `allow = [\"{}\"]` to `[expect]`", self.name())
     }
 
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::NoConnection,
         Self::LostConnection,
         Self::UnreadEvents,
@@ -193,6 +192,7 @@ impl Allowed {
         Self::WorkerCrash,
         Self::BriefSplit,
         Self::Abort,
+        Self::Untested,
     ];
 
     #[must_use]
@@ -206,7 +206,18 @@ impl Allowed {
             Self::WorkerCrash => "worker-crash",
             Self::BriefSplit => "brief-split",
             Self::Abort => "abort",
+            Self::Untested => "untested",
         }
+    }
+}
+
+impl std::str::FromStr for Allowed {
+    type Err = String;
+
+    fn from_str(word: &str) -> Result<Self, String> {
+        let found = Self::ALL.into_iter().find(|it| it.name() == word);
+        let words = Self::ALL.map(|it| format!("{:?}", it.name()));
+        found.ok_or_else(|| format!("expected one of {}", words.join(", ")))
     }
 }
 

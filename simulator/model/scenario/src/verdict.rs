@@ -3,41 +3,26 @@
 //! A run fills in one [`Verdict`]. The exit status, the messages, TAP and JUnit are all computed
 //! from it, and a search receives it as JSON from each of its runs.
 //!
-//! A verdict is mainly a list of [`Check`]s. A failed *expectation* makes `quorate run` print
-//! "expectation failed" with the check's name, and exit with 123. These are the expectations:
-//!
-//! | the check fails if | it comes from |
-//! |---|---|
-//! | a step's `expect`, `received` or `callbacks` does not hold | `player/steps/expectations.rs` |
-//! | `exit_code` or another key of `[expect]` does not hold | `player/steps/expectations.rs` |
-//! | the cluster breaks an invariant (two quorate partitions) | `player/steps/expectations.rs` |
-//! | a step's `check` or `connected` does not come to hold | `player/steps/conditions.rs` |
-//! | a step is late or impossible, or its trigger does not come | `player/steps/mod.rs` |
-//! | `invariant`, `progress` or `eventually` does not hold | `run/properties.rs` |
-//! | `--timeout` expires | `run/mod.rs` |
-//! | the main program exits with 0 before the steps are over | `run/supervised_exits.rs` |
-//! | a program does not connect, reconnect, or read its events | `supervisor/usage.rs` |
-//! | two threads multicast on one handle at once | `event-loop/src/program_state.rs` |
-//! | `--replay` or `--check-determinism` shows a difference | `cli/src/run/mod.rs` |
-//!
-//! The other checks are about the [exits](Check::is_of_exit) of programs. A skipped check never
-//! changes the exit status, and is printed as a warning.
+//! A verdict is mainly a list of [`Check`]s. A failed check is either about the
+//! [exit](Check::is_of_exit) of a program, whose status `quorate run` passes on, or is an
+//! *expectation*, which gives the status 123. A skipped check is a warning, unless it
+//! [voids](Check::voids) the result. The run then has no verdict, and exits with 125.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, Coverage, Observations, Operation, Scenario};
+use crate::{
+    Allowed, Check, Coverage, Failure, Observations, Operation, ProgramEnd, Scenario, Voids,
+};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Verdict {
     pub name: String,
     pub seed: u64,
     pub checks: Vec<Check>,
-    /// The failed checks that are only reported as warnings, and do not fail the run. Only a served
-    /// cluster has such checks, because its test may have made a program exit or misuse corosync on
-    /// purpose.
-    pub tolerated: Vec<Check>,
+    /// The kinds of skipped checks that do not void this run's result.
+    pub excused: Vec<Voids>,
     /// A text for the user with the backtraces and the core files of the crashed programs of a
     /// served cluster.
     pub evidence: String,
@@ -114,7 +99,16 @@ pub enum Timeliness {
 impl Verdict {
     #[must_use]
     pub fn new(scenario: &Scenario) -> Self {
+        let excused = if scenario.allow.contains(&Allowed::Untested) {
+            vec![Voids::Pass, Voids::PassOfOwnFault, Voids::Failure]
+        } else if scenario.found_by.is_some() {
+            // A search has written the steps, and a repair may take the program elsewhere.
+            vec![Voids::Pass, Voids::PassOfOwnFault]
+        } else {
+            Vec::new()
+        };
         Self {
+            excused,
             name: scenario.name.clone(),
             seed: scenario.seed,
             ..Self::default()
@@ -180,20 +174,63 @@ impl Verdict {
 
     pub fn failure_messages(&self) -> impl Iterator<Item = String> {
         let of_programs = self.messages.iter().cloned();
-        of_programs.chain(self.expectation_messages())
+        of_programs
+            .chain(self.expectation_messages())
+            .chain(self.doubt_messages())
+    }
+
+    /// Returns the skipped checks for which the run has no verdict.
+    pub fn doubts(&self) -> impl Iterator<Item = &Check> {
+        let is_success = self.is_success();
+        // No limit of the simulation makes a correct program crash, but one may abort on an error.
+        let is_certain = self.failures().any(|check| match &check.cause {
+            Some(Failure::Program { end, .. }) => match end {
+                ProgramEnd::Status(_, signal) => matches!(
+                    signal.as_deref(),
+                    Some("SIGSEGV" | "SIGBUS" | "SIGFPE" | "SIGILL")
+                ),
+                ProgramEnd::Sanitizer(_) => true,
+            },
+            _ => false,
+        });
+        self.skipped().filter(move |check| match check.voids {
+            voids if self.excused.contains(&voids) => false,
+            Voids::Nothing => false,
+            Voids::Pass | Voids::PassOfOwnFault => is_success,
+            Voids::Failure => !is_success && !is_certain,
+        })
+    }
+
+    #[must_use]
+    pub fn is_void(&self) -> bool {
+        self.doubts().next().is_some()
+    }
+
+    pub fn doubt_messages(&self) -> impl Iterator<Item = String> {
+        let advice = Allowed::Untested.advice();
+        self.doubts()
+            .map(move |check| format!("no verdict: {check}; to accept that, {advice}"))
+    }
+
+    /// Returns the skipped checks that the user should know of, although they void nothing. In a
+    /// failed run, those are the limits of the simulation, which may explain the failure.
+    pub fn caveats(&self) -> impl Iterator<Item = &Check> {
+        let is_success = self.is_success();
+        self.skipped().filter(move |check| {
+            let is_accepted = match check.voids {
+                Voids::Pass => self.excused.contains(&Voids::Failure),
+                voids => voids == Voids::PassOfOwnFault,
+            };
+            let is_relevant = if is_success {
+                !is_accepted
+            } else {
+                check.occasion.is_some()
+            };
+            is_relevant && !self.doubts().any(|doubt| std::ptr::eq(doubt, *check))
+        })
     }
 
     pub fn warnings(&self) -> impl Iterator<Item = String> {
-        let tolerated = self.tolerated.iter().map(Check::to_string);
-        tolerated.chain(self.skipped().map(Check::warning))
-    }
-
-    /// Returns the warnings to print with a failed run, because they may explain the failure: the
-    /// tolerated checks, and the checks that were skipped because the simulation cannot model what
-    /// a program did.
-    pub fn limits(&self) -> impl Iterator<Item = String> {
-        let tolerated = self.tolerated.iter().map(Check::to_string);
-        let limits = self.skipped().filter(|check| check.occasion.is_some());
-        tolerated.chain(limits.map(Check::warning))
+        self.caveats().map(Check::warning)
     }
 }

@@ -17,14 +17,13 @@ pub struct Summary {
     pub warnings: Vec<String>,
     /// The text that explains the crashes among `failures`, ready to be printed.
     pub evidence: String,
-    /// Whether a failure makes `quorate ctl stop` fail: a crash, a sanitizer's report, or an
-    /// expectation that the user has written. A script may provoke other failures on purpose.
-    pub is_decisive: bool,
+    /// Whether `failures` are no verdict on the programs, as when something was not tested.
+    pub is_void: bool,
 }
 
 /// The facts about a test's child process that the server cannot observe itself. A test sends them
 /// with the request `judge`, so that the server can decide whether the process has failed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Note {
     /// The process id, as the test has passed it in `Request::Attach`.
@@ -38,9 +37,8 @@ pub struct Note {
     /// the status has been collected.
     pub status: Option<i32>,
     /// Whether the child was reaped without the test's code looking at its exit status, for example
-    /// during cleanup. If the child has crashed, the server then warns of it, because the test
-    /// cannot have noticed.
+    /// during cleanup or after the test has ended it. The server then judges the status.
     pub is_unseen: bool,
-    /// Whether the test has sent its child a signal, which excuses an error status.
+    /// Whether the test has asked its living child to end, which excuses an error status.
     pub is_signalled: bool,
 }

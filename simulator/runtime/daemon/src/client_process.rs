@@ -26,6 +26,8 @@ pub struct ClientProcess {
     pub connected: Duration,
     /// When the node's corosync last stopped while the process was connected.
     pub lost: Option<Duration>,
+    /// Whether the process has lost corosync, and has not tried a running one since.
+    pub is_abandoned: bool,
     /// When the process last subscribed to events.
     pub subscribed: Option<Duration>,
     /// When the node's corosync last stopped while the process was subscribed.
@@ -82,6 +84,16 @@ impl ClientProcesses {
         }
     }
 
+    /// Records that a process has reached a running corosync, which may have refused it.
+    pub(crate) fn tried(&mut self, id: u32) {
+        let own = self
+            .all
+            .iter_mut()
+            .flatten()
+            .filter(|process| process.id == id);
+        own.for_each(|process| process.is_abandoned = false);
+    }
+
     pub(crate) fn name(&self, id: u32) -> &str {
         self.names.get(&id).map_or("a program", String::as_str)
     }
@@ -99,6 +111,7 @@ impl ClientProcesses {
                 service: connection.api_name(),
                 connected: now,
                 lost: None,
+                is_abandoned: false,
                 subscribed: None,
                 subscription_lost: None,
                 events: 0,
@@ -119,7 +132,7 @@ impl ClientProcesses {
     pub(crate) fn lost(&mut self, connection: &Connection, unread: usize, now: Duration) {
         self.closed(connection, unread);
         if let Some(process) = self.record_of(connection) {
-            process.lost = Some(now);
+            (process.lost, process.is_abandoned) = (Some(now), true);
             if connection.is_subscribed {
                 process.subscription_lost = Some(now);
             }

@@ -20,7 +20,7 @@ use std::path::Path;
 
 use quorate_engine::NodeId;
 use quorate_ipc::peer_credentials;
-use quorate_scenario::fault::{Action, Call, Fault};
+use quorate_scenario::fault::Call;
 
 use crate::{DaemonError, SimDaemons, fault_injection};
 use quorate_cluster::Cluster;
@@ -84,14 +84,6 @@ impl SimDaemons {
             self.sdk_calls.sockets.push((call, socket));
         }
         Ok(())
-    }
-
-    /// Returns the scenario's faults for libncssdk that have not applied to any call.
-    pub fn unused_sdk_faults(&self) -> impl Iterator<Item = &Fault> {
-        self.cluster
-            .faults
-            .unused()
-            .filter(|fault| matches!(fault.action, Action::SdkError(_)))
     }
 
     /// Serves a program that waits at the start of a call. That takes two calls of this function:

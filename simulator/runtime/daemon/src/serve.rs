@@ -233,6 +233,9 @@ impl SimDaemons {
                 let refusal = LogEvent::refusal(function.name, CsError::from_errno(errno));
                 cluster.record_on(*node, refusal);
             }
+            if admission.is_ok() || !is_opened_by_ncssdk(client) {
+                self.processes.tried(process);
+            }
             self.has_refused |= admission.is_err();
             admission?;
             self.libraries.admit(client);

@@ -239,7 +239,7 @@ impl Attached {
 }
 
 /// Sends SIGTERM, and then SIGCONT so that a stopped process can handle the signal.
-fn terminate(process: u32) {
+pub(crate) fn terminate(process: u32) {
     send(&[process], Signal::TERM);
     send(&[process], Signal::CONT);
 }

@@ -7,53 +7,11 @@ use quorate_control_protocol::WARNINGS;
 use quorate_daemon::{ClientProcess, NewProcess, Overflow, SimDaemons};
 use quorate_ipc::server::Shortage;
 use quorate_scenario::fault::Fault;
-use quorate_scenario::{Allowed, Check};
+use quorate_scenario::{Check, Voids};
 use quorate_schedule::{Activity, ActivityKind, Findings as _, process};
 
 use crate::error::Result;
-use crate::node_processes::NodeProcesses;
 use crate::testbed::Testbed;
-
-/// Warns of each libncssdk client that was told that its node has left the cluster (`Members ==
-/// 0`), and has not registered again although the node has quorum. Novell's SDK requires that of
-/// its clients. Call this before the programs are stopped.
-pub fn warn_of_evicted(testbed: &mut Testbed<'_>) {
-    let allowed = &testbed.state.scenario.allow;
-    if allowed.contains(&Allowed::LostConnection) {
-        return;
-    }
-    // Collect the evicted processes, each with the time of its eviction. Copy them, because adding
-    // a warning needs the testbed again.
-    let all = testbed
-        .backend
-        .daemons()
-        .into_iter()
-        .flat_map(|it| it.ncs_processes());
-    let evicted =
-        Vec::from_iter(all.filter_map(|(key, process)| Some((*key, process.evicted_at?))));
-    for ((node, id), at) in evicted {
-        // Excuse a process whose node has no quorum yet, and the test itself.
-        let is_quorate = testbed
-            .nodes()
-            .votequorum(node)
-            .is_some_and(|it| it.quorate);
-        if !is_quorate || testbed.observed.is_test(id) {
-            continue;
-        }
-        // A process that has exited or is stopped cannot register either.
-        let Some(name) = NodeProcesses::of(&testbed.run_dir(node)).name_if_active(id) else {
-            continue;
-        };
-        testbed.add_check(Check::limit(
-            format!("{name} after Members == 0"),
-            at,
-            format!("on node {node}, at {at:?}"),
-            "the node has quorum, but the program has not registered again; call NCS_Deregister, and \
-             poll NCS_Register; raise `settle` if it polls slowly, or add \
-             `allow = [\"lost-connection\"]` to `[expect]`",
-        ));
-    }
-}
 
 /// Returns whether any `[[fault]]` of the scenario has affected a call of a program.
 pub fn has_fault_applied(testbed: &mut Testbed<'_>) -> bool {
@@ -159,47 +117,59 @@ pub(crate) fn publish_warnings(testbed: &mut Testbed<'_>) -> Result<()> {
 pub(crate) fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
     let now = testbed.now();
     let error = testbed.read_reports().err();
-    let mut checks = testbed.state.limits.checks(testbed.state.scenario);
+    let mut checks = testbed.state.limits.checks();
     checks.extend(
-        error.map(|error| Check::skipped("the limits of the simulation", now, error.to_string())),
+        error.map(|error| Check::untested("the limits of the simulation", now, error.to_string())),
     );
     if let Some(daemons) = testbed.backend.daemons() {
-        checks.extend(
-            daemons
-                .cluster()
-                .oversized_groups()
-                .map(|group| oversized_group(group, now)),
-        );
         checks.extend(daemons.unmeasured_key().map(|key| unmeasured_key(key, now)));
+        let full = daemons.overflow().map(|overflow| {
+            let reason = "a real corosync would have kept the connection";
+            Check::limit("a full queue of events", now, overflow.to_string(), reason)
+        });
+        checks.extend(full.map(|check| check.voiding(Voids::Failure)));
+    }
+    checks
+}
+
+/// Returns a failed check for each CPG group that would have crashed a real corosync, and a skipped
+/// one for each `[[fault]]` that has tested nothing although programs have used corosync.
+pub(crate) fn of_daemons(testbed: &mut Testbed<'_>) -> Vec<Check> {
+    let now = testbed.now();
+    let has_clients = client_processes(testbed).is_some_and(|all| !all.is_empty());
+    let Some(cluster) = testbed.backend.daemons().map(|it| it.cluster()) else {
+        return Vec::new();
+    };
+    let mut checks = Vec::from_iter(
+        cluster
+            .oversized_groups()
+            .map(|it| oversized_group(it, now)),
+    );
+    if has_clients {
         checks.extend(
-            daemons
-                .unused_sdk_faults()
-                .map(|fault| unused_sdk_fault(fault, now)),
+            cluster
+                .faults
+                .unused()
+                .map(|(index, it)| unused_fault(index, it, now)),
         );
     }
     checks
 }
 
-/// Warns that a CPG group is so large that a real corosync would have crashed.
 fn oversized_group(group: &[u8], now: Duration) -> Check {
     // Programs often count the terminating NUL as a part of the group's name.
     let group = group.strip_suffix(b"\0").unwrap_or(group).escape_ascii();
-    Check::skipped(
-        format!("corosync's crash with more than 128 members in the CPG group \"{group}\""),
-        now,
-        "a real corosync corrupts its heap when its node joins a cluster with such a group; \
-         let at most 128 processes join one group",
-    )
+    let name = format!("the CPG group \"{group}\" has at most 128 members");
+    let text =
+        "a real corosync corrupts its heap when its node joins a cluster with a larger group";
+    Check::new(name, now, Some(text.to_owned()))
 }
 
-/// Warns that a `[[fault]]` for libncssdk has matched no call, and so has tested nothing.
-fn unused_sdk_fault(fault: &Fault, now: Duration) -> Check {
-    let function = fault.function.map_or("a function of the SDK", |it| it.name);
-    Check::skipped(
-        format!("{function} {}", fault.action),
-        now,
-        "this fault has applied to no call; check its keys, and that the program makes the call",
-    )
+fn unused_fault(index: usize, fault: &Fault, now: Duration) -> Check {
+    let function = fault.function.map_or("a call", |it| it.name);
+    let name = format!("fault {}, {function} {}", index + 1, fault.action);
+    let reason = "it has applied to no call; check its keys, and that the program makes the call";
+    Check::skipped(name, now, reason).voiding(Voids::PassOfOwnFault)
 }
 
 /// Warns that a program has read a network counter of cmap, for which a simulated node answers 0.

@@ -8,6 +8,7 @@ use quorate_scenario::{NodeId, Nodes, Scenario};
 use quorate_schedule::Scheduler;
 
 use crate::hardware_faults::{self, HardwareFaults};
+use crate::judge::GRACE;
 use crate::limits::Limits;
 use crate::log::{Log, LogSink};
 use crate::node_programs::NodePrograms;
@@ -20,9 +21,8 @@ pub struct RunState<'a> {
     pub player: ScenarioPlayer<'a>,
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
-    /// Whether the programs get a longer time to settle even without a split, so that one of them
-    /// can fence (power off) another node. [`Self::await_fencing`] sets this flag.
-    pub is_fencing_awaited: bool,
+    /// Whether the programs have got more time to settle from [`Self::grant_grace`].
+    pub has_grace: bool,
     pub programs: NodePrograms,
     pub(crate) hardware_faults: HardwareFaults,
     pub(crate) limits: Limits,
@@ -57,7 +57,7 @@ impl<'a> RunState<'a> {
             program_started_at: None,
             is_overflow_reported: false,
             checks_logged: 0,
-            is_fencing_awaited: false,
+            has_grace: false,
         }
     }
 
@@ -92,11 +92,10 @@ impl<'a> RunState<'a> {
         }
     }
 
-    /// Lengthens the programs' time to settle for the rest of the run, so that one of them can
-    /// fence another node. Without this call, programs get that extra time only after the cluster
-    /// has split.
-    pub fn await_fencing(&mut self) {
-        self.is_fencing_awaited = true;
+    /// Lengthens the programs' time to settle for the rest of the run, because one of them seems to
+    /// misuse corosync. It may only be slow, or be about to fence another node.
+    pub fn grant_grace(&mut self) {
+        self.has_grace = true;
         self.update_settling();
     }
 
@@ -105,9 +104,10 @@ impl<'a> RunState<'a> {
     /// commonly delayed for longer than `settle`.
     fn update_settling(&mut self) {
         let has_programs = self.programs.processes().next().is_some();
-        self.settling.time = self.scenario.settle;
-        if has_programs && (self.is_fencing_awaited || self.player.splits.is_pending()) {
-            self.settling.time = self.scenario.settle.max(self.scenario.properties.within);
+        let may_fence = self.has_grace || self.player.splits.is_pending();
+        self.settling.time = self.scenario.settle + GRACE * u32::from(self.has_grace);
+        if has_programs && may_fence && self.scenario.relies_on_fencing {
+            self.settling.time = self.settling.time.max(self.scenario.properties.within);
         }
     }
 

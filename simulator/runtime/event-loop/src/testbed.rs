@@ -187,9 +187,7 @@ impl<'a> Testbed<'a> {
             if !matches!(fact, Fact::Crash { signal, .. } if scenario.allows_abort(128 + signal)) {
                 self.state.limits.note(node, fact, self.backend.nodes());
             }
-            if let (Fact::Ends(ending), true) = (fact, self.observed.is_served) {
-                self.observe_ending(node, ending);
-            }
+            self.observe_fact(node, fact);
             let node = Some(node);
             refusals.extend(refusal(fact).map(|event| Record { at, node, event }));
         }

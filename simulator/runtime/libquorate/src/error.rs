@@ -24,7 +24,7 @@ pub(crate) enum Error {
 }
 
 impl Error {
-    fn new(code: quorate_error, text: impl Into<String>) -> Self {
+    pub(crate) fn new(code: quorate_error, text: impl Into<String>) -> Self {
         let text = text.into();
         Self::Failed { code, text }
     }

@@ -43,7 +43,7 @@ pub extern "C-unwind" fn quorate_start(nodes: u32) -> *mut quorate_t {
 }
 
 /// Starts a simulated cluster with options of the command 'quorate serve': --config, --scenario,
-/// --seed, --compat, --log, --pace and --speed. The default pace is manual.
+/// --seed, --allow, --compat, --log, --pace and --speed. The default pace is manual.
 ///
 /// @param arguments the options, terminated by NULL
 ///
@@ -132,9 +132,10 @@ fn start(mut words: Vec<OsString>) -> Result<*mut quorate_t, Error> {
 /// invalid afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID.
 ///
 /// Prints the cluster's failures and warnings on standard error, such as the crash of a child
-/// process or an expectation that did not hold. They do not change the function's result.
+/// process or an expectation that did not hold.
 ///
-/// @return QUORATE_OK; QUORATE_ERR_HANDLE; QUORATE_ERR_SYSTEM: the cluster has already ended;
+/// @return QUORATE_OK; QUORATE_ERR_FAILED; QUORATE_ERR_UNTESTED; QUORATE_ERR_HANDLE;
+/// QUORATE_ERR_SYSTEM: the cluster has already ended;
 /// QUORATE_ERR_TIMEOUT: the cluster does not reply; QUORATE_ERR_INVALID: QUORATE_TIMEOUT_MS is not
 /// a number
 #[unsafe(no_mangle)]
@@ -154,17 +155,27 @@ pub extern "C-unwind" fn quorate_stop(cluster: *mut quorate_t) -> quorate_error_
         if !may_still_run {
             cluster.mark_stopped()?;
         }
-        stopped.map(print_verdict)
+        report(&stopped?)
     })
 }
 
-/// Prints a stopped cluster's failures, the details of crashes, and its warnings on standard error.
-/// Failures are labelled as warnings too, because they do not make `quorate_stop` fail.
-fn print_verdict(summary: Summary) {
-    let warn = |line| format!("quorate: warning: {line}\n");
-    let failures = summary.failures.into_iter().map(warn);
-    let warnings = summary.warnings.into_iter().map(warn);
-    let text = String::from_iter(failures.chain([summary.evidence]).chain(warnings));
+/// Prints a stopped cluster's failures, the details of crashes, and its warnings on standard error,
+/// and returns its first failure.
+fn report(summary: &Summary) -> Result<(), Error> {
+    let failures = summary
+        .failures
+        .iter()
+        .map(|line| format!("quorate: {line}\n"));
+    let warnings = summary
+        .warnings
+        .iter()
+        .map(|line| format!("quorate: warning: {line}\n"));
+    let text = String::from_iter(failures.chain([summary.evidence.clone()]).chain(warnings));
     // The test may have closed its standard error.
     let _ = std::io::stderr().write_all(text.as_bytes());
+    match summary.failures.first() {
+        None => Ok(()),
+        Some(text) if summary.is_void => Err(Error::new(quorate_error::QUORATE_ERR_UNTESTED, text)),
+        Some(text) => Err(Error::new(quorate_error::QUORATE_ERR_FAILED, text)),
+    }
 }

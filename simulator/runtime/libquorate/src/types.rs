@@ -27,6 +27,10 @@ pub enum quorate_error {
     QUORATE_ERR_TIMEOUT = 4,
     /// The cluster could not be started, its process has ended, or a system call has failed.
     QUORATE_ERR_SYSTEM = 5,
+    /// From quorate_stop(): a program is broken, or an expectation has not held.
+    QUORATE_ERR_FAILED = 123,
+    /// From quorate_stop(): the test has no verdict, because something was not tested.
+    QUORATE_ERR_UNTESTED = 125,
 }
 /// The result of a function of libquorate: QUORATE_OK or an error code.
 pub type quorate_error_t = quorate_error;

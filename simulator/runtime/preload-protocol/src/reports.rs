@@ -83,6 +83,15 @@ pub enum Fact<'a> {
         /// The id of the dying process's parent; 0 if the parent makes the report.
         parent: u32,
     },
+    /// The process `parent` has waited for its child, which has exited with an error.
+    ChildFailed {
+        parent: u32,
+        child: u32,
+        status: i32,
+    },
+    /// The process has connected to a Unix socket at which the process with this id listens. The id
+    /// is 0 if that process is outside its PID namespace.
+    CallsProcess(u32),
     /// One process has sent another a signal such as SIGSEGV, so the receiver's death is no crash.
     Sent {
         /// The id of the process that receives the signal, or 0 for a group of processes.
@@ -244,6 +253,12 @@ impl<'a> Report<'a> {
                 name: third,
                 parent: fourth.parse().unwrap_or(0),
             },
+            "child-failed" => Fact::ChildFailed {
+                parent: first.parse().ok()?,
+                child: second.parse().ok()?,
+                status: third.parse().ok()?,
+            },
+            "calls" => Fact::CallsProcess(first.parse().ok()?),
             "sent" => Fact::Sent {
                 process: first.parse().ok()?,
                 signal: second.parse().ok()?,
@@ -277,6 +292,12 @@ impl fmt::Display for Report<'_> {
                 name,
                 parent,
             } => write!(f, "crash {process} {signal} {name} {parent}"),
+            Fact::ChildFailed {
+                parent,
+                child,
+                status,
+            } => write!(f, "child-failed {parent} {child} {status}"),
+            Fact::CallsProcess(process) => write!(f, "calls {process}"),
             Fact::Sent { process, signal } => write!(f, "sent {process} {signal}"),
             Fact::Ends(ending) => write!(f, "ends {ending}"),
         }
@@ -322,6 +343,12 @@ mod tests {
             Fact::NoAddress("10.0.0.1"),
             Fact::Forbidden("reboot"),
             Fact::NoDaemon("cpg"),
+            Fact::CallsProcess(7),
+            Fact::ChildFailed {
+                parent: 6,
+                child: 7,
+                status: 1,
+            },
             Fact::MulticastRefused,
             Fact::Crash {
                 process: 4,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::os::fd::{AsFd as _, BorrowedFd};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::Signal;
@@ -13,6 +13,7 @@ use quorate_scenario::{Check, Verdict};
 use quorate_schedule::{POLL, Pace};
 
 use crate::output::Console;
+use crate::run::Termination;
 use crate::signals;
 use crate::supervisor::{Program, Supervisor};
 use crate::syslog::Syslog;
@@ -43,10 +44,11 @@ struct Service<'a, 'b> {
     cleanup: Option<Cleanup>,
 }
 
-/// The deadlines by which the programs of a stopping cluster have to exit after SIGTERM.
+/// The state of a stopping cluster, whose programs get SIGTERM.
 struct Cleanup {
-    virtual_end: Duration,
-    real_end: Instant,
+    /// Whether virtual time may pass until the programs have exited.
+    has_time: bool,
+    termination: Termination,
     is_over: bool,
 }
 
@@ -79,17 +81,13 @@ impl Service<'_, '_> {
     /// their time to stop is over.
     fn terminate(&mut self, event_loop: &mut EventLoop<'_>) -> Result<()> {
         let testbed = &event_loop.testbed;
-        let Some(longest) = self.programs.iter().map(Program::time_to_stop).max() else {
-            return Ok(());
-        };
         // At the manual pace, time must not run a step that the test has not reached.
         let has_time =
             testbed.scheduler().pace() != Pace::Manual || testbed.player().steps_left() == 0;
-        let virtual_limit = if has_time { longest } else { Duration::ZERO };
-        self.programs.begin_shutdown(Signal::SIGTERM);
+        let termination = Termination::begin(self.programs, testbed.now());
         self.cleanup = Some(Cleanup {
-            virtual_end: testbed.now() + virtual_limit,
-            real_end: Instant::now() + longest.max(crate::launch::TERMINATION_TIMEOUT) * 2,
+            has_time,
+            termination,
             is_over: false,
         });
         event_loop.run(self).map(drop)
@@ -98,10 +96,13 @@ impl Service<'_, '_> {
 
 /// Returns the failed check that reports a program's bad exit.
 fn failure_of(program: &Program) -> Check {
-    Check {
-        name: format!("{}: expected to succeed", program.title()),
-        ..program.check(program.failure, Duration::ZERO)
-    }
+    let mut check = program.check(program.failure, Duration::ZERO);
+    check.name = format!("{}: expected to succeed", program.title());
+    check
+        .failure
+        .iter_mut()
+        .for_each(|text| text.extend(program.stop_advice()));
+    check
 }
 
 impl Programs for Service<'_, '_> {
@@ -117,9 +118,12 @@ impl Programs for Service<'_, '_> {
             self.programs.collect(testbed)?;
         }
         // Stop the loop when the cleanup is over, or once for each new signal before the cleanup.
-        let has_ended = match &self.cleanup {
+        let has_ended = match &mut self.cleanup {
             Some(cleanup) => {
-                cleanup.is_over || Instant::now() > cleanup.real_end || !self.programs.has_running()
+                cleanup
+                    .termination
+                    .kill_late_programs(self.programs, testbed.now());
+                cleanup.is_over || !self.programs.has_running()
             }
             // After a signal, exits are not recorded as failures. The signal may have reached the
             // programs too, as that of a terminal or of timeout(1) does.
@@ -141,12 +145,17 @@ impl Programs for Service<'_, '_> {
     }
 
     fn next_action(&self, testbed: &Testbed<'_>) -> Option<Duration> {
-        let due = self.programs.due(testbed);
-        due.into_iter().chain(self.needed_time()).min()
+        let is_frozen = self.cleanup.as_ref().is_some_and(|it| !it.has_time);
+        if is_frozen {
+            Some(testbed.now())
+        } else {
+            self.programs.due(testbed)
+        }
     }
 
     fn needed_time(&self) -> Option<Duration> {
-        self.cleanup.as_ref().map(|cleanup| cleanup.virtual_end)
+        let has_time = self.cleanup.as_ref()?.has_time;
+        has_time.then(|| self.programs.next_stop_deadline())?
     }
 
     fn act(&mut self, testbed: &mut Testbed<'_>, _: bool) -> Result<Option<Duration>> {
@@ -158,10 +167,9 @@ impl Programs for Service<'_, '_> {
         let Some(cleanup) = &mut self.cleanup else {
             return Ok(None);
         };
-        // During the cleanup, send one SIGTERM at a time. It is over when every process has had its
-        // signal and the virtual deadline has come.
-        let has_signalled = self.programs.terminate_next(testbed);
-        cleanup.is_over = !has_signalled && testbed.now() >= cleanup.virtual_end;
+        // During the cleanup, send one SIGTERM at a time.
+        let has_signalled = cleanup.termination.signal_next(self.programs, testbed);
+        cleanup.is_over = !has_signalled && !cleanup.has_time;
         Ok((has_signalled || cleanup.is_over).then_some(Duration::ZERO))
     }
 }
@@ -213,20 +221,22 @@ pub fn serve(
     if !service.is_abandoned() {
         service.terminate(event_loop)?;
     }
-    for program in service.programs.iter() {
-        let warning = program.late_stop(&event_loop.testbed);
-        verdict.tolerated.extend(warning);
-    }
+    let has_exited = Vec::from_iter(service.programs.iter().map(|it| it.process().is_none()));
     service.programs.abort(&mut event_loop.testbed)?;
     // The loop has ended with the last program, whose last syslog messages may explain its crash.
     Syslog::receive_all(&mut service.programs.environments.syslogs);
     service.programs.show_syslog(&mut event_loop.testbed);
-    // A crash fails the verdict even if it has happened during the cleanup.
     for (index, program) in service.programs.iter().enumerate() {
+        // A signal to this command may have reached the programs too.
+        let has_failed = program.has_crashed()
+            || (program.failure.is_some()
+                && service.interrupts == 0
+                && has_exited[index]
+                && !program.spec.is_client);
+        if has_failed && !service.failed.contains(&index) {
+            verdict.checks.push(failure_of(program));
+        }
         if program.has_crashed() {
-            if !service.failed.contains(&index) {
-                verdict.checks.push(failure_of(program));
-            }
             verdict.evidence += &program.backtrace.clone().with_names().to_string();
         }
     }

@@ -35,7 +35,7 @@ pub(crate) fn ids(text: &str) -> Vec<u32> {
 
 /// Returns a key that sorts processes younger than the simulator by their start, even if pids have
 /// wrapped around.
-pub(crate) fn start_order(process: u32) -> u32 {
+pub fn start_order(process: u32) -> u32 {
     static OWN: LazyLock<u32> = LazyLock::new(std::process::id);
     process.wrapping_sub(*OWN)
 }

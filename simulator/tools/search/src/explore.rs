@@ -10,7 +10,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex};
-use quorate_scenario::{Timeliness, Verdict};
+use quorate_scenario::{Operation, Timeliness, Verdict, Voids};
 
 use crate::context::Context;
 use crate::error::SearchError;
@@ -215,9 +215,21 @@ impl Workers<'_> {
         }
         // A failed run ends early, so the checks that it has skipped deserve no warning.
         if found.is_none() {
-            for skipped in BTreeSet::from_iter(verdict.unexamined()) {
-                *explored.skipped.entry(skipped).or_default() += 1;
-            }
+            let warnings = verdict
+                .caveats()
+                .filter_map(|it| Some((it.name.clone(), it.skipped.clone()?)));
+            explored.warnings.extend(warnings);
+            // The faults that a search generates need not hit a call.
+            let base = planned.history.base_scenario();
+            let has_faults = !base.faults.is_empty()
+                || base
+                    .operations()
+                    .any(|it| matches!(it, Operation::DiskError(_)));
+            let doubts = verdict.doubts().zip(verdict.doubt_messages());
+            let own = doubts.filter(|(it, _)| has_faults || it.voids != Voids::PassOfOwnFault);
+            let untested = BTreeSet::from_iter(own.map(|(_, message)| message));
+            let common = explored.untested.get_or_insert_with(|| untested.clone());
+            common.retain(|message| untested.contains(message));
         }
         explored.coverage.merge(verdict.coverage);
         self.progress.advance(Activity::Exploring);

@@ -150,7 +150,7 @@ impl FailedRun {
             .messages
             .iter()
             .cloned()
-            .chain(self.verdict.limits())
+            .chain(self.verdict.warnings())
             .collect()
     }
 

@@ -73,15 +73,6 @@ pub fn text(
     }
     text += &history.to_toml();
     let scenario = Scenario::parse("", &text, &|name| Err(name.to_owned())).ok();
-    let has_main = scenario.as_ref().is_none_or(|it| it.main.is_some());
-    if !has_main && found.is_none_or(|it| it.messages().is_empty()) {
-        // Drop `exit_code = 0`, which only matters for the exit status if a program fails.
-        text.truncate(
-            text.trim_end_matches("exit_code = 0\n")
-                .trim_end_matches("\n[expect]\n")
-                .len(),
-        );
-    }
     let text = printable(Scenario::without_defaults(&text));
     // Suggest real daemons only if the scenario can run on them.
     let mut real = String::new();

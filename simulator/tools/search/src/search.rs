@@ -70,16 +70,17 @@ impl<'a> Search<'a> {
         self.cx.runner.long_runs()
     }
 
-    /// Returns whether the search must report a failure: a history has failed, a stored find still
-    /// fails or could not be examined, or the random histories have tested nothing.
+    /// Returns whether the search must report a failure: a history has failed, or a stored find
+    /// still fails or could not be examined.
     #[must_use]
     pub fn has_failure(&self) -> bool {
-        self.found.is_some()
-            || self.finds().iter().any(Find::fails_search)
-            || self
-                .explored
-                .as_ref()
-                .is_some_and(Explored::has_tested_nothing)
+        self.found.is_some() || self.finds().iter().any(Find::fails_search)
+    }
+
+    /// Says why the random histories give no verdict, if they do not.
+    #[must_use]
+    pub fn doubt(&self) -> Option<&str> {
+        self.explored.as_ref()?.doubt()
     }
 
     /// Runs the history without random steps, then the stored finds, and then new histories from

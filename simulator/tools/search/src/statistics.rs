@@ -1,12 +1,16 @@
 //! Defines the counts that the stages of a search report to the user.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fmt;
 
 use quorate_scenario::Coverage;
 
 use crate::error::SearchError;
 use crate::histories::Novelty;
+
+/// The error message for a search whose runs have all passed, but prove nothing.
+const NOTHING_TESTED: &str = "the search has tested nothing, because no step or fault has \
+    reached a living program; keep your program running, or give the search a property";
 
 /// The statistics of all random histories of a search.
 #[derive(Default)]
@@ -30,18 +34,24 @@ pub struct Explored {
     /// How many distinct sequences of calls and events the programs have shown, and when the last
     /// new one appeared.
     pub novelty: Novelty,
-    /// For each check that runs have skipped, the number of those runs.
-    pub skipped: BTreeMap<String, u64>,
+    /// The name and the reason of each warning of a run.
+    pub warnings: BTreeSet<(String, String)>,
+    /// What all runs have left untested, or `None` before the first run.
+    pub(crate) untested: Option<BTreeSet<String>>,
     /// The error that has ended the random histories early.
     pub(crate) error: Option<SearchError>,
 }
 
 impl Explored {
-    /// Returns whether all runs have passed only because none has put the programs to a test. Such
-    /// a search counts as failed.
+    /// Says why the search has no verdict, if all its runs have passed without testing the programs
+    /// or a part of the scenario.
     #[must_use]
-    pub fn has_tested_nothing(&self) -> bool {
-        self.is_complete && self.runs > 0 && self.failures == 0 && !self.has_tested_programs
+    pub fn doubt(&self) -> Option<&str> {
+        if !self.is_complete || self.runs == 0 || self.failures > 0 {
+            return None;
+        }
+        let untested = self.untested.as_ref()?.first().map(String::as_str);
+        untested.or((!self.has_tested_programs).then_some(NOTHING_TESTED))
     }
 }
 

@@ -86,7 +86,7 @@ fn search_examines_outputs_first() {
         );
     }
     shell.expect(
-        "quorate search --runs 1 -o old.toml --keep kept --check true -- quorate status",
+        "quorate search --runs 1 -o old.toml --keep kept --check true -- sh -c 'quorate status; exec sleep 1d'",
         0,
         &[],
     );
@@ -108,18 +108,14 @@ fn find_is_printed_if_writing_fails() {
     shell.expect(
         "quorate run --scenario printed.toml",
         123,
-        &["it ended with 3"],
+        &["ended with 3"],
     );
     shell.expect(
         "quorate search --junit /dev/full -o found.toml -- false",
         125,
         &["/dev/full"],
     );
-    shell.expect(
-        "quorate run --scenario found.toml",
-        123,
-        &["it ended with 1"],
-    );
+    shell.expect("quorate run --scenario found.toml", 123, &["ended with 1"]);
 }
 
 #[quorate_testkit::test("user-namespaces corosync ip")]

@@ -15,16 +15,16 @@ case_failed_expectation_fails() {
     has served.toml:2
 }
 
-case_two_quorate_partitions_fail_only_if_scenario_rules_them_out() {
-    for row in 'passes expect.allow=[]' 'fails expect.violations=0'; do
+case_two_quorate_partitions_fail_unless_scenario_permits_them() {
+    for row in 'passes expect.violations="any"' 'fails expect.allow=[]'; do
         serve 3 "${row#* }"
         ctl partition 1 2,3
         ctl wait
         ctl setexpected 1 --on 1
         ctl wait
         "${row%% *}" ctl stop
-        has 'violations of the invariants'
     done
+    has 'violations of the invariants'
 }
 
 case_crash_of_program_of_scenario_fails() {
@@ -34,12 +34,12 @@ case_crash_of_program_of_scenario_fails() {
     has SIGSEGV
 }
 
-case_crash_of_program_of_shell_warns_and_its_error_does_not() {
+case_crash_of_program_of_shell_fails_and_its_error_does_not() {
     serve 3
     dies_of SEGV quorate exec --name "verdict-$$" -- sh -c 'kill -SEGV $$'
     exits 1 quorate exec --name "verdict-$$" -- false
-    passes ctl stop
-    has 'warning: node 1: sh: it was killed by SIGSEGV'
+    fails ctl stop
+    has 'node 1: sh was killed by SIGSEGV'
     lacks false
 }
 

@@ -7,7 +7,7 @@ use quorate_testkit::command::config;
 fn search(options: &str) -> Shell {
     let shell = Shell::new("finds");
     config(&shell, 3);
-    shell.write("daemon", "#!/bin/sh\nwhile sleep 4; do quorate status > /dev/null || exit $((QUORATE_NODE == 2 ? 3 : 0)); done\n");
+    shell.write("daemon", "#!/bin/sh\nwhile sleep 4; do quorate status > /dev/null || test $QUORATE_NODE != 2 || exit 3; done\n");
     let script = format!(
         "mkdir -p project/out; chmod +x daemon; mv daemon corosync.conf project; cd project
          quorate search --seed 1 --steps 2 --operations partition --config $PWD/corosync.conf -o out/found.toml {options} -- ./daemon"
@@ -38,7 +38,7 @@ fn find_replays_alone_from_anywhere() {
             "quorate search --steps 1 --scenario moved/out/found.toml -o again.toml",
             "quorate run -q --scenario again.toml",
         ] {
-            shell.expect(script, 123, &["it ended with 3"]);
+            shell.expect(script, 123, &["ended with 3"]);
         }
         assert!(shell.path("log").exists());
     }
@@ -49,7 +49,7 @@ fn find_replays_alone_from_anywhere() {
 fn given_program_replaces_stored_one() {
     let run = "cd project; quorate run --scenario out/found.toml --pace idle --stop-at-end --timeout 30 --node 2 --";
     let shell = search("--node 2");
-    shell.expect(&format!("{run} ./daemon"), 123, &["it ended with 3"]);
+    shell.expect(&format!("{run} ./daemon"), 123, &["ended with 3"]);
     shell.expect(
         &format!("{run} sh -c 'quorate status; exec sleep 1000'"),
         0,

@@ -108,13 +108,14 @@ fn originals_beside_command_are_not_taken_for_ours() {
 }
 
 #[quorate_testkit::test("dropin cc corosync/votequorum.h")]
-fn program_that_escapes_to_originals_gets_warning() {
+fn program_that_escapes_to_originals_is_named() {
     let shell = shell();
+    shell.write("ends.toml", "cluster.nodes = 3\nexpect.exit_code = 0");
     let exec = "quorate serve --detach --owner $$ --name escape-$$; quorate exec --name escape-$$";
     let preload = format!("env LD_PRELOAD={}", Library::Original.file().display());
     for command in [
         "quorate run -q",
-        "quorate search --runs 1 --steps 1 --operations partition",
+        "quorate search --runs 1 --steps 1 --operations partition --scenario ends.toml",
         exec,
     ] {
         for start in ["", "env -i", "env LD_LIBRARY_PATH=/opt/lib", &preload] {
@@ -128,7 +129,7 @@ fn program_that_escapes_to_originals_gets_warning() {
 }
 
 #[quorate_testkit::test("cluster user-namespaces")]
-fn program_on_real_node_gets_warning() {
+fn program_on_real_node_has_no_verdict() {
     let shell = Shell::new("libraries");
     shell.write(
         "one.toml",
@@ -145,7 +146,7 @@ fn program_on_real_node_gets_warning() {
         env -u LD_LIBRARY_PATH corosync-quorumtool -m";
     shell.expect(
         script,
-        0,
+        125,
         &["'corosync-quorum' ran on corosync's client libraries"],
     );
 }

@@ -19,10 +19,10 @@ case_error_of_service_at_end_of_script_passes() {
 }
 
 case_failure_in_background_is_not_blamed_on_script() {
-    build client '' 'exit(1)'
-    printf 'cluster.nodes = 3\nstep = [{ after = "1m", restart = 1 }]\nexpect.exit_code = 0\n' > restart.toml
+    build client 'exit(1)'
+    printf 'cluster.nodes = 3\nstep = [{ after = "1m", leave = [2, 3] }]\nexpect.exit_code = 0\n' > restart.toml
     fails quorate run -q --stop-at-end --scenario restart.toml --tap tap -- sh -c './client & sleep 5'
-    has 'sh: a process in its background ended with 1 at 60s'
+    has 'sh: a process in its background ended with 1 at 60'
     has 'can `kill` it and `wait` for it'
     lacks 'it ended with 1' tap
 }

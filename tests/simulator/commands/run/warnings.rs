@@ -104,7 +104,7 @@ fn empty_check_is_refused() {
 }
 
 #[quorate_testkit::test("prove")]
-fn unexamined_parts_warn_and_are_skipped() {
+fn unexamined_parts_are_skipped() {
     let daemon = "quorate status; mkdir $QUORATE_SHARED_DIR/pid || exit 0; exec sleep 1000";
     let run = "run -q --scenario s.toml";
     for (scenario, command, warning) in [
@@ -114,9 +114,9 @@ fn unexamined_parts_warn_and_are_skipped() {
             "s.toml:2: expect quorate: it applies to no node",
         ),
         (
-            "expect.exit_code = 0",
+            "expect.exit_code = 3",
             run,
-            "exit_code = 0: no program has run",
+            "exit_code = 3: no program has run",
         ),
         (
             &formatdoc! {"
@@ -153,18 +153,27 @@ fn unexamined_parts_warn_and_are_skipped() {
         let command = command
             .replace("s.toml", "s.toml --tap tap JUNIT")
             .replace("JUNIT", "--junit xml");
-        shell.expect(
-            &format!("quorate {command}"),
-            0,
-            &["quorate: warning: not examined: ", warning],
-        );
+        let is_untested = ["no node", "no program has run", "never started"]
+            .iter()
+            .any(|it| warning.contains(it));
+        let (status, label) = if is_untested {
+            (125, "no verdict: ")
+        } else {
+            (0, "warning: not examined: ")
+        };
+        shell.expect(&format!("quorate {command}"), status, &[label, warning]);
         let junit = shell.read("xml");
+        assert_eq!(junit.contains("<failure"), is_untested, "{junit}");
         assert!(
             junit.contains("<skipped") && !junit.contains("skipped=\"0\""),
             "{junit}"
         );
         if command.contains("--tap") {
-            shell.expect("prove --exec cat --directives tap", 0, &["# SKIP"]);
+            shell.expect(
+                "prove --exec cat --directives tap",
+                is_untested.into(),
+                &["# SKIP"],
+            );
         }
     }
 }
@@ -186,34 +195,33 @@ fn complete_runs_do_not_warn() {
 }
 
 #[quorate_testkit::test("prove")]
-fn served_steps_that_are_not_reached_warn() {
+fn served_steps_that_are_not_reached_are_untested() {
     let shell = with_scenario(indoc! {"
         step = [{ after = '1m', kill = 3 },
         { expect.quorate = false }]"});
     let script = "mkfifo ready
         quorate serve -q --name late-$$ --owner $$ --pace manual --scenario s.toml > ready 2> served &
-        read < ready; quorate ctl --name late-$$ stop; wait $!; cat served";
-    let output = shell.expect(script, 0, &[]);
+        read < ready; quorate ctl --name late-$$ stop || test $? = 125; wait $! || test $? = 125; cat served";
+    let output = shell.expect(script, 0, &["no verdict"]);
     // Both the server and `ctl stop` print the verdict.
     let warning = "2 steps were not reached; the step at s.toml:2 is due at 60s";
     assert_eq!(output.matches(warning).count(), 2, "{output}");
 }
 
 #[quorate_testkit::test("prove")]
-fn search_warns_of_histories_without_program() {
-    let shell = with_scenario("step = [{ kill = 3 }]");
-    // With the seeded schedule of `--node all`, some steps run during the program's calls.
-    for (options, status) in [("", 123), ("--node all", 0), ("--scenario s.toml", 123)] {
-        let search = format!(
-            "quorate search --runs 3 --seed 1 --operations partition --junit xml {options} -- quorate status"
-        );
-        shell.expect(
-            &search,
-            status,
-            &["the program had ended before the first one: in "],
-        );
-        assert!(shell.read("xml").contains("<skipped"));
-    }
+fn search_of_histories_without_program_has_no_verdict() {
+    let shell = with_scenario("expect.exit_code = 0\nstep = [{ kill = 3 }]");
+    let search = "quorate search --runs 3 --seed 1 --operations partition";
+    shell.expect(
+        &format!("{search} -- quorate status"),
+        123,
+        &["exit_code = 0"],
+    );
+    shell.expect(
+        &format!("{search} --scenario s.toml -- quorate status"),
+        125,
+        &["tested nothing"],
+    );
 }
 
 #[quorate_testkit::test("prove")]

@@ -21,7 +21,7 @@ case_crashes_in_one_helper_are_told_apart_by_caller() {
 
 case_exits_are_told_apart_by_syslog() {
     greeting='write(1, "hello\n", 6); usleep(100)'
-    build daemon "$greeting"'; syslog(LOG_ERR, "lease lost"); exit(1)' "$greeting"'; syslog(LOG_ERR, "session lost"); exit(1)'
+    build daemon "$greeting"'; syslog(LOG_ERR, "lease lost"); exit(1)' "$greeting"'; reconnect(); syslog(LOG_ERR, "session lost"); exit(1)'
     search_both
     has 'lease lost' finds/*/find.json
     has 'session lost' finds/*/find.json

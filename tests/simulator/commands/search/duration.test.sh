@@ -8,9 +8,9 @@ case_search_without_limit_of_runs_ends() {
 }
 
 case_endless_variants_of_one_find_leave_time_for_second_find_and_new_history() {
-    build daemon 'exit(3)' 'exit(4)'
+    build daemon 'exit(3)' 'reconnect(); exit(4)'
     fails search --finds finds --steps 2 --operations restart,partition --runs 16 -- ./daemon
-    build daemon 'if (system("mkdir once")) for (;;) {}' 'exit(4)'
+    build daemon 'if (system("mkdir once")) for (;;) {}' 'reconnect(); exit(4)'
     fails search --finds finds --operations up --duration 2s -- ./daemon
     has 'no time for 20 more seeds'
     has 'warning: not examined: finds/'

@@ -3,7 +3,7 @@
 printf '%s\n' 'cluster.nodes = 2' 'step = [{ kill = 2 }]' > loss.toml
 
 case_livelock_is_find_that_keeps_its_timeout() {
-    build daemon 'signal(SIGTERM, SIG_IGN); for (;;) usleep(100000)'
+    build daemon 'signal(SIGTERM, SIG_IGN); for (;;) {}'
     fails quorate search --retry --runs 0 --timeout 2 --scenario loss.toml -o found.toml -- ./daemon
     has 'ends within 2s of real time'
     fails quorate search --retry --scenario found.toml
@@ -12,7 +12,7 @@ case_livelock_is_find_that_keeps_its_timeout() {
 
 case_program_that_outlasts_scenario_is_find() {
     fails quorate search --seed 1 --timeout 2 --runs 1 -- sh -c "trap '' TERM; while :; do sleep 1000; done"
-    has 'the program ends within 2s of real time: the scenario is over'
+    has 'it had not stopped 90s after SIGTERM'
 }
 
 case_deadlock_in_single_run_is_find_because_no_load_explains_it() {
@@ -24,7 +24,7 @@ case_deadlock_in_single_run_is_find_because_no_load_explains_it() {
 case_program_that_ignores_sigterm_is_not_replayed() {
     build daemon
     fails search --runs 1 -- env --ignore-signal=TERM ./daemon
-    has 'it had not stopped 10s after SIGTERM'
+    has 'it had not stopped 90s after SIGTERM'
     lacks stop_timeout
     lacks 'replays failed'
     lacks replaying

@@ -86,7 +86,7 @@ END
 }
 
 case_interrupted_run_is_no_failure_in_summary_and_report() {
-    printf 'cluster.nodes = 3\nexpect.allow = ["no-connection"]\n' > s.toml
+    printf 'cluster.nodes = 3\nexpect = { allow = ["no-connection"], exit_code = 0 }\n' > s.toml
     quorate search --scenario s.toml --jobs 1 --timeout 1h --junit report.xml -- \
         sh -c 'echo >> runs; test $(wc -l < runs) -lt 4 || { touch held; while :; do :; done; }' &> printed &
     await test -e held

@@ -70,7 +70,7 @@ fn faulty_example_shrinks_to_one_step() {
         let search = search(&with(&options, &words));
         let shown = errors(&search);
         assert_eq!(search.status.code(), Some(123), "{shown}");
-        let why = "the program ends with 0: it ended with 1";
+        let why = "ended with 1";
         assert!(
             shown.contains("failed: expected guard to succeed, but it ended with 1\n"),
             "{shown}"

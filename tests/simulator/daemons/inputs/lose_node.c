@@ -1,6 +1,7 @@
 /*
  * lose_node PROGRAM...: takes a program through the loss of a node. With the variable RESTARTS, the
- * program's corosync then restarts. The caller has to end the program.
+ * program's corosync then restarts. The caller has to end the program. SCENARIO and ALLOW
+ * are passed as options.
  */
 #include <quorate.h>
 #include <stdlib.h>
@@ -20,7 +21,9 @@ static int await_daemon(void)
 
 int main(int count, char **arguments)
 {
-    quorate_t *cluster = quorate_start(3);
+    const char *scenario = getenv("SCENARIO"), *word = getenv("ALLOW");
+    const char *options[] = {scenario ? "--scenario" : "--nodes", scenario ? scenario : "3", word ? "--allow" : NULL, word, NULL};
+    quorate_t *cluster = quorate_start_with(options);
 
     if (count < 2 || cluster == NULL || quorate_use_node(cluster, 1) != QUORATE_OK)
         return 2;

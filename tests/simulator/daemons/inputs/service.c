@@ -7,7 +7,10 @@
  * Other bugs are "stop" (it aborts at SIGTERM), "start" (it exits with 3 before it connects)
  * and "evicted" (it does not register again after Members == 0). With "hang" it ignores SIGTERM, with
  * "resigns" it does not connect again, with "deaf" it reads no events, and with "overflow" it has
- * undefined behaviour when a member is lost.
+ * undefined behaviour when a member is lost. With "worker", a child crashes then.
+ *
+ * Some habits are no bugs: with "follows" it exits with 1 when corosync ends, with "slow" it connects
+ * again after 40 seconds, and with "lingers" it takes 40 seconds to stop.
  */
 #include <limits.h>
 #include <signal.h>
@@ -15,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <syslog.h>
 #include <unistd.h>
 
@@ -44,6 +48,11 @@ static void on_members(unsigned count)
         sleep(86400);
     if (count < before && is(bug, "overflow"))
         syslog(LOG_INFO, "%d", INT_MAX + (int)count);
+    if (count < before && is(bug, "worker")) {
+        if (fork() == 0)
+            raise(SIGSEGV);
+        wait(NULL);
+    }
     before = count;
 }
 
@@ -102,6 +111,10 @@ static void serve(void)
     if (!is(bug, "deaf"))
         votequorum_dispatch(handle, CS_DISPATCH_BLOCKING);
     votequorum_finalize(handle);
+    if (is(bug, "follows"))
+        exit(1);
+    if (is(bug, "slow"))
+        sleep(40);
     while (is(bug, "resigns"))
         pause();
 }
@@ -111,6 +124,8 @@ static void on_sigterm(int number)
 {
     if (is(bug, "stop"))
         abort();
+    if (is(bug, "lingers"))
+        sleep(40);
     _exit(unlink(pidfile) != 0);
 }
 

@@ -22,15 +22,24 @@ in_c() {
 
 served() {
     local ctl=(quorate ctl --name "verdict-$$")
-    echo "cluster.nodes = 3
-        program = [{ nodes = [1], command = [$words]${PROGRAM_KEYS:+, $PROGRAM_KEYS} }]" > served.toml
-    quorate serve --detach --name "verdict-$$" --owner $$ --pace manual --scenario served.toml > /dev/null &&
+    echo "program = [{ nodes = [1], command = [$words]${PROGRAM_KEYS:+, $PROGRAM_KEYS} }]" > served.toml
+    if [[ $SCENARIO ]]; then cat "$SCENARIO"; else echo 'cluster.nodes = 3'; fi >> served.toml
+    quorate serve ${ALLOW:+--allow "$ALLOW"} --detach --name "verdict-$$" --owner $$ --pace manual --scenario served.toml > /dev/null &&
         "${ctl[@]}" wait --connected 1 && "${ctl[@]}" leave 3 && "${ctl[@]}" wait || return
     test -z "$RESTARTS" || { "${ctl[@]}" restart 1 && "${ctl[@]}" wait; } || return
     "${ctl[@]}" stop
 }
 
+# Prints SCENARIO with the steps that the tests take.
+with_steps() {
+    echo "expect.allow = [${ALLOW:+\"$ALLOW\"}]"
+    echo 'step = [{ connected = 1 }, { leave = 3 }, { restart = 1 }]'
+    cat "$SCENARIO"
+}
+
 case $way in
+run_steps) with_steps | "${run[@]}" - --stop-at-end -- "$@" ;;
+search_steps) with_steps > steps.toml && quorate search --seed 1 --runs 3 --steps 2 --jobs 1 --timeout 300 --scenario steps.toml -- "$@" ;;
 after_dashes) "${run[@]}" loss.toml --stop-at-end -- "$@" ;;
 all_nodes) "${run[@]}" loss.toml --node all -- "$@" ;;
 on) "${run[@]}" loss.toml --stop-at-end --on 2 -- "$@" -- ./service foreground ;;

@@ -87,19 +87,15 @@ impl Splits {
     /// A split is tolerated if the programs have fenced a node. If they had no time to fence, it is
     /// tolerated only if the scenario allows brief splits.
     pub(crate) fn excuses(&self, violation: usize, scenario: &Scenario) -> bool {
-        let split = self.all().find(|it| it.violations.contains(&violation));
+        let split = self
+            .ended
+            .iter()
+            .chain(&self.open)
+            .find(|it| it.violations.contains(&violation));
         match split.map(|it| it.reaction) {
             Some(Reaction::Fenced) => true,
             Some(Reaction::Pending) => scenario.allow.contains(&Allowed::BriefSplit),
             Some(Reaction::Ignored) | None => false,
         }
-    }
-
-    pub(crate) fn are_all_fenced(&self) -> bool {
-        self.all().all(|it| it.reaction == Reaction::Fenced)
-    }
-
-    fn all(&self) -> impl Iterator<Item = &Split> {
-        self.ended.iter().chain(&self.open)
     }
 }

@@ -22,7 +22,7 @@ fn overlaps_fail_unless_allowed() {
     for text in ["device-dies.toml", "server-returns.toml"].map(example) {
         let allowed = play(&text, &config);
         assert!(allowed.is_success());
-        assert_eq!(allowed.skipped().next().unwrap().name, "only one side acts");
+        assert_eq!(allowed.skipped().next(), None);
         let forbidden = play(&text.replace("\nallow", "\n# allow"), &config);
         assert!(failures(&forbidden.checks)[0].contains("2 partitions are quorate at once"));
     }

@@ -514,7 +514,7 @@ fn parse_errors_name_place_and_key() {
         ),
         (
             "[cluster]\nnodes = 3\n[expect]\nallow = [\"crash\"]\n".to_owned(),
-            "4:10: allow: expected \"no-connection\", \"lost-connection\", \"unread-events\", \"restart\", \"device-overlap\", \"brief-split\", \"worker-crash\" or \"abort\"",
+            "4:10: allow: expected one of \"no-connection\", \"lost-connection\", \"unread-events\", \"restart\", \"device-overlap\", \"worker-crash\", \"brief-split\", \"abort\", \"untested\"",
         ),
         (
             step("pace = \"idle\"\nheal = false\n"),

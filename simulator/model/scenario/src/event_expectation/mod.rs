@@ -127,7 +127,7 @@ impl EventExpectation {
         let has_held = failure.is_none();
         let mut checks = vec![Check::new(self.to_string(), at, failure)];
         if has_held {
-            checks.extend(comparison.weak_match_warning(at));
+            checks.extend(comparison.weak_match(at));
         }
         checks
     }
@@ -246,16 +246,16 @@ impl<'a> Comparison<'a> {
         ))
     }
 
-    /// Returns a skipped check as a warning if `received` or `received_exactly` proves less than
-    /// the user may think, because an event is old or has run no callback.
-    fn weak_match_warning(&self, at: Duration) -> Option<Check> {
+    /// Returns a failed check if `received` or `received_exactly` proves nothing about the
+    /// program, because an event is old or has run no callback.
+    fn weak_match(&self, at: Duration) -> Option<Check> {
         let counts = |event: &Delivered| self.may_have_run_callback(event);
         let expected = match self.expectation.key {
             EventKey::Callbacks => return None,
-            // There is no warning if the events that may have run a callback are enough.
+            // It holds if the events that may have run a callback are enough.
             EventKey::Received => &self.expectation.events[self.first_missing(counts)?],
             // `received_exactly` has to list old events and events without a callback too, so it
-            // deserves a warning only if no event at all can have run a callback.
+            // fails only if no event at all can have run a callback.
             EventKey::ReceivedExactly if self.events.iter().any(|event| counts(event)) => {
                 return None;
             }
@@ -270,14 +270,19 @@ impl<'a> Comparison<'a> {
             "for which the program has no callback"
         };
         let reason = format!(
-            "{} holds only because of an event {event}; use the key callbacks, which fails in this case",
+            "{} holds only because of an event {event}; expect an event that this step causes and the program handles",
             self.expectation.key.name()
         );
-        Some(Check::skipped(
-            format!("the callback {expected}"),
-            at,
-            reason,
-        ))
+        let name = format!("the callback {expected}");
+        // An old event may only lead up to the one that the step has caused.
+        let last = self.expectation.events.last()?;
+        Some(
+            if self.events.iter().any(|it| counts(it) && last.matches(it)) {
+                Check::skipped(name, at, reason)
+            } else {
+                Check::new(name, at, Some(reason))
+            },
+        )
     }
 }
 

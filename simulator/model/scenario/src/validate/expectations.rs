@@ -139,10 +139,10 @@ pub(super) fn add_final(
         };
     }
     for word in &raw.allow {
-        let mut all = Allowed::ALL.into_iter();
-        let found = all.find(|allowed| allowed.name() == &**word.get_ref());
-        let reason = "expected \"no-connection\", \"lost-connection\", \"unread-events\", \"restart\", \"device-overlap\", \"brief-split\", \"worker-crash\" or \"abort\"";
-        scenario.allow.push(source.require(found, word, reason)?);
+        match word.get_ref().parse::<Allowed>() {
+            Ok(allowed) => scenario.allow.push(allowed),
+            Err(reason) => return source.fail(word, reason),
+        }
     }
     scenario.exit_code = raw.exit_code;
     Ok(())

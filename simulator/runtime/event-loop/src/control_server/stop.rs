@@ -6,12 +6,13 @@
 //! reply to the request.
 
 use quorate_control_protocol::{ConnectionId, Summary};
-use quorate_scenario::{Check, DaemonState};
+use quorate_scenario::DaemonState;
 use quorate_schedule::process::{self, with_descendants};
 
-use super::waits::{ClientWait, TIME_TO_STOP, Until};
+use super::waits::{ClientWait, Until};
 use super::{ControlServer, done};
-use crate::judge;
+use crate::attached;
+use crate::judge::{self, EndedBy, Record, TIME_TO_STOP};
 use crate::testbed::Testbed;
 
 /// The key in `ControlServer::waits` under which a stopping cluster waits for its programs to block
@@ -23,10 +24,9 @@ pub(super) const STOP: ConnectionId = 0;
 pub(super) enum StopStage {
     #[default]
     Serving,
-    /// The cluster has been asked to stop, but has not sent SIGTERM yet. If a program has not
-    /// reconnected to corosync or has unread events, the cluster stays here until all programs are
-    /// blocked. That lets the program catch up before it is warned about.
-    AwaitingBlocked,
+    /// The cluster has been asked to stop, but has not sent SIGTERM yet. A program that seems to
+    /// misuse corosync gets time to catch up.
+    Grace,
     /// The cluster has sent SIGTERM to the attached programs, and waits for them to exit.
     /// `has_time` is false if virtual time must stand still meanwhile, for example because it would
     /// otherwise run a step of the scenario that the test has not reached.
@@ -43,13 +43,13 @@ impl ControlServer {
         if self.stage != StopStage::Serving {
             return;
         }
-        self.stage = StopStage::AwaitingBlocked;
+        self.stage = StopStage::Grace;
         self.requester = requester;
         testbed.observed.note_requester(requester);
-        // A program that seems to ignore its events may be about to read them.
-        if !judge::misuses(testbed).is_empty() {
-            let wait = ClientWait::new(Until::Blocked { process: None }, requester);
-            self.waits.insert(STOP, wait);
+        if may_advance(testbed) && !judge::suspects(testbed).checks.is_empty() {
+            let end = testbed.now() + testbed.state.scenario.settle + judge::GRACE;
+            self.waits
+                .insert(STOP, ClientWait::new(Until::Recovered(end), requester));
         }
     }
 
@@ -61,14 +61,14 @@ impl ControlServer {
         }
         match self.stage {
             StopStage::Serving | StopStage::Over => false,
-            StopStage::AwaitingBlocked => {
+            StopStage::Grace => {
                 self.terminate(testbed);
                 // `terminate` has entered the next stage, which may be over at once.
                 self.continue_stop(testbed)
             }
             StopStage::Terminating { has_time } => {
                 if has_time {
-                    warn_of_survivors(testbed);
+                    judge_survivors(testbed);
                 }
                 self.stage = StopStage::Over;
                 true
@@ -76,26 +76,40 @@ impl ControlServer {
         }
     }
 
-    /// Records a warning for each program that has not reconnected to corosync or does not read its
-    /// events, and then sends SIGTERM to the attached programs.
+    /// Judges how the programs use corosync, and then sends SIGTERM to the attached programs.
     fn terminate(&mut self, testbed: &mut Testbed<'_>) {
-        let misuses = judge::misuses(testbed);
-        testbed.observed.tolerated.extend(misuses);
-        judge::warn_of_evicted_if_settled(testbed);
+        if may_advance(testbed) {
+            for check in judge::suspects(testbed).checks {
+                testbed.add_check(check);
+            }
+        }
         // Read the reports of the exits that the cleanup has not caused. The verdict has its own
         // check for an error.
         let _ = testbed.read_reports();
         testbed.attached.stop();
-        // No time may pass if it would run a step that the test has not reached, or bring an event
-        // that the scenario does not expect.
-        let has_time =
-            testbed.player().steps_left() == 0 && testbed.state.scenario.received.is_empty();
+        // A shell handles a signal only after its command has ended, so the command needs its own.
+        for (_, wrapper) in Vec::from_iter(testbed.attached.survivors()) {
+            let shell = std::fs::read_link(format!("/proc/{wrapper}/exe")).unwrap_or_default();
+            if ["sh", "bash", "dash"]
+                .iter()
+                .any(|name| shell.ends_with(name))
+            {
+                first_client(testbed, wrapper)
+                    .into_iter()
+                    .for_each(attached::terminate);
+            }
+        }
+        // The programs' departures would bring events that the scenario does not expect.
+        let has_time = may_advance(testbed) && testbed.state.scenario.received.is_empty();
         self.stage = StopStage::Terminating { has_time };
         if testbed.attached.processes().next().is_some() {
             // Without `has_time`, the wait ends at the present virtual time.
-            let end = testbed.now() + TIME_TO_STOP * u32::from(has_time);
-            self.waits
-                .insert(STOP, ClientWait::new(Until::Stopped(end), self.requester));
+            let seen = testbed.now();
+            let end = seen + TIME_TO_STOP * u32::from(has_time);
+            self.waits.insert(
+                STOP,
+                ClientWait::new(Until::Stopped { end, seen }, self.requester),
+            );
         }
     }
 
@@ -107,26 +121,39 @@ impl ControlServer {
     }
 }
 
-/// Warns of each client of corosync that is still running although its time to exit after SIGTERM
-/// is over.
-fn warn_of_survivors(testbed: &mut Testbed<'_>) {
+/// No time may pass if it would run a step that the test has not reached.
+fn may_advance(testbed: &Testbed<'_>) -> bool {
+    testbed.player().steps_left() == 0
+}
+
+/// Returns the topmost client of corosync among a process and its descendants.
+fn first_client(testbed: &Testbed<'_>, process: u32) -> Option<u32> {
+    let mut processes = with_descendants([process]).into_iter();
+    processes.find(|id| judge::is_client(testbed, *id))
+}
+
+/// Fails each client of corosync that is still running although its time to stop is over.
+fn judge_survivors(testbed: &mut Testbed<'_>) {
     for (node, survivor) in Vec::from_iter(testbed.attached.survivors()) {
         // A client cannot finalize while its corosync is frozen.
-        if testbed.nodes().daemon_state(node) == Some(DaemonState::Paused) {
+        let is_paused = testbed.nodes().daemon_state(node) == Some(DaemonState::Paused);
+        let (Some(client), false) = (first_client(testbed, survivor), is_paused) else {
             continue;
-        }
-        let mut processes = with_descendants([survivor]).into_iter();
-        if let Some(client) = processes.find(|id| judge::is_client(testbed, *id)) {
-            let title = format!("node {node}: {}", process::name(client));
-            let mut advice = format!("it had not stopped {TIME_TO_STOP:?} after SIGTERM");
-            if client != survivor {
-                let wrapper = process::name(survivor);
-                advice += &format!(", which its ancestor {wrapper} has got and must pass on");
-            }
-            advice += "; if that is intended, end it yourself before the cluster stops, for \
-                       example by `power_off`";
-            let check = Check::new(title, testbed.now(), Some(advice));
-            testbed.observed.tolerated.push(check);
+        };
+        let (name, at, ended_by) = (
+            process::name(client),
+            testbed.now(),
+            EndedBy::Timeout(TIME_TO_STOP),
+        );
+        let record = Record {
+            node,
+            name,
+            at,
+            ended_by,
+            ..Record::default()
+        };
+        if let Some(check) = record.check(testbed.state.scenario) {
+            testbed.add_check(check);
         }
     }
 }

@@ -18,6 +18,7 @@ use quorate_schedule::process::ancestors;
 use quorate_schedule::{Agenda, Findings as _, POLL, Pace, TimeRequest};
 
 use super::done;
+use crate::judge;
 use crate::testbed::Testbed;
 
 /// The longest real time for which the reply to a control client is delayed by programs that
@@ -25,9 +26,8 @@ use crate::testbed::Testbed;
 /// for the reader of their output.
 const BLOCKING_LIMIT: Duration = Duration::from_secs(5);
 
-/// The time that attached programs, which tests have started, get from SIGTERM to SIGKILL, both in
-/// virtual and in real time. `quorate run` gives its programs the same time by default.
-pub(super) const TIME_TO_STOP: Duration = Duration::from_secs(10);
+/// The real time for which virtual time may stand still while the attached programs stop.
+const STANDSTILL: Duration = Duration::from_secs(10);
 
 /// The most real time that one pass is charged against [`BLOCKING_LIMIT`]. Without this cap, one
 /// slow pass on a busy machine could use up that limit.
@@ -75,8 +75,12 @@ pub(super) enum Until {
     },
     /// Wait until all programs are blocked. The reply says whether the given process has exited.
     Blocked { process: Option<u32> },
-    /// Wait until all attached programs have exited, but at most until this virtual time.
-    Stopped(Duration),
+    /// Wait until no program seems to misuse corosync, but at most until this virtual time. A
+    /// program that sleeps in real time gets [`judge::GRACE`] in real time.
+    Recovered(Duration),
+    /// Wait until all attached programs have exited, but at most until the virtual time `end`.
+    /// `seen` is the virtual time of the last poll.
+    Stopped { end: Duration, seen: Duration },
     /// Never reply, and keep virtual time in step with the wall clock until the control client
     /// disconnects. The value is the virtual time to advance to next.
     Never(Duration),
@@ -105,15 +109,18 @@ pub(super) fn add_time_requests<'a>(
         match wait.until {
             Until::Time(time) => limits.push(time),
             // At the real pace, waiting for a program's exit must not make time skip.
-            Until::Exit { .. } | Until::Stopped(_) if matches!(pace, Pace::Real(_)) => {}
-            Until::Stopped(time) if !have_stopped(testbed, time) => limits.push(time),
+            Until::Exit { .. } | Until::Stopped { .. } | Until::Recovered(_)
+                if matches!(pace, Pace::Real(_)) => {}
+            Until::Stopped { end, .. } if !have_stopped(testbed, end) => limits.push(end),
+            Until::Recovered(end) if now < end => limits.push(end),
             Until::Exit { time, process } if now < time && !has_exited(testbed, process) => {
                 limits.push(time);
             }
             // These waits only need the programs to block, so virtual time has to stay where it is.
-            Until::Exit { .. } | Until::Blocked { .. } | Until::Stopped(_) => {
-                requested.action = Some(now)
-            }
+            Until::Exit { .. }
+            | Until::Blocked { .. }
+            | Until::Stopped { .. }
+            | Until::Recovered(_) => requested.action = Some(now),
             Until::Connected { .. } => connected = Some(TimeRequest::Settled),
             Until::Settled { .. } => {
                 requested.awaits_settling = true;
@@ -180,8 +187,10 @@ impl ClientWait {
             Until::Exit { process, .. } | Until::Blocked { process } => {
                 Some(done(testbed, has_exited(testbed, process)))
             }
-            Until::Stopped(time) => have_stopped(testbed, time).then(|| done(testbed, true)),
-            Until::Time(_) | Until::Connected { .. } | Until::Never(_) => None,
+            Until::Stopped { end, .. } => have_stopped(testbed, end).then(|| done(testbed, true)),
+            Until::Time(_) | Until::Connected { .. } | Until::Never(_) | Until::Recovered(_) => {
+                None
+            }
         }
     }
 
@@ -225,9 +234,20 @@ impl ClientWait {
                     self.since = Instant::now();
                 }
             }
-            Until::Stopped(_) => {
+            Until::Recovered(end) => {
+                let suspects = judge::suspects(testbed);
+                let is_over = now >= end && !suspects.wait_in_real_time;
+                // A program that never blocks keeps virtual time from reaching the end.
+                if suspects.checks.is_empty() || is_over || passed >= judge::GRACE {
+                    self.until = Until::Blocked { process: None };
+                    self.since = Instant::now();
+                }
+            }
+            Until::Stopped { end, seen } => {
                 testbed.attached.remove_exited();
-                if passed >= TIME_TO_STOP || testbed.attached.processes().next().is_none() {
+                if now != seen && now < end {
+                    (self.until, self.since) = (Until::Stopped { end, seen: now }, Instant::now());
+                } else if passed >= STANDSTILL || testbed.attached.processes().next().is_none() {
                     return Polled::Over(done(testbed, true));
                 }
             }

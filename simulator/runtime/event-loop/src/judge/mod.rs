@@ -4,26 +4,28 @@
 //! and `quorate ctl stop`, get the [`summary`] of that verdict as the reply to their request to
 //! stop. These clients only display the summary.
 //!
-//! The programs of a run, and the `[[program]]`s of a served cluster, have a supervisor, which adds
-//! their exits to the verdict. All other processes are *unsupervised*. For them, `observations`
-//! collects the facts, and `unsupervised_exits` and `usage` apply the rules.
+//! Each process is judged by its [`Record`]. The programs of a run, and the `[[program]]`s of a
+//! served cluster, have a supervisor, which fills in their records. All other processes are
+//! *unsupervised*. For them, `observations` collects the facts, and `unsupervised_exits` and `usage`
+//! make the records.
 
+mod lost_corosync;
 mod observations;
+mod table;
 mod unsupervised_exits;
 mod usage;
 
 use quorate_control_protocol::Summary;
 use quorate_daemon::SimDaemons;
-use quorate_scenario::{
-    Check, CorosyncLibraryUsers, Failure, Libraries, ProgramEnd, Scenario, Verdict,
-};
+use quorate_scenario::{Check, CorosyncLibraryUsers, Libraries, Verdict, Voids};
 
-use crate::evidence::crash_of;
 use crate::findings;
 use crate::testbed::Testbed;
+pub use lost_corosync::{has_lost_corosync, may_lack_corosync};
 pub(crate) use observations::{Observations, is_client, observe};
-pub use usage::misuse_of;
-pub(crate) use usage::{misuses, warn_of_evicted_if_settled};
+pub use table::{Collector, EndedBy, Record, Role, TIME_TO_STOP, describe_missed_steps};
+pub(crate) use usage::{GRACE, suspects};
+pub use usage::{evicted, misuse_of};
 
 /// Adds to a verdict all that the cluster knows at its end: the results of the scenario's
 /// expectations, the failures of unsupervised processes, what the simulation could not examine, and
@@ -33,15 +35,26 @@ pub fn conclude(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Opt
     let trace = testbed.backend.daemons().map(SimDaemons::client_trace);
     let player = testbed.player().clone();
     unsupervised_exits::add_new(verdict, testbed);
-    verdict.tolerated.append(&mut testbed.observed.tolerated);
+    let has_unsupervised =
+        !testbed.attached.spawned.is_empty() || !testbed.observed.clients.is_empty();
+    // In a test, `exit_code` only excuses that status.
+    let excused_code = has_unsupervised.then_some(testbed.state.scenario.exit_code);
+    let exit_code = exit_code.or(excused_code.flatten());
     let checks = &mut verdict.checks;
     checks.extend(player.finish(testbed.nodes(), &trace.unwrap_or_default(), exit_code));
     let state = &mut testbed.state;
-    checks.extend(state.hardware_faults.unexamined(now, &mut state.scheduler));
+    if has_unsupervised || !state.programs.all.is_empty() {
+        let unused = state
+            .hardware_faults
+            .unexamined(now, &mut state.scheduler)
+            .into_iter();
+        checks.extend(unused.map(|check| check.voiding(Voids::PassOfOwnFault)));
+    }
+    checks.extend(findings::of_daemons(testbed));
     checks.extend(findings::unsimulated(testbed));
     if testbed.state.scenario.libraries == Libraries::Quorate {
         for warning in CorosyncLibraryUsers::of(testbed.directory()).warnings() {
-            checks.push(Check::skipped("Quorate's libraries", now, warning));
+            checks.push(Check::untested("Quorate's libraries", now, warning));
         }
     }
 
@@ -58,7 +71,7 @@ pub fn conclude(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Opt
     verdict.coverage.triggers = state.player.triggers().clone();
 }
 
-/// Returns the crashes and sanitizers' reports that have not yet been reported to a test. The
+/// Returns the failed exits that have not yet been reported to a test. The
 /// pytest plugin asks for them after each test, because one cluster may serve many tests.
 pub(crate) fn take_new_failures(testbed: &mut Testbed<'_>) -> Summary {
     let mut verdict = Verdict::default();
@@ -74,26 +87,10 @@ pub(crate) fn take_new_failures(testbed: &mut Testbed<'_>) -> Summary {
 #[must_use]
 pub fn summary(verdict: &Verdict, testbed: &Testbed<'_>) -> Summary {
     let shortage = findings::shortage(testbed).map(ToString::to_string);
-    let scenario = testbed.state.scenario;
     Summary {
+        is_void: shortage.is_some() || verdict.is_void(),
         failures: Vec::from_iter(shortage.into_iter().chain(verdict.failure_messages())),
         warnings: verdict.warnings().collect(),
         evidence: verdict.evidence.clone(),
-        is_decisive: verdict.failures().any(|it| is_decisive(it, scenario)),
-    }
-}
-
-/// Returns whether a failed check makes `quorate ctl stop` fail. That is so for a crash, a
-/// sanitizer's report, and an expectation that the user has written. A script may provoke the other
-/// failures on purpose, such as two quorate partitions.
-fn is_decisive(check: &Check, scenario: &Scenario) -> bool {
-    match &check.cause {
-        Some(Failure::Program { end, .. }) => match end {
-            ProgramEnd::Status(status, _) => crash_of(*status).is_some(),
-            ProgramEnd::Sanitizer(_) => true,
-        },
-        Some(Failure::ExitStatus { .. }) => true,
-        Some(Failure::ClusterInvariant) => scenario.names_violations,
-        _ => check.place.is_some(),
     }
 }

@@ -14,14 +14,14 @@ use std::time::{Duration, SystemTime};
 use quorate_preload_protocol::programs::{
     ATTACHED, FIRST_PROCESS, LIBRARY, ONLY_CONNECTING, program_id,
 };
-use quorate_preload_protocol::reports::{Cause, Ending, ProcessRole};
-use quorate_scenario::{Check, DaemonState, NodeId};
+use quorate_preload_protocol::reports::{Cause, Ending, Fact, ProcessRole};
+use quorate_scenario::NodeId;
 use quorate_schedule::process::{self, ancestors, has_client_library, run_dir_of, variable};
 
+use super::lost_corosync::{FailedChild, has_lost_corosync, may_lack_corosync};
 use crate::error::Result;
-use crate::limits::Death;
+use crate::findings;
 use crate::testbed::Testbed;
-use rustix::process::Signal;
 
 /// What a cluster has learnt about the processes that tests and shells have started: which have
 /// connected, and which have failed.
@@ -37,7 +37,7 @@ pub(crate) struct Observations {
     /// because it would ask through a child process.
     pub(super) test_lineage: Vec<u32>,
     /// The virtual time at which the nodes had formed a cluster.
-    began_at: Duration,
+    pub(super) began_at: Duration,
     /// The real time at which the nodes had formed a cluster. An older core file is from another
     /// run.
     pub(super) began: SystemTime,
@@ -46,14 +46,10 @@ pub(crate) struct Observations {
     /// The ids of the connected processes of the programs with `client = true`.
     pub(super) test_tools: BTreeSet<u32>,
     pub(super) ends: Vec<ReportedEnd>,
-    /// The crashes of the daemons that attached programs have forked, each with a message for the
-    /// user.
-    pub(super) daemon_crashes: Vec<(Death, String)>,
+    /// The last failed child of each process, by the node and the id of that process.
+    pub(super) failed_children: BTreeMap<(NodeId, u32), FailedChild>,
     /// The node and the id of each process whose failure has already been reported to a test.
     pub(super) reported: BTreeSet<(NodeId, u32)>,
-    /// The problems that were found while the cluster was stopping, such as a program that has
-    /// ignored SIGTERM. The verdict shows them as warnings, which do not fail the test.
-    pub(crate) tolerated: Vec<Check>,
 }
 
 /// What the cluster has read from `/proc` about a process when it connected to corosync. It is kept
@@ -96,9 +92,12 @@ pub(super) struct ReportedEnd {
     pub(super) cause: EndCause,
     /// Whether the process uses corosync, and is not one of corosync's own tools.
     pub(super) is_client: bool,
-    /// Whether an error status of the process deserves no warning, because its node's corosync was
-    /// gone or the cluster was stopping when it failed.
-    pub(super) is_excused: bool,
+    pub(super) has_lost_corosync: bool,
+    /// Whether the cluster had sent its final SIGTERM.
+    pub(super) is_late: bool,
+    /// Whether the process was waiting for events while its script changed the cluster, so that the
+    /// script must have started it in the background.
+    pub(super) was_in_background: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,9 +119,8 @@ impl Observations {
             clients: BTreeMap::new(),
             test_tools: BTreeSet::new(),
             ends: Vec::new(),
-            daemon_crashes: Vec::new(),
+            failed_children: BTreeMap::new(),
             reported: BTreeSet::new(),
-            tolerated: Vec::new(),
         }
     }
 
@@ -171,21 +169,15 @@ pub(crate) fn is_client(testbed: &Testbed<'_>, process: u32) -> bool {
     testbed.observed.clients.contains_key(&process) || has_client_library(process)
 }
 
-/// Records the new crashes of the daemons that attached programs have forked. Call this while the
+/// Finds out which new crashes are of daemons that attached programs have forked. Call this while the
 /// programs are blocked, so that each parent has had the time to wait for its child, or to exit.
 pub(crate) fn observe(testbed: &mut Testbed<'_>) -> Result<()> {
     if !testbed.observed.is_served {
         return Ok(());
     }
     testbed.read_reports()?;
-    let attached = &testbed.attached;
-    let counts = |death: Death, parent| {
-        // A process dies of its breakpoint when the final SIGTERM has ended its debugger.
-        let has_lost_debugger = attached.is_stopping && death.signal == Signal::TRAP.as_raw();
-        !has_lost_debugger && attached.is_orphaned(death.node, parent)
-    };
-    let crashes = testbed.state.limits.crashes.take_daemon_crashes(counts);
-    testbed.observed.daemon_crashes.extend(crashes);
+    let (attached, crashes) = (&testbed.attached, &mut testbed.state.limits.crashes);
+    crashes.mark_daemons(|death, parent| attached.is_orphaned(death.node, parent));
     Ok(())
 }
 
@@ -216,10 +208,30 @@ impl Testbed<'_> {
         }
     }
 
-    /// Stores a crash, a sanitizer's report or an error status that the preload library has
-    /// reported. An error status is ignored unless the process uses corosync or is a program's
-    /// first process.
-    pub(crate) fn observe_ending(&mut self, node: NodeId, ending: Ending<'_>) {
+    /// Stores what a report of the preload library says about the end of a process.
+    pub(crate) fn observe_fact(&mut self, node: NodeId, fact: Fact<'_>) {
+        match fact {
+            Fact::Ends(ending) if self.observed.is_served => self.observe_ending(node, ending),
+            Fact::ChildFailed {
+                parent,
+                child,
+                status,
+            } => {
+                let (process, at) = (child, self.now());
+                let child = FailedChild {
+                    process,
+                    status,
+                    at,
+                };
+                self.observed.failed_children.insert((node, parent), child);
+            }
+            _ => {}
+        }
+    }
+
+    /// Stores a crash, a sanitizer's report or an error status. An error status is ignored unless
+    /// the process uses corosync or is a program's first process.
+    fn observe_ending(&mut self, node: NodeId, ending: Ending<'_>) {
         let has_connected = self.observed.clients.contains_key(&ending.process);
         let is_client = (ending.is_linked || has_connected) && !is_tool(ending.name);
         let cause = match ending.cause {
@@ -229,6 +241,25 @@ impl Testbed<'_> {
             Cause::Crash(signal) => EndCause::Status(128 + signal),
             Cause::Sanitizer(line) => EndCause::Sanitizer(line.to_owned()),
         };
+        let clients = self.observed.clients.iter().filter(|(id, client)| {
+            let is_related =
+                |family: &Family| ending.program != 0 && family.program == ending.program;
+            **id == ending.process || client.family.as_ref().is_some_and(is_related)
+        });
+        let clients = Vec::from_iter(clients.map(|(id, _)| *id));
+        let is_daemon = ending.kinship == ProcessRole::Detached && !has_connected;
+        let has_lost_corosync = match cause {
+            EndCause::Status(_) if clients.is_empty() => may_lack_corosync(self, node),
+            EndCause::Status(status) => {
+                let process = (!is_daemon).then_some(ending.process);
+                has_lost_corosync(self, node, process, status, &clients)
+            }
+            EndCause::Sanitizer(_) => false,
+        };
+        let changed_at = self.state.settling.changed_at();
+        let all = findings::client_processes(self).unwrap_or_default();
+        let mut own = all.iter().filter(|it| it.id == ending.process);
+        let has_seen_change = own.any(|it| it.subscribed.is_some_and(|at| at < changed_at));
         self.observed.ends.push(ReportedEnd {
             node,
             at: self.now(),
@@ -239,20 +270,9 @@ impl Testbed<'_> {
             name: ending.name.to_owned(),
             cause,
             is_client,
-            is_excused: self.attached.is_stopping || self.lacks_corosync(node, has_connected),
+            has_lost_corosync,
+            is_late: self.attached.is_stopping,
+            was_in_background: has_seen_change && self.state.scenario.steps.is_empty(),
         });
-    }
-
-    /// Returns whether a process that fails on `node` now is excused, because corosync is down
-    /// there or accepts no connections. `is_known` says that the simulated daemon has a record of
-    /// the process's connections. A process without such a record is also excused shortly after a
-    /// restart of corosync, which it may only just be noticing.
-    fn lacks_corosync(&self, node: NodeId, is_known: bool) -> bool {
-        let is_recent = |since| {
-            let is_restart = since > self.observed.began_at;
-            !is_known && is_restart && self.now() < since + self.state.scenario.settle
-        };
-        self.nodes().daemon_state(node) != Some(DaemonState::Up)
-            || self.backend.serves_since(node).is_none_or(is_recent)
     }
 }

@@ -10,33 +10,40 @@ use std::time::Duration;
 
 use quorate_daemon::ClientProcess;
 use quorate_scenario::{Allowed, Check, DaemonState, Misuse, NodeId};
+use quorate_schedule::Pace;
 use quorate_schedule::process::{self, is_running};
-use quorate_schedule::{Agenda, Pace};
 
+use super::Record;
 use super::observations::Family;
+use crate::findings;
+use crate::node_processes::NodeProcesses;
 use crate::testbed::Testbed;
-use crate::{advance, findings};
 
-/// The advice that follows a misuse if the program's timers run in real time while the cluster's
-/// time is virtual.
-const REAL_TIME: &str = ". This program waits in real time, so it may only have been too late; to give \
-    it virtual time, start the test with libquorate_preload.so in LD_PRELOAD";
+/// The further virtual time that a program gets if it seems to misuse corosync.
+pub(crate) const GRACE: Duration = Duration::from_secs(60);
 
-fn have_settled(testbed: &Testbed<'_>) -> bool {
-    // At the real pace, the cluster does not know when a sleeping program will wake up.
-    let may_sleep = matches!(testbed.scheduler().pace(), Pace::Real(_))
-        && testbed.now() < testbed.state.settling.end();
-    !may_sleep && advance::agenda(testbed, Agenda::default()).is_settled
+/// The running programs of a served cluster that seem to misuse corosync.
+#[derive(Default)]
+pub(crate) struct Suspects {
+    pub(crate) checks: Vec<Check>,
+    /// Whether one of them sleeps in real time, so that skipping virtual time does not wake it.
+    pub(crate) wait_in_real_time: bool,
 }
 
-/// Returns a failed check for each misuse by a running program that a test or a shell has started,
-/// unless the scenario allows it. Returns nothing until the programs have settled.
-pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
-    if !have_settled(testbed) {
-        return Vec::new();
-    }
+/// Returns the misuses that the scenario does not allow.
+pub(crate) fn suspects(testbed: &mut Testbed<'_>) -> Suspects {
+    let checks = evicted(testbed);
     let all = findings::client_processes(testbed).unwrap_or_default();
     let clients = &testbed.observed.clients;
+    let is_real_pace = matches!(testbed.scheduler().pace(), Pace::Real(_));
+    let has_real_timers = is_real_pace
+        || clients
+            .values()
+            .any(|it| it.family.is_some() && it.waits_in_real_time);
+    let mut suspects = Suspects {
+        wait_in_real_time: has_real_timers && !checks.is_empty(),
+        checks,
+    };
     // Judge the processes of one program together, because one may reconnect in place of another.
     let mut families = BTreeMap::<_, Vec<_>>::new();
     for process in &all {
@@ -47,42 +54,64 @@ pub(crate) fn misuses(testbed: &mut Testbed<'_>) -> Vec<Check> {
     // The families with a living process are looked up only if needed, because that reads all of
     // `/proc`.
     let mut active = None;
-    let mut checks = Vec::new();
     for (family, processes) in families {
         let client = &clients[&processes[0].id];
         let is_test_tool = testbed.observed.test_tools.contains(&processes[0].id);
-        let Some((misuse, at)) = misuse_of(testbed, client.node, is_test_tool, &processes) else {
+        // The workers that a program has left behind need not go on without it.
+        let spawned = testbed.attached.spawned.get(&family.program);
+        if is_test_tool || spawned.is_some_and(|it| it.status.is_some_and(|status| status != 0)) {
+            continue;
+        }
+        let Some(check) = misuse_of(testbed, client.node, &client.name, &processes) else {
             continue;
         };
         // A stopped client can do nothing.
-        if !active.get_or_insert_with(active_families).contains(family) {
-            continue;
+        if active.get_or_insert_with(active_families).contains(family) {
+            suspects.wait_in_real_time |= is_real_pace || client.waits_in_real_time;
+            suspects.checks.push(check);
         }
-        let is_virtual = !matches!(testbed.scheduler().pace(), Pace::Real(_));
-        let hint = (is_virtual && client.waits_in_real_time).then_some(REAL_TIME);
-        checks.push(Check::new(
-            format!("node {}: {}", client.node, client.name),
-            at.unwrap_or(testbed.now()),
-            Some(format!("{misuse}{}", hint.unwrap_or_default())),
-        ));
     }
-    checks
+    suspects
 }
 
-/// Returns the first misuse by a program's `processes`, unless the scenario allows it or the program
-/// has an excuse. A test tool, which is a program with `client = true`, is not under test.
+/// Returns a failed check for the first misuse by the `processes` of the program `name`, unless the
+/// scenario allows it or the program has an excuse.
 pub fn misuse_of(
     testbed: &Testbed<'_>,
     node: NodeId,
-    is_test_tool: bool,
+    name: &str,
     processes: &[&ClientProcess],
-) -> Option<(Misuse, Option<Duration>)> {
+) -> Option<Check> {
     let (misuse, at) = first_misuse(processes, is_running)?;
-    let allowed = misuse.allowed_by();
     // A program cannot connect while its corosync is not up.
     let is_up = testbed.nodes().daemon_state(node) == Some(DaemonState::Up);
-    let is_excused = is_test_tool || (!is_up && allowed != Allowed::UnreadEvents);
-    (!is_excused && !testbed.state.scenario.allow.contains(&allowed)).then_some((misuse, at))
+    if !is_up && misuse.allowed_by() != Allowed::UnreadEvents {
+        return None;
+    }
+    check(
+        testbed,
+        node,
+        name.to_owned(),
+        at.unwrap_or(testbed.now()),
+        misuse,
+    )
+}
+
+fn check(
+    testbed: &Testbed<'_>,
+    node: NodeId,
+    name: String,
+    at: Duration,
+    misuse: Misuse,
+) -> Option<Check> {
+    let record = Record {
+        node,
+        name,
+        at,
+        misuse: Some(misuse),
+        ..Record::default()
+    };
+    record.check(testbed.state.scenario)
 }
 
 /// Returns each [`Family`] that has a process which has neither exited nor been stopped by a
@@ -92,12 +121,26 @@ fn active_families() -> BTreeSet<Family> {
     active.filter_map(Family::of).collect()
 }
 
-/// Warns of each libncssdk client that was told that its node has left the cluster, and has not
-/// registered again. Does nothing until the programs have settled.
-pub(crate) fn warn_of_evicted_if_settled(testbed: &mut Testbed<'_>) {
-    if have_settled(testbed) {
-        findings::warn_of_evicted(testbed);
-    }
+/// Returns a failed check for each libncssdk client that was told that its node has left the
+/// cluster (`Members == 0`), and has not registered again although the node has quorum. Novell's SDK
+/// requires that of its clients.
+pub fn evicted(testbed: &mut Testbed<'_>) -> Vec<Check> {
+    let all = testbed
+        .backend
+        .daemons()
+        .into_iter()
+        .flat_map(|it| it.ncs_processes());
+    let evicted = Vec::from_iter(all.filter_map(|(key, it)| Some((*key, it.evicted_at?))));
+    Vec::from_iter(evicted.into_iter().filter_map(|((node, id), at)| {
+        let is_quorate = testbed.nodes().votequorum(node)?.quorate;
+        if !is_quorate || testbed.observed.is_test(id) || testbed.observed.test_tools.contains(&id)
+        {
+            return None;
+        }
+        // A process that has exited or is stopped cannot register.
+        let name = NodeProcesses::of(&testbed.run_dir(node)).name_if_active(id)?;
+        check(testbed, node, name, at, Misuse::NotRegistered)
+    }))
 }
 
 /// How many events one service of corosync has sent to a program's [`ClientProcess`]es, how many of
@@ -171,6 +214,7 @@ mod tests {
             service,
             connected: Duration::from_secs(1),
             lost: None,
+            is_abandoned: false,
             subscribed: None,
             subscription_lost: None,
             events: 2,

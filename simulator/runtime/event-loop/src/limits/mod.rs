@@ -33,12 +33,12 @@ use quorate_preload_protocol::reports::{Fact, PORTS, Socket};
 use quorate_proto::CsError;
 use quorate_scenario::fault::{Function, service_named};
 use quorate_scenario::log::{LogEvent, Record};
-use quorate_scenario::{Allowed, Check, NodeId, Nodes, Scenario};
+use quorate_scenario::{Check, NodeId, Nodes, Scenario, Voids};
 use quorate_schedule::Pace;
 
 use addresses::Addresses;
 use crashes::Crashes;
-pub(crate) use crashes::Death;
+use crashes::Death;
 use network::ProgramNetwork;
 use report_file::{ReportFile, create_shared};
 
@@ -99,8 +99,9 @@ pub(crate) struct Limits {
     reports: ReportFile,
     addresses: Addresses,
     network: ProgramNetwork,
-    /// Whether programs can reach a server outside the run, and virtual time does not wait for it.
+    /// Whether virtual time does not wait for a server outside the run.
     outruns_servers: bool,
+    has_own_network: bool,
     pub(crate) crashes: Crashes,
     /// For each node, the last port that a program found in use by something outside the cluster.
     /// The program may only be looking for a free port, so the run warns only if the program fails.
@@ -121,7 +122,8 @@ impl Limits {
             reports: ReportFile::create(cluster)?,
             addresses: Addresses::create(cluster, scenario)?,
             network: ProgramNetwork::new(cluster),
-            outruns_servers: pace == Pace::Idle && scenario.own_network.is_none(),
+            outruns_servers: pace == Pace::Idle,
+            has_own_network: scenario.own_network.is_some(),
             crashes: Crashes::default(),
             ports_in_use: BTreeMap::new(),
             met: BTreeMap::new(),
@@ -187,7 +189,13 @@ impl Limits {
                 process,
                 signal,
             }),
-            Fact::PortInUse(_) | Fact::NoDaemon(_) | Fact::MulticastRefused | Fact::Ends(_) => {}
+            Fact::CallsProcess(server)
+                if self.outruns_servers && self.network.is_outside(node, server) =>
+            {
+                let occasion = format!("node {node} called a Unix socket");
+                self.meet(Limit::OutsideServer, now, occasion);
+            }
+            _ => {}
         }
     }
 
@@ -199,7 +207,7 @@ impl Limits {
         if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
             self.meet(Limit::UncutTraffic, now, occasion);
         }
-        if self.outruns_servers {
+        if self.outruns_servers && !self.has_own_network {
             if let Some(occasion) = self.network.look_for_outside_server(node, socket) {
                 self.meet(Limit::OutsideServer, now, occasion);
             }
@@ -257,17 +265,16 @@ impl Limits {
         self.met.entry(limit).or_insert((at, occasion));
     }
 
-    /// Returns a skipped check for each limit that was met, and one for a worker's crash unless the
-    /// scenario allows that.
-    pub(crate) fn checks(&self, scenario: &Scenario) -> Vec<Check> {
-        let mut checks = Vec::from_iter(self.met.iter().map(|(limit, (at, occasion))| {
+    /// Returns a skipped check for each limit that was met.
+    pub(crate) fn checks(&self) -> Vec<Check> {
+        Vec::from_iter(self.met.iter().map(|(limit, (at, occasion))| {
             let [name, reason] = limit.words();
-            Check::limit(name, *at, occasion, reason)
-        }));
-        if !scenario.allow.contains(&Allowed::WorkerCrash) {
-            checks.extend(self.crashes.check());
-        }
-        checks
+            let voids = match limit {
+                Limit::UncutTraffic => Voids::Nothing,
+                _ => Voids::Failure,
+            };
+            Check::limit(name, *at, occasion, reason).voiding(voids)
+        }))
     }
 }
 

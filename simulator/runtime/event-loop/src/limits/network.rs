@@ -14,6 +14,7 @@ use quorate_daemon::run_dir;
 use quorate_preload_protocol::programs::{NAMESPACES, NOT_PRELOADED};
 use quorate_preload_protocol::reports::{Protocol, Socket, is_group};
 use quorate_scenario::{NodeId, Nodes};
+use quorate_schedule::process::{ancestors, parent_of};
 
 use super::kernel_sockets;
 
@@ -128,6 +129,13 @@ impl ProgramNetwork {
             address.port(),
             protocol.name()
         ))
+    }
+
+    /// Returns whether a process whose Unix socket a program on the node `from` has called is
+    /// outside the run. A listener that has exited has probably left its socket to a daemon.
+    pub(super) fn is_outside(&self, from: NodeId, server: u32) -> bool {
+        let is_of_run = || ancestors(server).contains(&std::process::id());
+        !self.is_private(from) && (server == 0 || (parent_of(server).is_some() && !is_of_run()))
     }
 
     /// Describes for a warning an open connection between the programs of two nodes that a fault

@@ -51,12 +51,16 @@ pub(crate) fn report_own_crash(info: &siginfo_t) {
     }
 }
 
-/// Reports the crash of a child if its `status` from `wait` shows one.
-pub(crate) fn report_child_crash(process: pid_t, status: c_int) {
-    let signal = libc::WTERMSIG(status);
-    let is_crash = libc::WIFSIGNALED(status) && CRASH_SIGNALS.contains(&signal);
+/// Reports the crash or the error of a child if its `status` from `wait` shows one.
+pub(crate) fn report_child_failure(process: pid_t, status: c_int) {
     // Only a program that Quorate has started has the variable `FIRST_PROCESS`.
-    if is_crash && FIRST_PROCESS.get().is_some() && !is_check() {
+    if status == 0 || FIRST_PROCESS.get().is_none() || is_check() {
+        return;
+    }
+    let signal = libc::WTERMSIG(status);
+    if libc::WIFEXITED(status) {
+        exits::report_child_error(process as u32, libc::WEXITSTATUS(status));
+    } else if libc::WIFSIGNALED(status) && CRASH_SIGNALS.contains(&signal) {
         // The child is gone, so its name is unknown. The empty name and the parent 0 tell the
         // cluster that this report comes from the parent.
         report(Fact::Crash {

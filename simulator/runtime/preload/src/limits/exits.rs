@@ -112,6 +112,18 @@ fn kinship() -> ProcessRole {
     }
 }
 
+/// Reports the error of a child, so that the cluster can tell whether this process passes it on.
+pub(super) fn report_child_error(child: u32, status: c_int) {
+    if !IS_EXIT_OMITTED.load(Relaxed) {
+        let parent = std::process::id();
+        report(Fact::ChildFailed {
+            parent,
+            child,
+            status,
+        });
+    }
+}
+
 pub(super) fn omit_exit() {
     IS_EXIT_OMITTED.store(true, Relaxed);
 }

@@ -17,6 +17,7 @@ use super::addresses;
 use super::report::{period, report, report_refusal};
 use crate::processes::environment::{is_check, run_dir};
 use crate::sockets::inet::{address_of, is_local, is_unmapped, parse, protocol_of, raw_address_of};
+use crate::sockets::socket_timeouts::option;
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::fd::inode;
 use crate::support::interpose::interpose;
@@ -70,6 +71,14 @@ pub(crate) unsafe fn refuse_or_report(
         });
     }
     None
+}
+
+/// Reports which process listens at the other end of a connected Unix socket.
+pub(crate) fn report_unix_peer(fd: c_int) {
+    if !is_check() && option(fd, libc::SO_TYPE, 0) != libc::SOCK_DGRAM {
+        // The option begins with the process id, and the kernel truncates it.
+        report(Fact::CallsProcess(option(fd, libc::SO_PEERCRED, 0)));
+    }
 }
 
 /// Reports that a socket connects or sends to an address. A repeated report within one [`period`]

@@ -61,11 +61,12 @@ interpose! {
             let has_socket = connected == 0 || errno() != libc::ECONNREFUSED;
             return has_socket.then_some(connected);
         }
-        // Of the remaining addresses, only an abstract name may need the server's help.
-        let name = path.strip_prefix(b"\0")?;
         // SAFETY: the program's arguments are valid for `connect`, and are passed on unchanged.
         let connected = unsafe { connect::original()?(fd, address, len) };
-        if connected < 0 && errno() == libc::EPERM {
+        if connected == 0 {
+            network::report_unix_peer(fd);
+        } else if let (Some(name), libc::EPERM) = (path.strip_prefix(b"\0"), errno()) {
+            // An abstract name may need the server's help.
             return Some(result_of(without_cancellation(|| connect_by_server(fd, dir, name))));
         }
         Some(connected)

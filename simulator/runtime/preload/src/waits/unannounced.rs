@@ -106,7 +106,7 @@ interpose! {
         }
         if child > 0 {
             // SAFETY: `status` is not null, and the kernel has just written to it.
-            crashes::report_child_crash(child, unsafe { *status });
+            crashes::report_child_failure(child, unsafe { *status });
         }
         Some(child)
     }

@@ -410,7 +410,7 @@ fn reap_children(first_process: u32, first_code: &mut Option<u8>, report: &dyn F
         let code = self::code(ExitStatus::from_raw(status.as_raw()));
         if first_code.is_none() && process == first_process {
             *first_code = Some(code as u8);
-            report(Report::First { code });
+            report(Report::First { process, code });
         } else {
             report(Report::Orphan { process, code });
         }

@@ -17,7 +17,7 @@ use nix::sys::stat::Mode;
 #[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) enum Report {
     /// The program's first process has ended with this status.
-    First { code: i32 },
+    First { process: u32, code: i32 },
     /// An orphan that the launcher has adopted has ended with this status.
     Orphan { process: u32, code: i32 },
     /// A child of the launcher has loaded one of corosync's client libraries.

@@ -146,7 +146,9 @@ impl Programs for Run<'_, '_> {
             if is_cut_short || !self.scenario.schedule.is_seeded() {
                 termination.hasten(self.programs, testbed);
             }
-            if is_cut_short || is_overdue {
+            // During the cleanup, only a client of corosync can fail by stopping late.
+            let has_no_stake = self.phase == Phase::Cleanup && !self.programs.awaits_orderly_stop();
+            if is_cut_short || is_overdue || has_no_stake {
                 termination.kill_all_if_late(self.programs);
             } else {
                 termination.kill_late_programs(self.programs, testbed.now());
@@ -335,15 +337,14 @@ impl<'a, 'b> Run<'a, 'b> {
     }
 
     /// Moves the run on to `phase` once the programs have settled. If the run is ending its
-    /// programs, the next process gets SIGTERM. If the run would end while a program may be about
-    /// to fence, the phase stays as it is, and the programs get more time. Returns whether anything
+    /// programs, the next process gets SIGTERM. If the run would end while a program seems to
+    /// misuse corosync, the phase stays as it is, and the programs get more time. Returns whether anything
     /// was done.
     fn proceed(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<bool> {
         testbed.state.player.end_steps();
-        if matches!(phase.part(), Part::Concluding | Part::Terminating)
-            && self.may_be_fencing(testbed)
+        if matches!(phase.part(), Part::Concluding | Part::Terminating) && self.needs_grace(testbed)
         {
-            testbed.state.await_fencing();
+            testbed.state.grant_grace();
             return Ok(true);
         }
         let mut has_acted = phase != self.phase;
@@ -354,13 +355,10 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(has_acted)
     }
 
-    /// Returns whether the end of the run should be put off, because a program may be about to
-    /// fence another node. A program that sleeps before fencing can look faulty, for example by not
-    /// reading its events. So this is true if the scenario relies on fencing and a program seems to
-    /// misuse corosync. The run grants the extra time only once.
-    fn may_be_fencing(&self, testbed: &mut Testbed<'_>) -> bool {
-        self.scenario.relies_on_fencing
-            && !testbed.state.is_fencing_awaited
+    /// Returns whether the end of the run should be put off, because a program that seems to misuse
+    /// corosync may only be slow. The run grants the extra time only once.
+    fn needs_grace(&self, testbed: &mut Testbed<'_>) -> bool {
+        !testbed.state.has_grace
             && self.misuse.is_none()
             && !usage::failures(testbed, &self.programs.all, true).is_empty()
     }
@@ -558,9 +556,10 @@ impl<'a, 'b> Run<'a, 'b> {
         let acts = |operation: &Operation| {
             operation.target().is_some() || matches!(operation, Operation::PowerOn(_))
         };
+        let has_no_result =
+            self.scenario.schedule.is_seeded() || matches!(self.scenario.exit_code, None | Some(0));
         main.was_ended_by_step()
-            && (self.scenario.schedule.is_seeded()
-                || (self.options.stops_at_end && matches!(self.scenario.exit_code, None | Some(0)))
+            && ((self.options.stops_at_end && has_no_result)
                 || self.scenario.properties.follow_repairs()
                 || self.scenario.operations().any(acts))
     }
@@ -640,9 +639,6 @@ impl<'a, 'b> Run<'a, 'b> {
         let now = testbed.now();
         testbed.state.log.write_checks(now, &failures);
         self.misuse = Some(failures);
-        if have_settled {
-            findings::warn_of_evicted(testbed);
-        }
     }
 
     /// Starts the command of a step's `check` if it is due, and returns whether it has started.

@@ -37,11 +37,12 @@ use quorate_ipc::server::Shortage;
 use quorate_scenario::{Check, Failure, Schedule, Verdict};
 
 use crate::debugger::{Debugger, Debugging};
-use crate::supervisor::Supervisor;
+use crate::supervisor::{Supervisor, usage};
 pub(crate) use command::is_check;
 use controller::Run;
 pub use options::RunOptions;
 use supervised_exits::RunEnd;
+pub(crate) use termination::Termination;
 
 /// Runs the programs and the scenario to their ends, and returns the verdict. `signals` must
 /// receive SIGCHLD and the signals that terminate the command.
@@ -103,7 +104,7 @@ pub fn run<'a>(
     verdict.steps_seen = run.programs.steps_seen();
     end.judge(&run.programs.all, &mut verdict);
     let exit_code = end.exit_code(&run.programs.all);
-    let early_exit = end.early_exit(&run.programs.all);
+    let early_exit = end.early_exit(&run.programs.all, scenario);
     // Look for a full disk now, because the programs free their files when they end.
     let full_disk = run.programs.environments.shortage();
 
@@ -173,10 +174,9 @@ fn add_run_checks(
     checks.extend(run.misuse.unwrap_or_default());
     checks.extend(early_exit);
     checks.extend(run.programs.untested(at));
-    checks.extend(
-        run.programs
-            .unexamined_usage(testbed, run.options.allows_no_connection, at),
-    );
+    if testbed.backend.daemons().is_some() && !run.options.allows_no_connection {
+        checks.extend(usage::ignored_corosync(&run.programs.all, at));
+    }
     if run.programs.has_failed_to_start() {
         // No expectation can hold without its program.
         checks.retain(|check| check.is_of_exit && check.failure.is_some());
@@ -193,11 +193,7 @@ fn add_run_checks(
 
     verdict.output = run.programs.output.borrow().last();
     if !verdict.is_success() {
-        // Repeat the message about an overflowed queue of events or lost multicasts beside the
-        // failure, which it may explain.
-        verdict
-            .messages
-            .extend(findings::overflow(testbed).map(|it| it.to_string()));
+        // Repeat the message about lost multicasts beside the failure, which it may explain.
         verdict.messages.extend(
             testbed
                 .backend

@@ -419,7 +419,7 @@ impl<'a> Properties<'a> {
                 let name = check_name(property, goal);
                 let check = match self.examined.get(&name) {
                     Some(true) if goal.is_none() => Check::new(name, now, None),
-                    Some(false) => Check::skipped(name, now, self.skip_reason(goal)),
+                    Some(false) => Check::untested(name, now, self.skip_reason(goal)),
                     // `judge` has recorded a goal that has held. `None` means never due.
                     Some(true) | None => continue,
                 };

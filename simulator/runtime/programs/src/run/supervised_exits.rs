@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_event_loop::evidence::is_crash;
-use quorate_scenario::{Check, FailedProgram, Failure, Verdict};
+use quorate_event_loop::judge::{Record, describe_missed_steps};
+use quorate_scenario::{Check, FailedProgram, Failure, Scenario, Verdict};
 
 use crate::node_environments::Role;
 use crate::supervisor::{Ended, Program};
@@ -41,20 +42,20 @@ pub(super) struct RunEnd {
 struct JudgedExit<'a> {
     program: &'a Program,
     failure: Option<Ended>,
-    /// A phrase for the message that says how many steps ran after the program had exited.
-    missed_steps: Option<String>,
+    /// How many steps ran after the program had exited.
+    missed_steps: usize,
 }
 
 /// Returns the exit that counts as the result of the main program, which may have been restarted:
 /// its first failure, or else its last exit. `has_stopped_programs` says that the run itself has
-/// ended the programs with SIGTERM after the scenario. In that case, and after an abort that the
-/// scenario allows, the status is 0 unless the program has failed.
+/// ended the programs with SIGTERM after the scenario. In that case, and after an end on
+/// purpose, the status is 0 unless the program has failed.
 pub(super) fn exit_of_main(main: &Program, has_stopped_programs: bool) -> Option<Ended> {
     let mut ended = main.failure.or(main.ended())?;
-    if (has_stopped_programs && main.failure.is_none()) || main.has_aborted_on_purpose() {
+    if (has_stopped_programs && main.failure.is_none()) || main.has_ended_on_purpose() {
         ended.code = 0;
     }
-    if main.was_ended_by_step() || main.has_aborted_on_purpose() {
+    if main.was_ended_by_step() || main.has_ended_on_purpose() {
         ended.steps_left = 0;
     }
     Some(ended)
@@ -75,7 +76,7 @@ impl RunEnd {
             exits.push(JudgedExit {
                 program,
                 failure: if is_expected { None } else { program.failure },
-                missed_steps: None,
+                missed_steps: 0,
             });
         }
         exits.sort_by_key(|exit| exit.failure.map_or(Duration::MAX, |ended| ended.at));
@@ -107,7 +108,7 @@ impl RunEnd {
                 let exit = JudgedExit {
                     program,
                     failure: program.failure,
-                    missed_steps: None,
+                    missed_steps: 0,
                 };
                 self.record(verdict, exit);
             }
@@ -146,20 +147,30 @@ impl RunEnd {
         }
     }
 
-    /// Returns a failed expectation if the main program has exited with 0 before the scenario was
-    /// over, so that the remaining steps have tested nothing.
-    pub(super) fn early_exit(&self, programs: &[Program]) -> Option<Check> {
-        let main = Program::main_of(programs)?;
-        let ended = self.main_exit?;
-        let missed = self.describe_missed_steps()?;
-        if ended.code != 0 {
-            return None;
-        }
-        let name = format!("{}: runs until the scenario is over", main.title());
-        let failure = format!(
-            "it ended with 0, and {missed}; if that is intended, add `exit_code = 0` to `[expect]`"
-        );
-        Some(Check::new(name, ended.at, Some(failure)))
+    /// Returns a failed expectation if a program that has to last has exited with 0 before the
+    /// scenario was over, so that the remaining steps have not tested it.
+    pub(super) fn early_exit(&self, programs: &[Program], scenario: &Scenario) -> Option<Check> {
+        let of_main = Program::main_of(programs).zip(self.main_exit);
+        let of_main = of_main.map(|(main, ended)| (main, ended, self.missed_steps()));
+        let must_last = |it: &&Program| {
+            it.spec.is_searched
+                && !it.spec.is_client
+                && !it.was_ended_by_step()
+                && self.expected_code.is_none()
+        };
+        let others = programs.iter().filter(must_last);
+        let others = others.filter_map(|it| Some((it, it.ended()?, it.ended()?.steps_left)));
+        let mut successes = of_main
+            .into_iter()
+            .chain(others)
+            .filter(|(_, ended, _)| ended.code == 0);
+        successes.find_map(|(program, ended, missed_steps)| {
+            Record {
+                missed_steps,
+                ..program.record(ended.at)
+            }
+            .check(scenario)
+        })
     }
 
     /// Returns the exit of the main program, marked as a failure unless its status is 0. Returns
@@ -177,7 +188,7 @@ impl RunEnd {
         is_judged_here.then(|| JudgedExit {
             program: main,
             failure: (ended.code != 0).then_some(ended),
-            missed_steps: self.describe_missed_steps(),
+            missed_steps: self.missed_steps(),
         })
     }
 
@@ -223,10 +234,10 @@ impl RunEnd {
             program.describe(ended),
             ended.at
         );
-        message.extend(
-            exit.missed_steps
-                .map(|steps| format!(", before the scenario was over: {steps}")),
-        );
+        if exit.missed_steps > 0 {
+            message += ", before the scenario was over: ";
+            message += &describe_missed_steps(exit.missed_steps);
+        }
         message.extend(program.core_file.as_ref().map(|core| format!("; {core}")));
         message.extend(program.stop_advice());
         // A process in the background that has not crashed may be a helper that a script has
@@ -246,16 +257,12 @@ impl RunEnd {
         verdict.messages.push(message);
     }
 
-    /// Says how many steps ran after the main program had exited, as in `2 steps ran without it`.
-    /// Returns `None` if there were none, or if the program was allowed to exit early.
-    fn describe_missed_steps(&self) -> Option<String> {
-        if !self.is_main_to_last || self.expected_code.is_some() {
-            return None;
-        }
-        match self.main_exit?.steps_left {
-            0 => None,
-            1 => Some("1 step ran without it".to_owned()),
-            steps => Some(format!("{steps} steps ran without it")),
+    /// Returns how many steps ran after the main program had exited, or 0 if it was allowed to exit
+    /// early.
+    fn missed_steps(&self) -> usize {
+        match self.main_exit {
+            Some(ended) if self.is_main_to_last && self.expected_code.is_none() => ended.steps_left,
+            _ => 0,
         }
     }
 }
@@ -370,8 +377,7 @@ mod tests {
                 expected_code,
                 ..RunEnd::default()
             };
-            let check = end.early_exit(&[Program::exited(Foreground, 0, 1)]);
-            assert_eq!(check.is_some(), fails);
+            assert_eq!(end.missed_steps() > 0, fails);
         }
     }
 

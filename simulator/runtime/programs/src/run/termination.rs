@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use quorate_event_loop::Testbed;
+use quorate_event_loop::judge::TIME_TO_STOP;
 
 use crate::launch::TERMINATION_TIMEOUT;
-use crate::supervisor::{Supervisor, Timestamp};
+use crate::supervisor::Supervisor;
 
 /// The longest real time for which the run waits for the programs to settle between two SIGTERMs,
 /// unless it has to be deterministic.
@@ -18,8 +19,10 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 /// The state of a run that is ending its programs. It decides when the next process gets SIGTERM,
 /// and when a program that has not exited gets SIGKILL.
 #[derive(Debug)]
-pub(super) struct Termination {
-    began: Timestamp,
+pub(crate) struct Termination {
+    began: Instant,
+    /// The virtual time of the last SIGTERM.
+    signalled_at: Duration,
     /// The latest virtual time, with the real time at which it was first seen. It shows whether
     /// virtual time still advances, which tells a slow machine from a run that is stuck.
     clock: Timestamp,
@@ -28,29 +31,34 @@ pub(super) struct Termination {
 
 impl Termination {
     /// Begins to end the run. From now on, no program is started or restarted.
-    pub(super) fn begin(programs: &mut Supervisor<'_>, now: Duration) -> Self {
+    pub(crate) fn begin(programs: &mut Supervisor<'_>, now: Duration) -> Self {
         programs.begin_shutdown(Signal::SIGTERM);
         Self {
-            began: Timestamp::at(now),
+            began: Instant::now(),
+            signalled_at: now,
             clock: Timestamp::at(now),
             last_signal: None,
         }
     }
 
     /// Sends SIGTERM to the next process. Returns false if every process has had its signal.
-    pub(super) fn signal_next(
+    pub(crate) fn signal_next(
         &mut self,
         programs: &mut Supervisor<'_>,
         testbed: &Testbed<'_>,
     ) -> bool {
         self.last_signal = Some(Instant::now());
-        programs.terminate_next(testbed)
+        let has_signalled = programs.terminate_next(testbed);
+        if has_signalled {
+            (self.signalled_at, self.clock) = (testbed.now(), Timestamp::at(testbed.now()));
+        }
+        has_signalled
     }
 
     /// Sends SIGTERM to the next process without waiting for the programs to settle, so that a busy
     /// program cannot hold up the end of the run. Does nothing if the previous signal was sent less
     /// than [`BUSY_TIMEOUT`] ago.
-    pub(super) fn hasten(&mut self, programs: &mut Supervisor<'_>, testbed: &Testbed<'_>) {
+    pub(crate) fn hasten(&mut self, programs: &mut Supervisor<'_>, testbed: &Testbed<'_>) {
         if self
             .last_signal
             .is_none_or(|last| last.elapsed() > BUSY_TIMEOUT)
@@ -59,34 +67,48 @@ impl Termination {
         }
     }
 
-    /// Kills the programs that have not exited within their time to stop after SIGTERM, measured in
-    /// real time. A program is spared while virtual time is still advancing and has not reached
-    /// that limit, because on a busy machine virtual time can pass more slowly than real time.
-    pub(super) fn kill_late_programs(&mut self, programs: &mut Supervisor<'_>, now: Duration) {
-        if now != self.clock.virtual_time {
+    /// Kills the programs if their virtual deadlines cannot come: virtual time stands still, or
+    /// the programs never settle for the next SIGTERM.
+    pub(crate) fn kill_late_programs(&mut self, programs: &mut Supervisor<'_>, now: Duration) {
+        if now != self.clock.virtual_time
+            && now <= self.signalled_at + programs.longest_standstill().max(TIME_TO_STOP)
+        {
             self.clock = Timestamp::at(now);
         }
-        programs.kill_late_programs(self.began, |since, limit| {
-            let has_virtual_time =
-                now < since.virtual_time + limit && self.clock.real.elapsed() <= limit;
-            since.real.max(self.began.real).elapsed() > limit && !has_virtual_time
-        });
+        if self.clock.real.elapsed() > programs.longest_standstill() {
+            programs.kill_late_programs();
+        }
     }
 
     /// Kills all programs once `TERMINATION_TIMEOUT` of real time has passed since the run began to
     /// end them, whatever their own `stop_timeout`. This is for runs that have timed out or were
     /// interrupted.
-    pub(super) fn kill_all_if_late(&self, programs: &mut Supervisor<'_>) {
-        programs.kill_late_programs(self.began, |_, _| {
-            self.began.real.elapsed() > TERMINATION_TIMEOUT
-        });
+    pub(crate) fn kill_all_if_late(&self, programs: &mut Supervisor<'_>) {
+        if self.began.elapsed() > TERMINATION_TIMEOUT {
+            programs.kill_late_programs();
+        }
     }
 
     /// Restarts the real-time timeouts between SIGTERM and SIGKILL. Call this after a debugger has
     /// held up the run, because that time must not count against the programs.
-    pub(super) fn restart_timeouts(&mut self) {
-        self.began.real = Instant::now();
-        self.clock.real = self.began.real;
-        self.last_signal = self.last_signal.and(Some(self.began.real));
+    pub(crate) fn restart_timeouts(&mut self) {
+        self.began = Instant::now();
+        self.clock.real = self.began;
+        self.last_signal = self.last_signal.and(Some(self.began));
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Timestamp {
+    virtual_time: Duration,
+    real: Instant,
+}
+
+impl Timestamp {
+    fn at(virtual_time: Duration) -> Self {
+        Self {
+            virtual_time,
+            real: Instant::now(),
+        }
     }
 }

@@ -16,8 +16,9 @@ use std::collections::BTreeSet;
 
 use quorate_event_loop::Testbed;
 use quorate_event_loop::evidence::is_crash;
+use quorate_event_loop::judge::{self, EndedBy, Record, has_lost_corosync, may_lack_corosync};
 use quorate_real::id_on_node;
-use quorate_scenario::{Allowed, Check};
+use quorate_scenario::{Allowed, Check, Voids};
 use quorate_schedule::process::{children, with_descendants};
 
 use super::program::{Ended, Program};
@@ -32,6 +33,8 @@ use crate::node_environments::Role;
 pub(super) struct Background {
     /// The exit status of the program's first process, once that process has ended.
     first_status: Option<i32>,
+    /// The id of that process.
+    pub(super) first_process: Option<u32>,
     /// The exit status of a daemon that has failed. It replaces the launcher's status as the status
     /// of the program.
     pub(super) status: Option<i32>,
@@ -128,14 +131,10 @@ impl Program {
         // stopping.
         let is_error = ended.is_allowed_abort
             || (ended.code != 0 && (ended.signal().is_none() || self.life.has_outlasted_stop));
-        // Apart from that, only the first process's own status counts while it runs.
+        // While the first process runs, the program goes on.
         if background.first_status.is_none() {
             if is_error && background.clients.contains(&process) {
-                self.warn(
-                    testbed,
-                    ended,
-                    "the process that was started still ran, and its status counts",
-                );
+                self.judge_beside_first(testbed, ended);
             }
             return false;
         }
@@ -145,6 +144,7 @@ impl Program {
                 self.warn(
                     testbed,
                     ended,
+                    Voids::Pass,
                     "the run ended with the program's first process, before the steps had run; \
                     pass --stop-at-end to follow a daemon",
                 );
@@ -168,20 +168,47 @@ impl Program {
             self.warn(
                 testbed,
                 ended,
+                Voids::Nothing,
                 "it counts as a helper; to judge it, list the program as a [[program]]",
             );
         }
         counts
     }
 
+    /// Judges the error of a client in the background while the program's first process still runs,
+    /// which may start the client again.
+    fn judge_beside_first(&self, testbed: &mut Testbed<'_>, ended: Ended) {
+        let clients = Vec::from_iter(self.life.connected.iter().copied());
+        let has_lost = has_lost_corosync(testbed, self.spec.node, None, ended.code, &clients);
+        let is_ending = self.life.background.before_sigterm.is_some();
+        let record = Record {
+            name: format!("{} in the background", self.spec.name),
+            role: judge::Role::Restartable,
+            status: Some(ended.code),
+            has_lost_service: has_lost || may_lack_corosync(testbed, self.spec.node),
+            ended_by: if is_ending {
+                EndedBy::Request
+            } else {
+                EndedBy::Itself
+            },
+            ..self.record(ended.at)
+        };
+        if let Some(check) = record.check(testbed.state.scenario) {
+            testbed.add_check(Check {
+                is_of_exit: false,
+                ..check
+            });
+        }
+    }
+
     /// Warns that the exit of a process in the background is ignored, at most once for each start
     /// of the program.
-    fn warn(&mut self, testbed: &mut Testbed<'_>, ended: Ended, reason: &str) {
+    fn warn(&mut self, testbed: &mut Testbed<'_>, ended: Ended, voids: Voids, reason: &str) {
         if !self.life.background.has_warned {
             self.life.background.has_warned = true;
             let name = format!("{} in the background", self.title());
             let occasion = format!("a process {}", ended.describe());
-            testbed.add_check(Check::limit(name, ended.at, occasion, reason));
+            testbed.add_check(Check::limit(name, ended.at, occasion, reason).voiding(voids));
         }
     }
 }
@@ -195,7 +222,8 @@ impl Supervisor<'_> {
             let program = &mut self.all[index];
             match report {
                 Report::Client { process } => _ = program.life.background.clients.insert(process),
-                Report::First { code } => {
+                Report::First { process, code } => {
+                    program.life.background.first_process = Some(process);
                     program.life.background.first_status = Some(code);
                     program.presume_end(Ended::now(code, testbed));
                 }

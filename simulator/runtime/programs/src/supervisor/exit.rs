@@ -3,16 +3,21 @@
 
 use std::time::Duration;
 
+use nix::sys::signal::Signal::{SIGKILL, SIGTERM};
 use quorate_event_loop::Testbed;
 use quorate_event_loop::evidence::{Backtrace, CoreFile, is_crash};
-use quorate_scenario::Allowed;
+use quorate_event_loop::judge::{self, EndedBy, Record, has_lost_corosync};
+use quorate_scenario::DaemonState;
 use quorate_scenario::log::LogEvent;
 
-use super::exit_kind::{Circumstances, ExitKind};
 use super::program::{Ended, Program};
 use super::sanitizers::SanitizerReport;
 use super::{Supervisor, backtrace_file, sanitizer_log, usage};
+use crate::launch::Leftovers;
 use crate::syslog::Syslog;
+
+/// The exit statuses by which shells and `quorate launch` say that they cannot execute a program.
+pub(super) const NOT_EXECUTED: [i32; 2] = [126, 127];
 
 /// After this many failures in a row, a program is no longer restarted. The run has failed anyway,
 /// and more failures would bury the first.
@@ -38,11 +43,6 @@ impl Supervisor<'_> {
         let program = &mut self.all[index];
         testbed.program_ended(program.spec.node, code);
         program.child = None;
-        let circumstances = Circumstances {
-            step_signal: program.life.step_signal,
-            shutdown_signals: &self.shutdown_signals,
-            may_exit: may_exit(testbed, program),
-        };
         let background = &program.life.background;
         // If only helpers were left, the program has already ended with its last process that
         // counts.
@@ -59,9 +59,18 @@ impl Supervisor<'_> {
         self.has_met_operation |=
             !program.spec.is_client && steps.iter().any(|step| step.operation.is_some());
 
+        let is_running = self.shutdown_signals.is_empty();
+        let record = self.exit_record(testbed, index, ended);
+        let program = &mut self.all[index];
+        // `restart_after` brings a program back after an error, and has its own delay.
+        let is_restarted = program.spec.restart_after.is_some() && code != 0;
+        if record.has_lost_service && record.ended_by == EndedBy::Itself && !is_restarted {
+            program.life.has_followed_corosync = is_running;
+            program.life.awaits_corosync = is_running;
+        }
+
         // Only the program's first failure is kept.
-        let kind = ExitKind::of(ended, circumstances);
-        let mut has_failed = kind.is_failure();
+        let mut has_failed = record.breach(&self.scenario.allow).is_some();
         if program.failure.is_none() {
             self.keep_evidence(testbed, index, ended);
             let program = &mut self.all[index];
@@ -81,9 +90,11 @@ impl Supervisor<'_> {
             program.failures_in_a_row = 0;
         }
         program.restart_at = None;
-        if self.shutdown_signals.is_empty() {
+        if is_running {
             program.first_end.get_or_insert(ended);
-            if kind.permits_restart() && program.failures_in_a_row < MAX_FAILURES {
+            if permits_restart(program, ended, has_failed)
+                && program.failures_in_a_row < MAX_FAILURES
+            {
                 program.restart_at = program.spec.restart_after.map(|after| ended.at + after);
             }
         }
@@ -91,6 +102,33 @@ impl Supervisor<'_> {
             testbed.log_event(program.spec.node, exit_event(program, ended, has_failed));
         }
         self.register(testbed);
+    }
+
+    fn exit_record(&self, testbed: &mut Testbed<'_>, index: usize, ended: Ended) -> Record {
+        let program = &self.all[index];
+        let is_paused =
+            testbed.nodes().daemon_state(program.spec.node) == Some(DaemonState::Paused);
+        let ended_by = match (ended.signal(), program.life.step_signal) {
+            (Some(signal), _) if self.shutdown_signals.contains(&signal) => EndedBy::Request,
+            (_, Some(SIGKILL)) | (None | Some(SIGTERM), Some(SIGTERM)) => EndedBy::Request,
+            // A client cannot finalize while its corosync is frozen.
+            (Some(SIGKILL), _) if program.life.has_outlasted_stop && is_paused => EndedBy::Request,
+            (Some(SIGKILL), _) if program.life.has_outlasted_stop => {
+                EndedBy::Timeout(program.time_to_stop())
+            }
+            _ => EndedBy::Itself,
+        };
+        let mut record = Record {
+            status: Some(ended.code),
+            ended_by,
+            ..program.record(ended.at)
+        };
+        if NOT_EXECUTED.contains(&ended.code) || ended.signal() == Some(SIGTERM) {
+            record.role = judge::Role::Program;
+        } else {
+            record.has_lost_service = ended.signal().is_none() && may_exit(testbed, program, ended);
+        }
+        record
     }
 
     /// Saves what could explain a program's exit: its last line, a sanitizer's report, and after a
@@ -116,15 +154,41 @@ impl Supervisor<'_> {
     }
 }
 
-/// Returns whether a program may exit with an error and rely on its restart, as after losing
-/// corosync or its disk.
-fn may_exit(testbed: &mut Testbed<'_>, program: &Program) -> bool {
-    program.spec.restart_after.is_some()
-        && (testbed.state.scenario.allow.contains(&Allowed::Restart)
-            || usage::lacks_corosync(testbed, program)
-            || testbed
-                .state
-                .has_disk_failed(program.spec.node, program.life.began_at))
+/// Returns whether a program may exit and rely on its restart, because it has lost corosync, or
+/// with `restart_after` its disk.
+fn may_exit(testbed: &mut Testbed<'_>, program: &Program, ended: Ended) -> bool {
+    let (node, life) = (program.spec.node, &program.life);
+    if program.spec.restart_after.is_some() && ended.code != 0 {
+        return usage::lacks_corosync(testbed, program)
+            || testbed.state.has_disk_failed(node, life.began_at);
+    }
+    let is_expected = testbed
+        .state
+        .scenario
+        .exit_code
+        .is_some_and(|code| code != 0);
+    if program.spec.leftovers != Leftovers::Follow || is_expected || life.stopping_since.is_some() {
+        return false;
+    }
+    // Corosync may have ended again before the restarted program could connect.
+    if life.connected.is_empty() {
+        return program.has_ever_connected && !usage::has_corosync(testbed, node);
+    }
+    let process = if ended.is_of_orphan {
+        None
+    } else {
+        life.background.first_process
+    };
+    let clients = Vec::from_iter(life.connected.iter().copied());
+    has_lost_corosync(testbed, node, process, ended.code, &clients)
+}
+
+/// Like systemd's Restart=on-failure, `restart_after` does not apply after a success or a SIGTERM.
+fn permits_restart(program: &Program, ended: Ended, has_failed: bool) -> bool {
+    let has_obeyed = program.life.step_signal == Some(SIGTERM) && !has_failed;
+    let is_final =
+        ended.code == 0 || NOT_EXECUTED.contains(&ended.code) || ended.signal() == Some(SIGTERM);
+    !has_obeyed && !is_final
 }
 
 fn exit_event(program: &Program, ended: Ended, has_failed: bool) -> LogEvent {

@@ -9,7 +9,7 @@
 //! This file starts and signals the programs, and `program` holds the state of each. The other
 //! modules decide:
 //!
-//! * `exit` and `exit_kind`: whether an exit is a failure, and whether a restart follows.
+//! * `exit`: whether an exit is a failure, and whether a restart follows.
 //! * `background`: whether the exit of a daemon counts as that of its program.
 //! * `sanitizers`: whether a sanitizer has made a report.
 //! * `stopping` and `processes`: which process gets SIGTERM, and when SIGKILL follows.
@@ -19,7 +19,6 @@
 mod absence;
 mod background;
 mod exit;
-mod exit_kind;
 mod processes;
 mod program;
 pub(crate) mod sanitizers;
@@ -39,7 +38,7 @@ use anyhow::Context as _;
 use nix::sys::signal::Signal;
 use processes::{kill_descendants, send};
 pub use program::Spec;
-pub(crate) use program::{Ended, Program, Timestamp};
+pub(crate) use program::{Ended, Program};
 use quorate_event_loop::evidence::{crash_of, is_sanitizer_summary};
 use quorate_event_loop::{NodeProgram, Testbed, findings};
 use quorate_preload_protocol::programs::BACKTRACE;
@@ -47,7 +46,8 @@ use quorate_random::Rng;
 use quorate_scenario::NodeId;
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{
-    self as scenario, Check, Operation, ProgramAction, Scenario, Signalling, Target,
+    self as scenario, Check, DaemonState, Operation, ProgramAction, Scenario, Signalling, Target,
+    Voids,
 };
 use quorate_schedule::process::{is_held, with_descendants};
 
@@ -56,7 +56,7 @@ use crate::launch::{self, Leftovers};
 use crate::node_environments::{NodeEnvironments, Role, Start};
 use crate::output::ProgramOutput;
 use crate::syslog::{Syslog, label_syslog};
-use exit_kind::NOT_EXECUTED;
+use exit::NOT_EXECUTED;
 use program::Life;
 
 /// A queued action that makes a program run: its start, or a signal to it.
@@ -115,6 +115,7 @@ pub fn specs(scenario: &Scenario, mut specs: Vec<Spec>) -> anyhow::Result<Vec<Sp
             restart_after: program.restart_after,
             stop_timeout: program.stop_timeout,
             is_client: program.is_client,
+            is_searched: program.is_replaceable,
         }));
     }
     for step in &scenario.steps {
@@ -317,6 +318,14 @@ impl<'a> Supervisor<'a> {
         }
         for (target, action) in testbed.take_program_actions() {
             self.act_on(testbed, &target, action)?;
+        }
+        for (index, program) in self.all.iter_mut().enumerate() {
+            let node = program.spec.node;
+            let is_up = || testbed.nodes().daemon_state(node) == Some(DaemonState::Up);
+            if program.life.awaits_corosync && is_up() && !self.powered_off.contains(&node) {
+                program.life.awaits_corosync = false;
+                self.queue.push_back((index, Wake::Start));
+            }
         }
         // Without a seeded schedule, nothing has to wait for the programs to block.
         if !self.scenario.schedule.is_seeded() {
@@ -641,24 +650,11 @@ impl<'a> Supervisor<'a> {
                 _ => return None,
             };
             let name = format!("{}: runs during the steps", program.title());
-            Some(Check::skipped(name, at, reason))
+            // A command that sets something up ends with 0 too.
+            let has_succeeded = program.first_end.is_some_and(|ended| ended.code == 0);
+            let voids = if has_succeeded { Voids::Nothing } else { Voids::Pass };
+            Some(Check::skipped(name, at, reason).voiding(voids))
         })
-    }
-
-    /// Returns skipped checks if the run could not examine how the programs use corosync, because
-    /// the daemons are real, or because no program under test has connected. `allows_no_connection`
-    /// turns off the latter check.
-    pub(crate) fn unexamined_usage(
-        &self,
-        testbed: &mut Testbed<'_>,
-        allows_no_connection: bool,
-        at: Duration,
-    ) -> Vec<Check> {
-        match findings::client_processes(testbed) {
-            None => usage::unexamined_on_real_daemons(&self.all, self.scenario, at),
-            Some(_) if allows_no_connection => Vec::new(),
-            Some(_) => usage::ignored_corosync(&self.all, at).into_iter().collect(),
-        }
     }
 
     /// Returns how many steps had run by the time the last program exited. Any later step has

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use quorate_schedule::process::{
-    ancestors_in_run, children, has_signal, is_zombie, signal_descendants,
+    ancestors_in_run, children, has_signal, is_zombie, signal_descendants, start_order,
 };
 
 use crate::launch::{LAUNCH, SELF};
@@ -43,7 +43,7 @@ pub(super) fn to_terminate(launcher: u32, connected: &BTreeSet<u32>) -> Vec<u32>
         }
     }
     let mut found = if found.is_empty() { started } else { found };
-    found.sort_unstable();
+    found.sort_unstable_by_key(|id| start_order(*id));
     found.dedup();
     found
 }

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use nix::sys::signal::Signal;
 use quorate_event_loop::Testbed;
 use quorate_event_loop::evidence::{Backtrace, CoreFile, crash_of};
+use quorate_event_loop::judge::{self, Record};
 use quorate_real::Child;
 use quorate_scenario::NodeId;
 use quorate_scenario::{Check, Failure, ProgramEnd};
@@ -31,6 +32,8 @@ pub struct Spec {
     /// Whether the program has `client = true`, and so is a tool of the test and not under test
     /// itself.
     pub(crate) is_client: bool,
+    /// Whether a search has started the program on several nodes in place of a main program.
+    pub(crate) is_searched: bool,
 }
 
 impl Spec {
@@ -46,6 +49,7 @@ impl Spec {
             restart_after: None,
             stop_timeout: None,
             is_client: false,
+            is_searched: false,
         }
     }
 }
@@ -89,7 +93,7 @@ pub(super) struct Life {
     pub(super) terminated: BTreeSet<u32>,
     /// When the run has first sent SIGTERM to any process of the program in order to end it. The
     /// program's time to stop counts from here.
-    pub(super) stopping_since: Option<Timestamp>,
+    pub(super) stopping_since: Option<Duration>,
     /// Whether the run has killed the program because it had not exited in time after SIGTERM.
     pub(super) has_outlasted_stop: bool,
     pub(super) background: Background,
@@ -104,21 +108,10 @@ pub(super) struct Life {
     /// The signal with which a step has ended the program, or has asked it to end.
     pub(super) step_signal: Option<Signal>,
     pub(super) ended: Option<Ended>,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Timestamp {
-    pub(crate) virtual_time: Duration,
-    pub(crate) real: Instant,
-}
-
-impl Timestamp {
-    pub(crate) fn at(virtual_time: Duration) -> Self {
-        Self {
-            virtual_time,
-            real: Instant::now(),
-        }
-    }
+    /// Whether the program has ended because its corosync has.
+    pub(super) has_followed_corosync: bool,
+    /// Whether the program starts again as soon as its corosync runs.
+    pub(super) awaits_corosync: bool,
 }
 
 /// The status and the moment of a program's exit.
@@ -218,29 +211,33 @@ impl Program {
         self.life.ended
     }
 
-    /// Returns whether the program has ended because a step has signalled it or cut its power.
+    /// Returns whether the program has ended because a step has signalled it, cut its power or
+    /// ended its corosync.
     pub(crate) fn was_ended_by_step(&self) -> bool {
         let (Some(ended), Some(step_signal)) = (self.life.ended, self.life.step_signal) else {
-            return false;
+            return self.life.has_followed_corosync;
         };
         ended.signal().is_none_or(|signal| signal == step_signal) || step_signal == Signal::SIGKILL
     }
 
-    /// Returns whether the program has ended by an abort that the scenario allows.
-    pub(crate) fn has_aborted_on_purpose(&self) -> bool {
-        self.failure.is_none() && self.life.ended.is_some_and(|ended| ended.is_allowed_abort)
+    /// Returns whether the program has ended with its corosync, or by an abort that the scenario
+    /// allows.
+    pub(crate) fn has_ended_on_purpose(&self) -> bool {
+        let has_aborted = self.life.ended.is_some_and(|ended| ended.is_allowed_abort);
+        self.failure.is_none() && (has_aborted || self.life.has_followed_corosync)
     }
 
     pub(crate) fn awaits_restart_after_step(&self) -> bool {
         self.restart_at.is_some() && self.was_ended_by_step()
     }
 
-    /// Returns whether the program has failed by a crash or a sanitizer's report. Unlike an error
-    /// status, those fail a `[[program]]` even during the cleanup, when the exits have already been
-    /// judged.
+    /// Returns whether the program has failed by a crash or a sanitizer's report, or is a client of
+    /// corosync that has not stopped in time. Unlike an error status, those fail a `[[program]]`
+    /// even during the cleanup, when the exits have already been judged.
     pub(crate) fn has_crashed(&self) -> bool {
+        let is_late = self.stop_advice().is_some() && self.has_ever_connected;
         self.failure
-            .is_some_and(|ended| self.report.is_some() || crash_of(ended.code).is_some())
+            .is_some_and(|ended| self.report.is_some() || crash_of(ended.code).is_some() || is_late)
     }
 
     /// Returns whether the program has failed with the status that the scenario's `exit_code`
@@ -254,6 +251,22 @@ impl Program {
     pub(crate) fn first_failed_status<'p>(programs: impl Iterator<Item = &'p Self>) -> Option<i32> {
         let failures = programs.filter_map(|program| program.failure);
         Some(failures.min_by_key(|ended| ended.at)?.code)
+    }
+
+    /// Returns the program's record for the judge, as if it were running and correct.
+    pub(crate) fn record(&self, at: Duration) -> Record {
+        let role = match self.spec.restart_after {
+            Some(_) => judge::Role::Restartable,
+            None => judge::Role::Program,
+        };
+        let (node, name) = (self.spec.node, self.spec.name.clone());
+        Record {
+            node,
+            name,
+            at,
+            role,
+            ..Record::default()
+        }
     }
 
     /// Names the program for a message, as in `node 2: daemon`.

@@ -1,20 +1,19 @@
 //! Stops programs as systemd does: SIGTERM for the main process, and SIGKILL for all processes once
 //! the program's *time to stop* is over.
 //!
-//! The time to stop is the program's `stop_timeout`, which is exact in virtual time. Without that
-//! key, a program is killed only when the default has passed in real time too, so that a busy
-//! machine does not shorten it.
+//! The time to stop is exact in virtual time. Real time ends a program only if virtual time stands
+//! still, so that a busy machine does not shorten it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_event_loop::Testbed;
-use quorate_scenario::{Check, DaemonState};
-use quorate_schedule::process::{ancestors_in_run, with_descendants};
+use quorate_event_loop::judge::TIME_TO_STOP;
+use quorate_schedule::process::{ancestors_in_run, is_held, with_descendants};
 
 use super::processes::{self, send};
-use super::{Program, Supervisor, Timestamp};
+use super::{Program, Supervisor};
 use crate::launch::{self, TERMINATION_TIMEOUT};
 use crate::node_environments::Role;
 
@@ -23,17 +22,19 @@ const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Program {
     pub(crate) fn time_to_stop(&self) -> Duration {
-        self.spec.stop_timeout.unwrap_or(TERMINATION_TIMEOUT)
+        self.spec.stop_timeout.unwrap_or(TIME_TO_STOP)
     }
 
-    /// Returns the virtual time by which the program must exit: that of its SIGTERM plus its
-    /// `stop_timeout`. Returns `None` if it has no `stop_timeout`, has had no SIGTERM, or has
-    /// already exited or been killed.
+    /// Returns the virtual time by which the program must exit: that of its SIGTERM plus its time
+    /// to stop. Returns `None` if it has had no SIGTERM, or has already exited or been killed.
     fn stop_deadline(&self) -> Option<Duration> {
         if self.child.is_none() || self.life.has_outlasted_stop {
             return None;
         }
-        Some(self.life.stopping_since?.virtual_time + self.spec.stop_timeout?)
+        let deadline = self.life.stopping_since? + self.time_to_stop();
+        // A process that the kernel keeps from running cannot use virtual time.
+        let is_frozen = with_descendants(self.process()).into_iter().any(is_held);
+        (!is_frozen || self.spec.stop_timeout.is_some()).then_some(deadline)
     }
 
     /// Kills the program, and records that it has not exited in time after SIGTERM.
@@ -43,21 +44,6 @@ impl Program {
             self.life.has_outlasted_stop = true;
             send(launcher, launch::KILL);
         }
-    }
-
-    /// Returns a warning if this program has used corosync, and has not exited in time after
-    /// SIGTERM. There is no warning while the corosync on its node is paused, because the program
-    /// cannot close its connections then.
-    pub(crate) fn late_stop(&self, testbed: &Testbed<'_>) -> Option<Check> {
-        let now = testbed.now();
-        if testbed.nodes().daemon_state(self.spec.node) == Some(DaemonState::Paused) {
-            return None;
-        }
-        let is_late = self.child.is_some() || self.life.has_outlasted_stop;
-        let since = self.life.stopping_since?;
-        let has_had_time = now >= since.virtual_time + self.time_to_stop();
-        (is_late && has_had_time && !self.life.connected.is_empty())
-            .then(|| Check::new(self.title(), now, Some(self.late_stop_text())))
     }
 
     fn late_stop_text(&self) -> String {
@@ -122,10 +108,7 @@ impl Supervisor<'_> {
             let mut found = processes::to_terminate(launcher, &program.life.connected).into_iter();
             if let Some(process) = found.find(|id| !program.life.terminated.contains(id)) {
                 program.life.terminated.insert(process);
-                program
-                    .life
-                    .stopping_since
-                    .get_or_insert(Timestamp::at(testbed.now()));
+                program.life.stopping_since.get_or_insert(testbed.now());
                 program.life.background.expect_sigterm(launcher);
                 send(process, Signal::SIGTERM);
                 program.resume();
@@ -147,33 +130,20 @@ impl Supervisor<'_> {
         late.into_iter().for_each(Program::kill_as_late);
     }
 
-    /// Kills each program that has not exited in time at the end of a run. The caller keeps the
-    /// clock: `is_over(since, limit)` says whether `limit` has passed since `since`. A program's
-    /// time counts from its SIGTERM. A program that has had none yet gets the longest limit of all
-    /// programs. That counts from the last SIGTERM to any program, or else from `began`, when the
-    /// run began to end its programs.
-    pub(crate) fn kill_late_programs(
-        &mut self,
-        began: Timestamp,
-        is_over: impl Fn(Timestamp, Duration) -> bool,
-    ) {
-        let signals = self.all.iter().filter_map(|it| it.life.stopping_since);
-        let last = signals.max_by_key(|it| it.real).unwrap_or(began);
-        let longest = self
-            .all
-            .iter()
-            .map(Program::time_to_stop)
-            .fold(TERMINATION_TIMEOUT, Duration::max);
-        for program in &mut self.all {
-            let is_late = match program.life.stopping_since {
-                // Give a program at least ten real seconds to stop, because on a busy machine it
-                // could exceed a short `stop_timeout`.
-                Some(since) => is_over(since, program.time_to_stop().max(TERMINATION_TIMEOUT)),
-                None => is_over(last, longest),
-            };
-            if is_late {
-                program.kill_as_late();
-            }
-        }
+    /// Kills the programs that are left at the end of a run.
+    pub(crate) fn kill_late_programs(&mut self) {
+        self.all.iter_mut().for_each(Program::kill_as_late);
+    }
+
+    /// Returns whether a running program has used corosync, or has asked for a time to stop.
+    pub(crate) fn awaits_orderly_stop(&self) -> bool {
+        let mut running = self.all.iter().filter(|it| it.child.is_some());
+        running.any(|it| it.has_ever_connected || it.spec.stop_timeout.is_some())
+    }
+
+    /// Returns the real time for which virtual time may stand still while the programs stop.
+    pub(crate) fn longest_standstill(&self) -> Duration {
+        let chosen = self.all.iter().filter_map(|it| it.spec.stop_timeout);
+        chosen.fold(TERMINATION_TIMEOUT, Duration::max)
     }
 }

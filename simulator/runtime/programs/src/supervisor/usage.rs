@@ -2,15 +2,15 @@
 //!
 //! Such a program can exit with 0 although the scenario's faults have never reached it, so the run
 //! reports a *misuse*. `misuse_of` in `quorate-event-loop` has the rules. This file chooses the
-//! programs to which they apply, and warns if they cannot be checked.
+//! programs to which they apply.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_daemon::ClientProcess;
-use quorate_event_loop::judge::misuse_of;
+use quorate_event_loop::judge::{evicted, may_lack_corosync, misuse_of};
 use quorate_event_loop::{Testbed, findings};
-use quorate_scenario::{Check, DaemonState, Failure, Misuse, NodeId, Scenario};
+use quorate_scenario::{Check, DaemonState, NodeId};
 
 use super::program::Program;
 use crate::node_environments::Role;
@@ -19,10 +19,7 @@ use crate::node_environments::Role;
 /// program has not reconnected since corosync was last gone.
 pub(super) fn lacks_corosync(testbed: &mut Testbed<'_>, program: &Program) -> bool {
     let Some(all) = findings::client_processes(testbed) else {
-        // A real corosync may have started so recently that the program is only now noticing its
-        // absence.
-        let since = testbed.backend.serves_since(program.spec.node);
-        return since.is_none_or(|since| testbed.now() < since + testbed.state.scenario.settle);
+        return may_lack_corosync(testbed, program.spec.node);
     };
     let own = processes_of(&all, program);
     let serves_since = testbed.backend.serves_since(program.spec.node);
@@ -62,35 +59,27 @@ pub(crate) fn failures(
     let Some(all) = findings::client_processes(testbed) else {
         return Vec::new();
     };
-    let now = testbed.now();
     let any_has_connected = programs.iter().any(|program| program.has_ever_connected);
-    let mut failures = Vec::new();
+    let mut failures = if have_settled {
+        evicted(testbed)
+    } else {
+        Vec::new()
+    };
     for program in programs {
         let is_exempt = match program.ended() {
             Some(ended) => ended.code != 0 || program.was_ended_by_step(),
             None => !have_settled || program.child.is_none() || program.life.is_stopped,
         };
-        if is_exempt {
+        if is_exempt || program.spec.is_client {
             continue;
         }
         let spec = &program.spec;
         let own = processes_of(&all, program);
-        let Some((misuse, at)) = misuse_of(testbed, spec.node, spec.is_client, &own) else {
-            continue;
-        };
         // A `[[program]]` that never connects is taken for a helper, as long as another program has
         // connected.
-        if misuse == Misuse::NeverConnected && spec.role == Role::Service && any_has_connected {
-            continue;
+        if !(own.is_empty() && spec.role == Role::Service && any_has_connected) {
+            failures.extend(misuse_of(testbed, spec.node, &spec.name, &own));
         }
-        let name = format!("{}: {}", program.title(), misuse.rule());
-        let mut check = Check::new(name, at.unwrap_or(now), Some(misuse.to_string()));
-        check.cause = Some(Failure::Misuse {
-            name: program.spec.name.clone(),
-            node: program.spec.node.0,
-            misuse,
-        });
-        failures.push(check);
     }
     failures
 }
@@ -98,7 +87,7 @@ pub(crate) fn failures(
 /// Returns a warning that the run has tested nothing, if none of the programs under test has ever
 /// connected to corosync. It warns only if they were evidently meant to: they run on several nodes,
 /// or a program with `client = true` has connected.
-pub(super) fn ignored_corosync(programs: &[Program], at: Duration) -> Option<Check> {
+pub(crate) fn ignored_corosync(programs: &[Program], at: Duration) -> Option<Check> {
     let (clients, servers): (Vec<_>, Vec<_>) =
         programs.iter().partition(|program| program.spec.is_client);
     let has_connected = |program: &&Program| program.has_ever_connected;
@@ -112,28 +101,4 @@ pub(super) fn ignored_corosync(programs: &[Program], at: Duration) -> Option<Che
         return None;
     };
     Some(Check::skipped("the programs use corosync", at, reason))
-}
-
-/// Returns a skipped check for each misuse that the scenario forbids. A run with real daemons
-/// cannot detect a misuse, because only simulated daemons record what programs do.
-pub(super) fn unexamined_on_real_daemons(
-    programs: &[Program],
-    scenario: &Scenario,
-    at: Duration,
-) -> Vec<Check> {
-    if programs.iter().all(|program| program.spec.is_client) {
-        return Vec::new();
-    }
-    let misuses = [
-        Misuse::NeverConnected,
-        Misuse::NotReconnected,
-        Misuse::StoppedReading,
-    ];
-    let forbidden = misuses
-        .iter()
-        .filter(|misuse| !scenario.allow.contains(&misuse.allowed_by()));
-    let reason = "real daemons do not show that; run the scenario without --real too";
-    forbidden
-        .map(|misuse| Check::skipped(format!("each program {}", misuse.rule()), at, reason))
-        .collect()
 }

@@ -159,6 +159,7 @@ impl BlockDetector {
             self.dirty.includes_all = false;
             // Only the supervisor processes remain in doubt: all others have just been examined.
             self.dirty.processes.extend(&self.supervisors);
+            self.complete_at = None;
         }
         let is_blocked =
             is_blocked && (self.is_complete(processes) || self.all_are_blocked(processes, hints));

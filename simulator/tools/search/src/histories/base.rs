@@ -59,8 +59,8 @@ pub struct HistoryCheck {
 }
 
 impl BaseScenario {
-    /// Parses a scenario with [`Scenario::parse`], and adds the defaults of a search. The expected
-    /// exit code is 0. With a seeded schedule, the date is fixed and programs get their random
+    /// Parses a scenario with [`Scenario::parse`], and adds the defaults of a search. With a seeded
+    /// schedule, the date is fixed and programs get their random
     /// numbers from the seed.
     ///
     /// # Errors
@@ -95,8 +95,6 @@ impl BaseScenario {
             may_kill: false,
             is_complete: false,
         };
-        // `value` inserts this default unless the scenario has the key.
-        base.value("expect", "exit_code", 0.into());
         // A quorum device can briefly leave both sides of a split quorate, which is no bug of the
         // programs.
         if StepKind::Qdevice.obstacle(&base.scenario).is_none()
@@ -110,7 +108,11 @@ impl BaseScenario {
     /// Makes all histories tolerate the condition `allowed`, by adding it to the list `allow` in
     /// the scenario's table `[expect]`.
     pub(super) fn allow(&mut self, allowed: Allowed) {
-        if let Some(toml::Value::Table(expect)) = self.table.get_mut("expect") {
+        let expect = self
+            .table
+            .entry("expect")
+            .or_insert(toml::Table::new().into());
+        if let toml::Value::Table(expect) = expect {
             base_scenario::allow(expect, allowed);
         }
     }

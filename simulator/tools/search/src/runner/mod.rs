@@ -22,7 +22,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use parking_lot::{Mutex, RwLock};
 use quorate_programs::{Tail, launch, sweep};
-use quorate_scenario::{Check, Timeliness, Verdict};
+use quorate_scenario::{Timeliness, Verdict};
 
 pub use interrupt::Interrupt;
 use places::Places;
@@ -180,13 +180,18 @@ impl HistoryRunner {
         let (status, printed, verdict) =
             output.map_err(|error| SearchError::Broken(error.into()))?;
         // A run is broken if it has written no verdict, or has failed despite a verdict of success.
-        let Some(mut verdict) = verdict.filter(|verdict| status.success() || !verdict.is_success())
+        let Some(mut verdict) =
+            verdict.filter(|it| status.success() || !it.is_success() || it.is_void())
         else {
             return Err(SearchError::Broken(anyhow!(
                 "a run ended with {status}:\n{}",
                 last_lines(&printed)
             )));
         };
+        if !verdict.is_success() && verdict.is_void() {
+            let messages = Vec::from_iter(verdict.failure_messages());
+            return Err(SearchError::Broken(anyhow!(messages.join("\n"))));
+        }
         // Count a run that has passed, but has needed more time than `--timeout`.
         if began.elapsed() > self.timeout && verdict.is_success() {
             let mut long_runs = self.long_runs.lock();
@@ -293,15 +298,9 @@ impl HistoryRunner {
 }
 
 /// Counts the generated steps that ran while a program was still alive in the coverage of
-/// `verdict`. If all programs had ended before the first generated step, reports the random steps
-/// as skipped.
+/// `verdict`.
 fn record_random_steps(history: &History, verdict: &mut Verdict) {
     let seen = verdict.steps_seen;
-    if !history.is_empty() && seen.is_some_and(|seen| seen <= history.first_step()) {
-        let reason = "the program had ended before the first one";
-        let skipped = Check::skipped("the random steps", Duration::ZERO, reason);
-        verdict.checks.push(skipped);
-    }
     let steps_run = seen.unwrap_or(verdict.observations.waits.len());
     for name in history.up_to(steps_run).operations() {
         verdict.coverage.operations.add(name, 1);

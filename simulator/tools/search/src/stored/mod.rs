@@ -297,7 +297,7 @@ impl Merge<'_> {
     /// generated steps themselves cause: violated invariants after a change of votes, and a brief
     /// split.
     fn expectations(&mut self) {
-        // Ignore `exit_code = 0` in the comparison, because every search adds that default.
+        // Up to release 0.1.5, every search has stored `exit_code = 0`.
         let without_default = |mut expect: Table| {
             expect.retain(|key, value| !(key == "exit_code" && value.as_integer() == Some(0)));
             expect
@@ -309,7 +309,7 @@ impl Merge<'_> {
             }
             return;
         }
-        let mut present = without_default(section(&self.given.keys, "expect"));
+        let mut present = section(&self.given.keys, "expect");
         // Generated steps that change votes can make two partitions quorate, so the find's
         // permission for that must stay.
         let mut operations = self.find.scenario.operations();
@@ -323,7 +323,7 @@ impl Merge<'_> {
         if self.find.scenario.allow.contains(&Allowed::BriefSplit) {
             base_scenario::allow(&mut present, Allowed::BriefSplit);
         }
-        if present != stored {
+        if without_default(present.clone()) != stored {
             self.remarks.push(Remark::Present("[expect]"));
         }
         self.table.insert("expect".to_owned(), present.into());

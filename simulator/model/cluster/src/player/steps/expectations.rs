@@ -2,24 +2,21 @@
 //!
 //! A step can expect a state of the nodes (`expect`), and events that programs have read from
 //! corosync (`received`, `received_exactly` and `callbacks`). Each comparison adds a check to the
-//! verdict. A warning is a skipped check.
+//! verdict.
 
 use std::time::Duration;
 
 use quorate_scenario::client_event::ClientTrace;
-use quorate_scenario::{Allowed, Check, EventExpectation, EventKey, EventWindow, Failure, Nodes};
+use quorate_scenario::{
+    Allowed, Check, EventExpectation, EventKey, EventWindow, Failure, Nodes, Step, Voids,
+};
 
 use super::{Awaiting, ScenarioPlayer};
 use crate::player::compare::{differences, nodes_in};
 
-/// The warning for two partitions that were quorate at once for a while (an overlap), as a quorum
-/// device's outdated vote can cause, if that does not count as a violation.
-const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
+/// The warning for two partitions of real daemons that were quorate at once for a while.
+const OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
     can cause; only a property can tell whether that did harm";
-
-/// The warning for a tolerated split of a `two_node` cluster in which no node was fenced.
-const BRIEF_SPLIT: &str = "both nodes were quorate in a split that ended before the programs could \
-    fence; only a property can tell whether that did harm";
 
 /// The advice that is appended to the failure if a scenario that relies on fencing has violations,
 /// normally because both nodes were quorate alone and neither was fenced.
@@ -98,7 +95,7 @@ impl ScenarioPlayer<'_> {
                     "it applies to no node, because none is up; name the nodes with the key node";
                 self.checks.push(Check {
                     place: Some(self.scenario.place(expectation.line)),
-                    ..Check::skipped(format!("expect {expectation}"), cluster.now(), reason)
+                    ..Check::untested(format!("expect {expectation}"), cluster.now(), reason)
                 });
             }
             for node in nodes {
@@ -144,12 +141,21 @@ impl ScenarioPlayer<'_> {
             EventWindow::default(),
         );
         let now = cluster.now();
-        // Steps that the run did not reach give a warning, and not a failure.
         if let Some(reason) = self.unfinished() {
+            let expects = |step: &Step| {
+                !(step.expect.is_empty() && step.received.is_empty() && step.conditions.is_empty())
+            };
+            let has_expectations =
+                self.scenario.steps[self.next..].iter().any(expects) || self.steps_left() == 0;
+            let voids = if has_expectations {
+                Voids::Pass
+            } else {
+                Voids::Nothing
+            };
             self.checks
-                .push(Check::skipped("every step runs", now, reason));
+                .push(Check::skipped("every step runs", now, reason).voiding(voids));
         }
-        // Compare the main program's exit status, or warn if the program has not ended.
+        // Compare the main program's exit status.
         match (self.scenario.exit_code, exit_code) {
             (Some(expected), Some(code)) => {
                 let failure = (expected != code).then(|| format!("it ended with {code}"));
@@ -164,12 +170,18 @@ impl ScenarioPlayer<'_> {
             }
             (Some(expected), None) => {
                 let name = format!("exit_code = {expected}");
-                self.checks
-                    .push(Check::skipped(name, now, "no program has run to its end"));
+                // The value 0 only permits an early exit.
+                let voids = if expected == 0 {
+                    Voids::Nothing
+                } else {
+                    Voids::Pass
+                };
+                let check = Check::skipped(name, now, "no program has run to its end");
+                self.checks.push(check.voiding(voids));
             }
             (None, None) if self.scenario.main.is_some() => {
                 self.checks
-                    .push(Check::skipped("[main]", now, "it has not run to its end"));
+                    .push(Check::untested("[main]", now, "it has not run to its end"));
             }
             (None, _) => {}
         }
@@ -203,20 +215,13 @@ impl ScenarioPlayer<'_> {
         let found = violations.len();
         let mut failure =
             (expected != found).then(|| format!("found {found}: {}", violations.join("; ")));
-        let mut warn = |reason| {
-            self.checks
-                .push(Check::skipped("only one side acts", now, reason))
-        };
-        // Warn of two quorate partitions that were tolerated, unless a node was fenced. If a
-        // `two_node` cluster fails the check instead, add advice on fencing.
-        if !self.scenario.relies_on_fencing {
-            if overlaps.iter().any(|overlap| !violations.contains(overlap)) {
-                warn(DEVICE_OVERLAP);
-            }
-        } else if let Some(failure) = &mut failure {
+        if let (Some(failure), true) = (&mut failure, self.scenario.relies_on_fencing) {
             *failure += UNFENCED_SPLIT;
-        } else if !self.splits.are_all_fenced() {
-            warn(BRIEF_SPLIT);
+        }
+        let is_tolerated = may_overlap || self.scenario.relies_on_fencing;
+        if !is_tolerated && overlaps.iter().any(|overlap| !violations.contains(overlap)) {
+            self.checks
+                .push(Check::skipped("only one side acts", now, OVERLAP));
         }
         let name = format!("{expected} violations of the invariants");
         self.checks.push(Check {
