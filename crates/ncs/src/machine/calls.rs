@@ -58,7 +58,9 @@ impl Machine {
             }
             stays
         });
-        if self.member().is_some() {
+        // Registering waits for no message. If every deregistration sent one, a loop of the two
+        // would queue messages faster than corosync delivers them.
+        if self.requesters.remove(&handle) && self.member().is_some() {
             // CPG delivers this message after all requests of the handle, so no request remains.
             out.push(multicast(&Message::Release { handle }));
         }
@@ -97,6 +99,7 @@ impl Machine {
     pub(super) fn send_call(&mut self, request: u64, out: &mut Vec<Effect>) {
         if let Some(call) = self.calls.get_mut(&request).filter(|call| !call.is_sent) {
             call.is_sent = true;
+            self.requesters.insert(call.handle);
             out.push(multicast(&Message::Lock {
                 op: call.op,
                 handle: call.handle,

@@ -59,6 +59,13 @@ fn deregister_ends_calls_of_the_handle() {
     assert_eq!(alone.done(), []);
 }
 
+#[test]
+fn handle_without_requests_sends_nothing() {
+    let mut alone = Alone::in_ring(&[1]);
+    alone.feed(Input::Register { handle: 7 });
+    assert_eq!(alone.machine.handle(Input::Deregister { handle: 7 }), []);
+}
+
 /// The withdrawal is ordered after the request, and undoes it.
 #[test]
 fn withdrawn_request_holds_nothing() {
