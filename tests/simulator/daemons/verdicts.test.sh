@@ -67,6 +67,17 @@ case_background_job_of_shell_is_judged() {
     has 'errs ended with 1'
 }
 
+case_client_gets_answers_of_outside_server() {
+    python3 "$here/mock.py" serve &
+    await test -s port
+    for family in unix tcp; do
+        passes quorate run -q --pace idle -- python3 "$here/mock.py" "$family"
+        lacks warning
+        fails_with 3 quorate run -q --pace idle -- sh -c "python3 $here/mock.py $family && exit 3"
+    done
+    passes quorate run -q --pace idle -- python3 "$here/mock.py" tcp-kept-open
+}
+
 case_failure_beside_outside_server_is_no_verdict() {
     python3 -c 'import socket, time; s = socket.socket(socket.AF_UNIX); s.bind("mock"); s.listen(); time.sleep(300)' &
     await test -S mock

@@ -578,6 +578,6 @@ fn ctl_acts_on_served_programs() {
     );
     printed(&ctl("kill 1"));
     printed(&ctl("wait"));
-    assert!(!printed(&ctl("status")).contains("expected to succeed"));
+    assert!(!printed(&ctl("status")).contains("exits successfully"));
     printed(&ctl("stop"));
 }

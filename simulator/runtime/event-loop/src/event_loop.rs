@@ -264,7 +264,9 @@ impl<'a> EventLoop<'a> {
                     return Ok(Some(timeout));
                 }
             }
-            state = self.testbed.state.scheduler.examine_deadlines(&agenda);
+            let is_answer_due = self.testbed.examine_outside_calls()?;
+            let scheduler = &mut self.testbed.state.scheduler;
+            state = scheduler.examine_deadlines(&agenda, is_answer_due);
             program_state::count_stalls(&mut self.testbed)?;
         }
         match state {

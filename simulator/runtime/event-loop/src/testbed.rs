@@ -197,6 +197,16 @@ impl<'a> Testbed<'a> {
         Ok(())
     }
 
+    /// Returns whether a server outside the run owes one of the blocked programs an answer.
+    pub(crate) fn examine_outside_calls(&mut self) -> Result<bool> {
+        // In lockstep, the reports have just been read with the requests.
+        if !self.scheduler().is_in_lockstep() {
+            self.read_reports()?;
+        }
+        let (now, cluster) = (self.now(), self.backend.server().runtime_dir());
+        Ok(self.state.limits.examine_outside_calls(cluster, now))
+    }
+
     /// Fails if a disk fault or a `clock_step` could not be simulated. `is_end` says that the event
     /// loop is about to return, and adds one test: a power cut can lose unsynced writes only if the
     /// preload library has been able to see every program's calls of fsync.

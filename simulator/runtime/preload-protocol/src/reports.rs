@@ -89,9 +89,9 @@ pub enum Fact<'a> {
         child: u32,
         status: i32,
     },
-    /// The process has connected to a Unix socket at which the process with this id listens. The id
-    /// is 0 if that process is outside its PID namespace.
-    CallsProcess(u32),
+    /// The process has connected its Unix socket `inode` to one at which the process `server`
+    /// listens. That id is 0 if the server is outside its PID namespace.
+    CallsProcess { server: u32, inode: u32 },
     /// One process has sent another a signal such as SIGSEGV, so the receiver's death is no crash.
     Sent {
         /// The id of the process that receives the signal, or 0 for a group of processes.
@@ -258,7 +258,10 @@ impl<'a> Report<'a> {
                 child: second.parse().ok()?,
                 status: third.parse().ok()?,
             },
-            "calls" => Fact::CallsProcess(first.parse().ok()?),
+            "calls" => Fact::CallsProcess {
+                server: first.parse().ok()?,
+                inode: second.parse().ok()?,
+            },
             "sent" => Fact::Sent {
                 process: first.parse().ok()?,
                 signal: second.parse().ok()?,
@@ -297,7 +300,7 @@ impl fmt::Display for Report<'_> {
                 child,
                 status,
             } => write!(f, "child-failed {parent} {child} {status}"),
-            Fact::CallsProcess(process) => write!(f, "calls {process}"),
+            Fact::CallsProcess { server, inode } => write!(f, "calls {server} {inode}"),
             Fact::Sent { process, signal } => write!(f, "sent {process} {signal}"),
             Fact::Ends(ending) => write!(f, "ends {ending}"),
         }
@@ -343,7 +346,10 @@ mod tests {
             Fact::NoAddress("10.0.0.1"),
             Fact::Forbidden("reboot"),
             Fact::NoDaemon("cpg"),
-            Fact::CallsProcess(7),
+            Fact::CallsProcess {
+                server: 7,
+                inode: 9,
+            },
             Fact::ChildFailed {
                 parent: 6,
                 child: 7,

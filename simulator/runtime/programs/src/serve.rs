@@ -15,7 +15,7 @@ use quorate_schedule::{POLL, Pace};
 use crate::output::Console;
 use crate::run::Termination;
 use crate::signals;
-use crate::supervisor::{Program, Supervisor};
+use crate::supervisor::{Failed, Program, Supervisor};
 use crate::syslog::Syslog;
 
 type Result<T> = std::result::Result<T, DriverError>;
@@ -67,12 +67,11 @@ impl Service<'_, '_> {
     /// `exit_code` expects its status.
     fn record_failures(&mut self, testbed: &mut Testbed<'_>) {
         for (index, program) in self.programs.iter().enumerate() {
-            if program.failure.is_none() {
-                continue;
-            }
-            let is_new = self.failed.insert(index);
-            if is_new && !program.has_failed_as(testbed.state.scenario.exit_code) {
-                testbed.add_check(failure_of(program));
+            if let Some(failed) = &program.failure {
+                let is_new = self.failed.insert(index);
+                if is_new && !failed.is_expected(testbed.state.scenario.exit_code) {
+                    testbed.add_check(expectation(failed));
+                }
             }
         }
     }
@@ -94,15 +93,12 @@ impl Service<'_, '_> {
     }
 }
 
-/// Returns the failed check that reports a program's bad exit.
-fn failure_of(program: &Program) -> Check {
-    let mut check = program.check(program.failure, Duration::ZERO);
-    check.name = format!("{}: expected to succeed", program.title());
-    check
-        .failure
-        .iter_mut()
-        .for_each(|text| text.extend(program.stop_advice()));
-    check
+/// A served cluster passes on no program's status, so a failure counts as an expectation.
+fn expectation(failed: &Failed) -> Check {
+    Check {
+        is_of_exit: false,
+        ..failed.check.clone()
+    }
 }
 
 impl Programs for Service<'_, '_> {
@@ -227,18 +223,15 @@ pub fn serve(
     Syslog::receive_all(&mut service.programs.environments.syslogs);
     service.programs.show_syslog(&mut event_loop.testbed);
     for (index, program) in service.programs.iter().enumerate() {
+        let Some(failed) = &program.failure else {
+            continue;
+        };
         // A signal to this command may have reached the programs too.
-        let has_failed = program.has_crashed()
-            || (program.failure.is_some()
-                && service.interrupts == 0
-                && has_exited[index]
-                && !program.spec.is_client);
-        if has_failed && !service.failed.contains(&index) {
-            verdict.checks.push(failure_of(program));
+        let counts = service.interrupts == 0 && has_exited[index] && !program.spec.is_client;
+        if (counts || program.has_crashed()) && !service.failed.contains(&index) {
+            verdict.checks.push(expectation(failed));
         }
-        if program.has_crashed() {
-            verdict.evidence += &program.backtrace.clone().with_names().to_string();
-        }
+        verdict.evidence += &failed.evidence().backtrace;
     }
     event_loop.announce(&verdict);
     Ok(verdict)

@@ -58,5 +58,6 @@ pub use node_hardware::NodeHardware;
 pub use notices::{Notices, WallClockNotice};
 pub use outputs::{Output, Release};
 pub use scheduler::{FIRST_POLL, POLL, ProgramsState, Scheduler};
+pub use sys::tcp_packets;
 pub use threads::{Deadlines, Examined, Influence, Processes, Threads, WallClockProgram};
 pub use turns::{Origin, Seeded};

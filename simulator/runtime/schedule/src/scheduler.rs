@@ -389,8 +389,8 @@ impl Scheduler {
     /// Determines whether virtual time may skip, which requires that the deadline of each blocked
     /// thread is known. Returns `Blocked` if it may, `WallClock` if time must follow the wall
     /// clock, and `Running` if the caller must ask again. Call this after all threads were found
-    /// blocked.
-    pub fn examine_deadlines(&mut self, agenda: &Agenda) -> ProgramsState {
+    /// blocked. `is_answer_due` says that a program waits for a server outside the run.
+    pub fn examine_deadlines(&mut self, agenda: &Agenda, is_answer_due: bool) -> ProgramsState {
         if let Pace::Real(_) = self.pace {
             return ProgramsState::WallClock;
         }
@@ -415,6 +415,10 @@ impl Scheduler {
                     })
                     .or(self.anchor);
                 return self.follow(program);
+            }
+            _ if is_answer_due && self.is_skipping(agenda) => {
+                self.is_following = true;
+                return ProgramsState::WallClock;
             }
             // Time is not advancing, so leave open whether it follows the wall clock.
             Deadlines::WallClock(..) if !self.is_skipping(agenda) => {}

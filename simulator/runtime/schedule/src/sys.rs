@@ -6,6 +6,7 @@ use std::os::fd::{AsRawFd as _, BorrowedFd};
 use libc::{c_int, c_long};
 use quorate_preload_protocol::ClockPage;
 use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
+use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 /// A writable shared mapping of the file that holds the [`ClockPage`]. Other processes only read
 /// the file.
@@ -108,4 +109,20 @@ pub(crate) fn has_unread(socket: BorrowedFd<'_>) -> bool {
     unsafe { libc::ioctl(socket.as_raw_fd(), libc::TIOCOUTQ, &raw mut bytes) };
     // The count of unread bytes is 1 for a moment while the kernel frees the last message.
     bytes > 1
+}
+
+/// Returns how many packets with data a process's TCP socket has sent and received. Returns `None`
+/// for another socket, and without the right to trace the process.
+#[must_use]
+pub fn tcp_packets(process: i32, fd: c_int) -> Option<(u32, u32)> {
+    let process = pidfd_open(Pid::from_raw(process)?, PidfdFlags::empty()).ok()?;
+    let socket = pidfd_getfd(process, fd, PidfdGetfdFlags::empty()).ok()?;
+    let mut size = size_of::<libc::tcp_info>() as libc::socklen_t;
+    // SAFETY: `tcp_info` consists of integers, and the kernel writes at most `size` bytes.
+    unsafe {
+        let mut info: libc::tcp_info = std::mem::zeroed();
+        let (fd, value) = (socket.as_raw_fd(), (&raw mut info).cast());
+        let result = libc::getsockopt(fd, libc::SOL_TCP, libc::TCP_INFO, value, &raw mut size);
+        (result == 0).then_some((info.tcpi_data_segs_out, info.tcpi_data_segs_in))
+    }
 }

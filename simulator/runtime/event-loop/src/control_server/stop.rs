@@ -152,7 +152,7 @@ fn judge_survivors(testbed: &mut Testbed<'_>) {
             ended_by,
             ..Record::default()
         };
-        if let Some(check) = record.check(testbed.state.scenario) {
+        if let Some(check) = record.check(&testbed.state.scenario.allow) {
             testbed.add_check(check);
         }
     }

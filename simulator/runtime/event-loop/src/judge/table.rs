@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use quorate_scenario::{Allowed, Check, Failure, Misuse, NodeId, ProgramEnd, Scenario};
+use quorate_scenario::{Allowed, Check, Failure, Misuse, NodeId, ProgramEnd};
 
 use crate::evidence::crash_of;
 
@@ -88,8 +88,7 @@ impl Record {
         let has_failed = status != 0 && (!is_signal || crash.is_some());
         let is_collected = self.collector != Collector::Nobody && status != 0;
         let of_worker = is_collected.then_some(Allowed::WorkerCrash);
-        let signal = Signal::try_from(status - 128).ok().map(|it| it.to_string());
-        let end = Breach::End(ProgramEnd::Status(status, signal));
+        let end = Breach::End(end_with(status));
         let row = if self.collector == Collector::Test && has_failed {
             return None;
         } else if let Some(report) = &self.report {
@@ -122,8 +121,8 @@ impl Record {
 
     /// Returns a failed check if the process is broken.
     #[must_use]
-    pub fn check(&self, scenario: &Scenario) -> Option<Check> {
-        let (breach, word) = self.breach(&scenario.allow)?;
+    pub fn check(&self, allowed: &[Allowed]) -> Option<Check> {
+        let (breach, word) = self.breach(allowed)?;
         let (name, node) = (self.name.clone(), self.node.0);
         let (rule, mut text, cause) = match breach {
             Breach::End(end) => {
@@ -136,7 +135,11 @@ impl Record {
             }
             Breach::LateStop(limit) => {
                 let text = format!("it had not stopped {limit:?} after SIGTERM");
-                ("stops in time", text, None)
+                let cause = self
+                    .status
+                    .map(end_with)
+                    .map(|end| Failure::Program { name, end });
+                ("stops in time", text, cause)
             }
             Breach::EarlyExit => {
                 let text = format!(
@@ -161,6 +164,13 @@ impl Record {
             ..Check::new(title, self.at, Some(text))
         })
     }
+}
+
+/// Describes an exit status for a message, as in `ended with 139 (SIGSEGV)`.
+#[must_use]
+pub fn end_with(status: i32) -> ProgramEnd {
+    let signal = Signal::try_from(status - 128).ok();
+    ProgramEnd::Status(status, signal.map(|it| it.to_string()))
 }
 
 #[must_use]

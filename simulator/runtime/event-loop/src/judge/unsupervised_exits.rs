@@ -52,7 +52,7 @@ pub(super) fn add_new(verdict: &mut Verdict, testbed: &mut Testbed<'_>) {
             record.ended_by = EndedBy::Request;
         }
         let is_expected = record.report.is_none() && record.status == scenario.exit_code;
-        let Some(check) = record.check(scenario) else {
+        let Some(check) = record.check(&scenario.allow) else {
             continue;
         };
         // A broken worker may fail again whenever its parent replaces it.

@@ -111,7 +111,7 @@ fn check(
         misuse: Some(misuse),
         ..Record::default()
     };
-    record.check(testbed.state.scenario)
+    record.check(&testbed.state.scenario.allow)
 }
 
 /// Returns each [`Family`] that has a process which has neither exited nor been stopped by a

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use procfs::net::{self, TcpState, UdpState};
-use procfs::process::{FDTarget, all_processes};
+use procfs::process::{FDInfo, FDTarget, all_processes};
 use quorate_preload_protocol::programs::NODE_PREFIX;
 use quorate_preload_protocol::reports::{Protocol, Socket};
 use quorate_scenario::NodeId;
@@ -58,8 +58,24 @@ pub(super) fn all() -> Vec<OpenSocket> {
     sockets.collect()
 }
 
-/// Maps the inode of each socket that a process of this cluster has open to that process's node.
-pub(super) fn owners(cluster: &Path) -> BTreeMap<u32, NodeId> {
+/// A descriptor of a socket in a process of the cluster.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Owner {
+    pub(super) node: NodeId,
+    pub(super) process: i32,
+    pub(super) fd: i32,
+}
+
+impl Owner {
+    /// Returns whether the descriptor still refers to the socket with this inode.
+    pub(super) fn has(self, inode: u32) -> bool {
+        let descriptor = FDInfo::from_raw_fd(self.process, self.fd);
+        descriptor.is_ok_and(|it| matches!(it.target, FDTarget::Socket(own) if own as u32 == inode))
+    }
+}
+
+/// Maps the inode of each socket that a process of this cluster has open to its owner.
+pub(super) fn owners(cluster: &Path) -> BTreeMap<u32, Owner> {
     let mut owners = BTreeMap::new();
     // Skip what cannot be read, because processes exit and close descriptors meanwhile.
     for process in all_processes().into_iter().flatten().flatten() {
@@ -68,7 +84,8 @@ pub(super) fn owners(cluster: &Path) -> BTreeMap<u32, NodeId> {
         };
         for descriptor in process.fd().into_iter().flatten().flatten() {
             if let FDTarget::Socket(inode) = descriptor.target {
-                owners.insert(inode as u32, node);
+                let (process, fd) = (process.pid, descriptor.fd);
+                owners.insert(inode as u32, Owner { node, process, fd });
             }
         }
     }
@@ -76,7 +93,7 @@ pub(super) fn owners(cluster: &Path) -> BTreeMap<u32, NodeId> {
 }
 
 /// Returns the node on which a process runs, if it belongs to the cluster with this directory.
-fn node_of(process: u32, cluster: &Path) -> Option<NodeId> {
+pub(super) fn node_of(process: u32, cluster: &Path) -> Option<NodeId> {
     let run_dir = run_dir_of(process)?;
     let name = run_dir.strip_prefix(cluster).ok()?.to_str()?;
     name.strip_prefix(NODE_PREFIX)?.parse().ok().map(NodeId)

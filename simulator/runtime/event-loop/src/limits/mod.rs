@@ -12,6 +12,7 @@
 //! * `report_file` reads the new reports.
 //! * `network` finds the programs' traffic that crosses a fault or goes to an outside server. It
 //!   gets the open connections from `kernel_sockets`.
+//! * `outside_calls` estimates when such a server owes an answer.
 //! * `addresses` tells the preload library which hosts programs must not reach.
 //! * `crashes` collects the crashes of processes whose exit status Quorate does not get.
 
@@ -19,6 +20,7 @@ mod addresses;
 mod crashes;
 mod kernel_sockets;
 mod network;
+mod outside_calls;
 mod report_file;
 
 use std::collections::BTreeMap;
@@ -29,7 +31,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_preload_protocol::programs::DEBTS;
-use quorate_preload_protocol::reports::{Fact, PORTS, Socket};
+use quorate_preload_protocol::reports::{Fact, PORTS, Protocol, Socket};
 use quorate_proto::CsError;
 use quorate_scenario::fault::{Function, service_named};
 use quorate_scenario::log::{LogEvent, Record};
@@ -40,6 +42,7 @@ use addresses::Addresses;
 use crashes::Crashes;
 use crashes::Death;
 use network::ProgramNetwork;
+use outside_calls::{Answer, OutsideCall};
 use report_file::{ReportFile, create_shared};
 
 /// Something that programs may need and that the simulation cannot do. A run warns of each limit
@@ -56,7 +59,7 @@ enum Limit {
     SharedPorts,
     /// A program has tried to set the machine's clock, or to reset the machine.
     Machine,
-    /// A program has called a server outside the run, for which virtual time does not wait.
+    /// Virtual time has gone on while a server outside the run may have owed an answer.
     OutsideServer,
 }
 
@@ -81,8 +84,8 @@ impl Limit {
             ],
             Self::OutsideServer => [
                 "answers from a server outside the run",
-                "virtual time does not wait for that server, so a client's timeout can expire at \
-                 once; start the server as a [[program]], or pass --pace real to quorate run",
+                "virtual time went on while that call was open, so a client's timeout can expire \
+                 early; start the server as a [[program]], or pass --pace real to quorate run",
             ],
             Self::Machine => [
                 "setting the clock or resetting the node",
@@ -99,8 +102,9 @@ pub(crate) struct Limits {
     reports: ReportFile,
     addresses: Addresses,
     network: ProgramNetwork,
-    /// Whether virtual time does not wait for a server outside the run.
+    /// Whether virtual time can get ahead of a server outside the run.
     outruns_servers: bool,
+    outside_calls: Vec<OutsideCall>,
     has_own_network: bool,
     pub(crate) crashes: Crashes,
     /// For each node, the last port that a program found in use by something outside the cluster.
@@ -122,7 +126,8 @@ impl Limits {
             reports: ReportFile::create(cluster)?,
             addresses: Addresses::create(cluster, scenario)?,
             network: ProgramNetwork::new(cluster),
-            outruns_servers: pace == Pace::Idle,
+            outruns_servers: !matches!(pace, Pace::Real(_)),
+            outside_calls: Vec::new(),
             has_own_network: scenario.own_network.is_some(),
             crashes: Crashes::default(),
             ports_in_use: BTreeMap::new(),
@@ -189,11 +194,11 @@ impl Limits {
                 process,
                 signal,
             }),
-            Fact::CallsProcess(server)
+            Fact::CallsProcess { server, inode }
                 if self.outruns_servers && self.network.is_outside(node, server) =>
             {
                 let occasion = format!("node {node} called a Unix socket");
-                self.meet(Limit::OutsideServer, now, occasion);
+                self.outside_calls.push(OutsideCall::new(inode, occasion));
             }
             _ => {}
         }
@@ -208,10 +213,30 @@ impl Limits {
             self.meet(Limit::UncutTraffic, now, occasion);
         }
         if self.outruns_servers && !self.has_own_network {
-            if let Some(occasion) = self.network.look_for_outside_server(node, socket) {
-                self.meet(Limit::OutsideServer, now, occasion);
+            match self.network.look_for_outside_server(node, socket) {
+                Some(occasion) if socket.protocol == Protocol::Tcp => {
+                    let call = OutsideCall::new(socket.inode, occasion);
+                    self.outside_calls.push(call);
+                }
+                Some(occasion) => self.meet(Limit::OutsideServer, now, occasion),
+                None => {}
             }
         }
+    }
+
+    /// Returns whether a server outside the run owes an answer, and forgets the closed calls.
+    pub(crate) fn examine_outside_calls(&mut self, cluster: &Path, now: Duration) -> bool {
+        let mut is_due = false;
+        self.outside_calls.retain_mut(|call| {
+            let answer = call.examine(cluster);
+            if answer == Answer::GivenUp {
+                let first = self.met.entry(Limit::OutsideServer);
+                first.or_insert_with(|| (now, call.occasion.clone()));
+            }
+            is_due |= answer == Answer::Due;
+            answer != Answer::Closed
+        });
+        is_due
     }
 
     /// Looks in the new log events for a partition or a power cut, and records a limit if programs

@@ -32,9 +32,9 @@ pub(super) struct ProgramNetwork {
     /// The node of each socket that has connected or sent a datagram, by the socket's inode.
     senders: BTreeMap<u32, NodeId>,
     powered_off: BTreeSet<NodeId>,
-    /// The destinations that have been checked for an outside server. Each address is looked up
-    /// only once, because that is slow.
-    looked_up: BTreeSet<SocketAddr>,
+    /// Whether each destination has an outside server. Each is looked up only once, because that is
+    /// slow.
+    looked_up: BTreeMap<SocketAddr, bool>,
 }
 
 /// An open connection between programs on two nodes. The node `to` receives at `port`.
@@ -102,39 +102,38 @@ impl ProgramNetwork {
         let Socket {
             protocol, address, ..
         } = socket;
-        if self.looked_up.len() >= MAX_LOOKUPS
-            || self.looked_up.contains(&address)
-            || !self.receivers(protocol, address).is_empty()
-            || self.is_private(from)
-        {
+        if !self.receivers(protocol, address).is_empty() || self.is_private(from) {
             return None;
         }
-        self.looked_up.insert(address);
-        if is_local(address.ip()) {
-            let server = kernel_sockets::all().into_iter().find(|it| {
-                it.peer.is_none()
-                    && it.own.protocol == protocol
-                    && it.own.address.port() == address.port()
-            })?;
-            if kernel_sockets::owners(&self.cluster).contains_key(&server.own.inode) {
-                return None;
-            }
-        } else if protocol == Protocol::Udp {
+        if self.looked_up.len() < MAX_LOOKUPS && !self.looked_up.contains_key(&address) {
+            self.looked_up
+                .insert(address, self.has_outside_server(protocol, address));
+        }
+        let (host, port, protocol) = (address.ip(), address.port(), protocol.name());
+        let is_outside = *self.looked_up.get(&address)?;
+        is_outside.then(|| format!("node {from} called {host} at port {port}/{protocol}"))
+    }
+
+    fn has_outside_server(&self, protocol: Protocol, address: SocketAddr) -> bool {
+        if !is_local(address.ip()) {
             // Programs connect a UDP socket to a remote address just to learn their own address.
-            return None;
+            return protocol == Protocol::Tcp;
         }
-        Some(format!(
-            "node {from} called {} at port {}/{}",
-            address.ip(),
-            address.port(),
-            protocol.name()
-        ))
+        let server = kernel_sockets::all().into_iter().find(|it| {
+            it.peer.is_none()
+                && it.own.protocol == protocol
+                && it.own.address.port() == address.port()
+        });
+        server.is_some_and(|it| !kernel_sockets::owners(&self.cluster).contains_key(&it.own.inode))
     }
 
     /// Returns whether a process whose Unix socket a program on the node `from` has called is
     /// outside the run. A listener that has exited has probably left its socket to a daemon.
     pub(super) fn is_outside(&self, from: NodeId, server: u32) -> bool {
-        let is_of_run = || ancestors(server).contains(&std::process::id());
+        let is_of_run = || {
+            kernel_sockets::node_of(server, &self.cluster).is_some()
+                || ancestors(server).contains(&std::process::id())
+        };
         !self.is_private(from) && (server == 0 || (parent_of(server).is_some() && !is_of_run()))
     }
 
@@ -203,7 +202,10 @@ impl ProgramNetwork {
             // A UDP socket also receives at the port that the kernel has given it for sending.
             let receives = socket.peer.is_none() || socket.own.protocol == Protocol::Udp;
             let inode = socket.own.inode;
-            let owner = self.senders.get(&inode).or(unreported.get(&inode));
+            let owner = self
+                .senders
+                .get(&inode)
+                .or(unreported.get(&inode).map(|it| &it.node));
             if let (Some(node), true) = (owner, receives) {
                 self.add_listener(*node, socket.own);
             }
@@ -213,7 +215,10 @@ impl ProgramNetwork {
             let Socket {
                 protocol, inode, ..
             } = socket.own;
-            let owner = self.senders.get(&inode).or(unreported.get(&inode));
+            let owner = self
+                .senders
+                .get(&inode)
+                .or(unreported.get(&inode).map(|it| &it.node));
             if let Some((&from, peer)) = owner.zip(socket.peer) {
                 let others = self
                     .receivers(protocol, peer)

@@ -77,7 +77,10 @@ pub(crate) unsafe fn refuse_or_report(
 pub(crate) fn report_unix_peer(fd: c_int) {
     if !is_check() && option(fd, libc::SO_TYPE, 0) != libc::SOCK_DGRAM {
         // The option begins with the process id, and the kernel truncates it.
-        report(Fact::CallsProcess(option(fd, libc::SO_PEERCRED, 0)));
+        report(Fact::CallsProcess {
+            server: option(fd, libc::SO_PEERCRED, 0),
+            inode: inode(fd),
+        });
     }
 }
 

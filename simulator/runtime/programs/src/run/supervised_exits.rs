@@ -1,19 +1,18 @@
-//! Decides which programs fail a run, and with which exit status.
+//! Puts the programs' failures into the verdict, and chooses the run's exit status.
 //!
-//! The scenario's `exit_code` is compared with the exit status of the main program. In a run
-//! without a main program, it is compared with the status of the first program that has failed. A
-//! program that the run itself has stopped counts as having exited with 0. Any other failure of a
-//! program fails the run.
+//! The judge's table has decided which exits are failures. The scenario's `exit_code` is compared
+//! with the exit status of the main program. In a run without a main program, it is compared with
+//! the status of the first program that has failed. A program that the run itself has stopped
+//! counts as having exited with 0.
 
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use quorate_event_loop::evidence::is_crash;
-use quorate_event_loop::judge::{Record, describe_missed_steps};
-use quorate_scenario::{Check, FailedProgram, Failure, Scenario, Verdict};
+use quorate_event_loop::judge::Record;
+use quorate_scenario::{Check, Failure, Verdict};
 
 use crate::node_environments::Role;
-use crate::supervisor::{Ended, Program};
+use crate::supervisor::{Ended, Failed, Program};
 
 /// The circumstances in which a run has ended, by which the exits of its programs are judged.
 #[derive(Debug, Default)]
@@ -38,20 +37,12 @@ pub(super) struct RunEnd {
     pub(super) expected_code: Option<i32>,
 }
 
-/// The exit of one program, and whether it fails the run.
-struct JudgedExit<'a> {
-    program: &'a Program,
-    failure: Option<Ended>,
-    /// How many steps ran after the program had exited.
-    missed_steps: usize,
-}
-
 /// Returns the exit that counts as the result of the main program, which may have been restarted:
 /// its first failure, or else its last exit. `has_stopped_programs` says that the run itself has
 /// ended the programs with SIGTERM after the scenario. In that case, and after an end on
 /// purpose, the status is 0 unless the program has failed.
 pub(super) fn exit_of_main(main: &Program, has_stopped_programs: bool) -> Option<Ended> {
-    let mut ended = main.failure.or(main.ended())?;
+    let mut ended = main.failure.as_ref().map(|it| it.ended).or(main.ended())?;
     if (has_stopped_programs && main.failure.is_none()) || main.has_ended_on_purpose() {
         ended.code = 0;
     }
@@ -66,51 +57,53 @@ impl RunEnd {
     pub(super) fn judge(&self, programs: &[Program], verdict: &mut Verdict) {
         let main = Program::main_of(programs);
         let mut exits = Vec::new();
-        if let Some(main) = main {
-            exits.extend(self.judge_main(main));
-            verdict.failed_status = exits.iter().find_map(|exit| Some(exit.failure?.code));
+        // A main program that a step or a signal has ended has no result, unless the run went on.
+        let ended = main
+            .zip(self.main_exit)
+            .and_then(|(main, ended)| Failed::of_status(main, ended));
+        let failed = main
+            .and_then(|main| main.failure.as_ref())
+            .or(ended.as_ref());
+        if let (Some(main), true) = (main, self.judges_main(failed)) {
+            verdict.failed_status = failed.map(|it| it.ended.code);
+            exits.push((main, failed, self.missed_steps()));
         }
-        // Judge the other programs. The main program, if there is one, is the first in the list.
+        // The main program, if there is one, is the first in the list.
         for program in &programs[main.is_some().into()..] {
-            let is_expected = main.is_none() && program.has_failed_as(self.expected_code);
-            exits.push(JudgedExit {
-                program,
-                failure: if is_expected { None } else { program.failure },
-                missed_steps: 0,
-            });
+            let counts = |it: &&Failed| main.is_some() || !it.is_expected(self.expected_code);
+            exits.push((program, program.failure.as_ref().filter(counts), 0));
         }
-        exits.sort_by_key(|exit| exit.failure.map_or(Duration::MAX, |ended| ended.at));
-        for exit in exits {
-            self.record(verdict, exit);
+        exits.sort_by_key(|(_, failed, _)| failed.map_or(Duration::MAX, |it| it.ended.at));
+        for (program, failed, missed_steps) in exits {
+            match failed {
+                Some(failed) => add_failure(verdict, program, failed, missed_steps),
+                None => verdict.checks.push(self.success(program)),
+            }
         }
         if let Some(signal) = self.interrupted {
             self.judge_interrupt(signal, verdict);
         }
     }
 
-    /// Adds the failures that appear only during the run's final SIGTERM to the verdict: a crash or
-    /// a sanitizer's report of a `[[program]]`. `had_passed` has a flag for each of `programs`,
-    /// which is true if the program had not failed before the cleanup. Only those programs are
-    /// examined.
-    pub(super) fn judge_cleanup(
-        &self,
-        programs: &[Program],
-        had_passed: &[bool],
-        verdict: &mut Verdict,
-    ) {
-        for (program, &had_passed) in programs.iter().zip(had_passed) {
-            if had_passed && program.spec.role == Role::Service && program.has_crashed() {
-                // Replace the passed check that `judge` has recorded for this program.
-                let passed = program.check(None, self.at).name;
-                verdict
-                    .checks
-                    .retain(|check| check.name != passed || check.failure.is_some());
-                let exit = JudgedExit {
-                    program,
-                    failure: program.failure,
-                    missed_steps: 0,
-                };
-                self.record(verdict, exit);
+    /// Adds the failures that appear only during the run's final SIGTERM to the verdict, such as
+    /// the crash of a `[[program]]` that had not failed before.
+    pub(super) fn judge_cleanup(&self, programs: &[Program], verdict: &mut Verdict) {
+        for program in programs
+            .iter()
+            .filter(|it| it.spec.role == Role::Service && it.has_crashed())
+        {
+            let name = self.success(program).name;
+            let passed = verdict
+                .checks
+                .iter()
+                .position(|it| it.name == name && it.failure.is_none());
+            let failed = program
+                .failure
+                .as_ref()
+                .filter(|it| !it.is_expected(self.expected_code));
+            if let Some((passed, failed)) = passed.zip(failed) {
+                verdict.checks.remove(passed);
+                add_failure(verdict, program, failed, 0);
             }
         }
     }
@@ -149,7 +142,7 @@ impl RunEnd {
 
     /// Returns a failed expectation if a program that has to last has exited with 0 before the
     /// scenario was over, so that the remaining steps have not tested it.
-    pub(super) fn early_exit(&self, programs: &[Program], scenario: &Scenario) -> Option<Check> {
+    pub(super) fn early_exit(&self, programs: &[Program]) -> Option<Check> {
         let of_main = Program::main_of(programs).zip(self.main_exit);
         let of_main = of_main.map(|(main, ended)| (main, ended, self.missed_steps()));
         let must_last = |it: &&Program| {
@@ -169,27 +162,19 @@ impl RunEnd {
                 missed_steps,
                 ..program.record(ended.at)
             }
-            .check(scenario)
+            .check(&[])
         })
     }
 
-    /// Returns the exit of the main program, marked as a failure unless its status is 0. Returns
-    /// `None` if the program has not ended, or if its status is compared with the scenario's
-    /// `exit_code` elsewhere.
-    fn judge_main<'a>(&self, main: &'a Program) -> Option<JudgedExit<'a>> {
-        let ended = self.main_exit.or(main.failure)?;
-        let is_judged_here = match self.expected_code {
-            // A sanitizer's report fails the program even if it exits with the expected status.
-            _ if main.report.is_some() => true,
-            Some(0) => ended.code != 0,
-            Some(expected) => self.is_cut_short && ended.code != expected,
-            None => true,
+    /// Returns false if the main program has not ended, or if its status is compared with the
+    /// scenario's `exit_code` elsewhere.
+    fn judges_main(&self, failed: Option<&Failed>) -> bool {
+        let Some(failed) = failed else {
+            return self.main_exit.is_some() && self.expected_code.is_none();
         };
-        is_judged_here.then(|| JudgedExit {
-            program: main,
-            failure: (ended.code != 0).then_some(ended),
-            missed_steps: self.missed_steps(),
-        })
+        // A sanitizer's report fails the program even if it exits with the expected status.
+        let is_compared = self.expected_code.is_some_and(|code| code != 0) && !self.is_cut_short;
+        failed.report.is_some() || !(is_compared || failed.is_expected(self.expected_code))
     }
 
     /// Marks the run as incomplete because `signal` has interrupted it, unless the main program had
@@ -215,46 +200,13 @@ impl RunEnd {
         });
     }
 
-    /// Adds the check for one program's exit, and a message if the program has failed.
-    fn record(&self, verdict: &mut Verdict, exit: JudgedExit<'_>) {
-        let program = exit.program;
-        verdict.checks.push(Check {
+    fn success(&self, program: &Program) -> Check {
+        let name = format!("{}: exits successfully", program.title());
+        let at = program.ended().map_or(self.at, |ended| ended.at);
+        Check {
             is_of_exit: true,
-            ..program.check(exit.failure, self.at)
-        });
-        let Some(ended) = exit.failure else {
-            return;
-        };
-        // Say which process has failed, how and when, and append what may explain the failure.
-        let subject = ended.subject().map(|it| format!("{it} "));
-        let mut message = format!(
-            "{}: {}{} at {:?}",
-            program.title(),
-            subject.unwrap_or_default(),
-            program.describe(ended),
-            ended.at
-        );
-        if exit.missed_steps > 0 {
-            message += ", before the scenario was over: ";
-            message += &describe_missed_steps(exit.missed_steps);
+            ..Check::new(name, at, None)
         }
-        message.extend(program.core_file.as_ref().map(|core| format!("; {core}")));
-        message.extend(program.stop_advice());
-        // A process in the background that has not crashed may be a helper that a script has
-        // forgotten, so tell the user how to end it.
-        if ended.is_of_orphan && ended.signal().is_none_or(|signal| !is_crash(signal)) {
-            message +=
-                "; a script that leaves such a process behind can `kill` it and `wait` for it";
-        }
-        // Only the first failure that is recorded gets a backtrace, and can set the run's exit
-        // status.
-        if verdict.failed_program.is_none() {
-            let evidence = evidence(program, ended);
-            message += format!("\n{}", evidence.backtrace).trim_end();
-            verdict.failed_status.get_or_insert(ended.code);
-            verdict.failed_program = Some(evidence);
-        }
-        verdict.messages.push(message);
     }
 
     /// Returns how many steps ran after the main program had exited, or 0 if it was allowed to exit
@@ -267,30 +219,17 @@ impl RunEnd {
     }
 }
 
-/// Collects the details of a program's failure for the verdict, such as its last line of output and
-/// its backtrace.
-fn evidence(program: &Program, ended: Ended) -> FailedProgram {
-    let backtrace = program.backtrace.clone().with_names();
-    // A program that exits or aborts has usually printed the reason. After any other signal, its
-    // last line is unrelated.
-    let has_said_why =
-        program.report.is_none() && matches!(ended.signal(), None | Some(Signal::SIGABRT));
-    FailedProgram {
-        steps_run: ended.steps,
-        last_line: if has_said_why {
-            program.last_line.clone()
-        } else {
-            String::new()
-        },
-        sanitizer_report: program
-            .report
-            .as_ref()
-            .map(|report| report.text.clone())
-            .unwrap_or_default(),
-        has_outlasted_stop: program.stop_advice().is_some(),
-        crash_site: backtrace.place(),
-        backtrace: backtrace.to_string(),
+fn add_failure(verdict: &mut Verdict, program: &Program, failed: &Failed, missed_steps: usize) {
+    let mut message = format!("{}: {}", program.title(), failed.message(missed_steps));
+    // Only the first failure gets a backtrace, and can set the run's exit status.
+    if verdict.failed_program.is_none() {
+        let evidence = failed.evidence();
+        message += format!("\n{}", evidence.backtrace).trim_end();
+        verdict.failed_status.get_or_insert(failed.ended.code);
+        verdict.failed_program = Some(evidence);
     }
+    verdict.messages.push(message);
+    verdict.checks.push(failed.check.clone());
 }
 
 #[cfg(test)]
@@ -347,7 +286,7 @@ mod tests {
         };
         for role in [Foreground, Service] {
             let mut program = Program::exited(role, 1, 1);
-            program.report = Some(SanitizerReport {
+            program.failure.as_mut().unwrap().report = Some(SanitizerReport {
                 summary: "LeakSanitizer: memory leak".to_owned(),
                 text: String::new(),
             });

@@ -193,7 +193,7 @@ impl Program {
             },
             ..self.record(ended.at)
         };
-        if let Some(check) = record.check(testbed.state.scenario) {
+        if let Some(check) = record.check(&testbed.state.scenario.allow) {
             testbed.add_check(Check {
                 is_of_exit: false,
                 ..check
@@ -207,7 +207,7 @@ impl Program {
         if !self.life.background.has_warned {
             self.life.background.has_warned = true;
             let name = format!("{} in the background", self.title());
-            let occasion = format!("a process {}", ended.describe());
+            let occasion = format!("a process {}", judge::end_with(ended.code));
             testbed.add_check(Check::limit(name, ended.at, occasion, reason).voiding(voids));
         }
     }

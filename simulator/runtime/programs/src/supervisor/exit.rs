@@ -10,6 +10,7 @@ use quorate_event_loop::judge::{self, EndedBy, Record, has_lost_corosync};
 use quorate_scenario::DaemonState;
 use quorate_scenario::log::LogEvent;
 
+use super::failed::Failed;
 use super::program::{Ended, Program};
 use super::sanitizers::SanitizerReport;
 use super::{Supervisor, backtrace_file, sanitizer_log, usage};
@@ -72,13 +73,8 @@ impl Supervisor<'_> {
         // Only the program's first failure is kept.
         let mut has_failed = record.breach(&self.scenario.allow).is_some();
         if program.failure.is_none() {
-            self.keep_evidence(testbed, index, ended);
-            let program = &mut self.all[index];
-            // If the exit itself is no failure, only a sanitizer's report can make it one.
-            let code = if has_failed { code } else { REPORTED };
-            let at = program.reported_at.unwrap_or(ended.at);
-            has_failed |= program.report.is_some();
-            program.failure = has_failed.then_some(Ended { code, at, ..ended });
+            self.all[index].failure = self.examine(testbed, index, ended, record);
+            has_failed = self.all[index].failure.is_some();
         }
 
         let program = &mut self.all[index];
@@ -131,26 +127,50 @@ impl Supervisor<'_> {
         record
     }
 
-    /// Saves what could explain a program's exit: its last line, a sanitizer's report, and after a
-    /// crash the backtrace and the core file.
-    fn keep_evidence(&mut self, testbed: &Testbed<'_>, index: usize, ended: Ended) {
-        let program = &mut self.all[index];
+    /// Judges an exit together with any sanitizer's report, and keeps what could explain a failure.
+    fn examine(
+        &self,
+        testbed: &Testbed<'_>,
+        index: usize,
+        mut ended: Ended,
+        mut record: Record,
+    ) -> Option<Failed> {
+        let program = &self.all[index];
         let output = self.output.borrow().last_of(index);
         let log = sanitizer_log(testbed, index);
         let backtrace = Backtrace::take(&backtrace_file(testbed, index));
-        program.report = SanitizerReport::find(&log, &output);
         let last_line = output.trim_end().lines().last().unwrap_or_default();
-        program.last_line = match self.environments.syslogs.get(&program.spec.node) {
+        let last_line = match self.environments.syslogs.get(&program.spec.node) {
             Some(syslog) => syslog.last_words(last_line, ended.at),
             None => last_line.to_owned(),
         };
-        if ended.signal().is_some_and(is_crash) {
-            program.backtrace = backtrace;
-            program.core_file = program
-                .life
-                .launched
-                .map(|start| CoreFile::since(start, &log));
+        let core_file = match (program.life.launched, ended.signal()) {
+            (Some(start), Some(signal)) if is_crash(signal) => Some(CoreFile::since(start, &log)),
+            _ => None,
+        };
+        // If the exit itself is no failure, only a sanitizer's report can make it one.
+        if record.breach(&self.scenario.allow).is_none() {
+            ended.code = REPORTED;
         }
+        let report = SanitizerReport::find(&log, &output);
+        ended.at = program.reported_at.unwrap_or(ended.at);
+        record.at = ended.at;
+        record.report = report.as_ref().map(|it| it.summary.clone());
+        let is_late =
+            matches!(record.ended_by, EndedBy::Timeout(_)) && program.life.stopping_since.is_some();
+        let mut check = record.check(&self.scenario.allow)?;
+        if let (Some(text), true) = (&mut check.failure, is_late) {
+            *text += program.stop_advice();
+        }
+        Some(Failed {
+            check,
+            ended,
+            report,
+            last_line,
+            core_file,
+            backtrace,
+            is_late,
+        })
     }
 }
 

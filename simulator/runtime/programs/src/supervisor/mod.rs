@@ -9,7 +9,7 @@
 //! This file starts and signals the programs, and `program` holds the state of each. The other
 //! modules decide:
 //!
-//! * `exit`: whether an exit is a failure, and whether a restart follows.
+//! * `exit`: whether an exit is a failure, and whether a restart follows. `failed` keeps a failure.
 //! * `background`: whether the exit of a daemon counts as that of its program.
 //! * `sanitizers`: whether a sanitizer has made a report.
 //! * `stopping` and `processes`: which process gets SIGTERM, and when SIGKILL follows.
@@ -19,6 +19,7 @@
 mod absence;
 mod background;
 mod exit;
+mod failed;
 mod processes;
 mod program;
 pub(crate) mod sanitizers;
@@ -35,6 +36,7 @@ use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
+pub(crate) use failed::Failed;
 use nix::sys::signal::Signal;
 use processes::{kill_descendants, send};
 pub use program::Spec;
@@ -624,7 +626,7 @@ impl<'a> Supervisor<'a> {
     pub(crate) fn has_failed_to_start(&self) -> bool {
         let unconnected = self.all.iter().filter(|it| !it.has_ever_connected);
         unconnected
-            .filter_map(|it| it.failure)
+            .filter_map(|it| Some(it.failure.as_ref()?.ended))
             .any(|Ended { code, steps, .. }| {
                 steps == 0 && NOT_EXECUTED.contains(&code) && self.scenario.exit_code != Some(code)
             })

@@ -6,15 +6,14 @@ use std::time::{Duration, SystemTime};
 
 use nix::sys::signal::Signal;
 use quorate_event_loop::Testbed;
-use quorate_event_loop::evidence::{Backtrace, CoreFile, crash_of};
+use quorate_event_loop::evidence::crash_of;
 use quorate_event_loop::judge::{self, Record};
 use quorate_real::Child;
 use quorate_scenario::NodeId;
-use quorate_scenario::{Check, Failure, ProgramEnd};
 
+use super::Failed;
 use super::background::Background;
 use super::processes::continue_descendants;
-use super::sanitizers::SanitizerReport;
 use crate::launch::Leftovers;
 use crate::node_environments::Role;
 
@@ -66,14 +65,7 @@ pub(crate) struct Program {
     /// The virtual time at which the program will be restarted automatically.
     pub(super) restart_at: Option<Duration>,
     /// The first exit of the program that fails the run.
-    pub(crate) failure: Option<Ended>,
-    /// The last line that the program had printed when it failed.
-    pub(crate) last_line: String,
-    /// Where the core file is, if the program's failure is a crash.
-    pub(crate) core_file: Option<CoreFile>,
-    pub(crate) backtrace: Backtrace,
-    /// The report of a sanitizer, if such a report is the program's failure.
-    pub(crate) report: Option<SanitizerReport>,
+    pub(crate) failure: Option<Failed>,
     /// The virtual time at which a sanitizer's report was printed. A report in a child process does
     /// not end the program.
     pub(super) reported_at: Option<Duration>,
@@ -152,11 +144,6 @@ impl Ended {
     pub(crate) fn subject(self) -> Option<&'static str> {
         self.is_of_orphan.then_some("a process in its background")
     }
-
-    /// Describes the exit for a message, as in `ended with 139 (SIGSEGV)`.
-    pub(crate) fn describe(self) -> ProgramEnd {
-        ProgramEnd::Status(self.code, self.signal().map(|signal| signal.to_string()))
-    }
 }
 
 impl Program {
@@ -175,10 +162,6 @@ impl Program {
             has_ever_connected: false,
             restart_at: None,
             failure: None,
-            last_line: String::new(),
-            core_file: None,
-            backtrace: Backtrace::default(),
-            report: None,
             reported_at: None,
             failures_in_a_row: 0,
             first_end: None,
@@ -235,21 +218,16 @@ impl Program {
     /// corosync that has not stopped in time. Unlike an error status, those fail a `[[program]]`
     /// even during the cleanup, when the exits have already been judged.
     pub(crate) fn has_crashed(&self) -> bool {
-        let is_late = self.stop_advice().is_some() && self.has_ever_connected;
-        self.failure
-            .is_some_and(|ended| self.report.is_some() || crash_of(ended.code).is_some() || is_late)
-    }
-
-    /// Returns whether the program has failed with the status that the scenario's `exit_code`
-    /// expects. That key never excuses a sanitizer's report.
-    pub(crate) fn has_failed_as(&self, exit_code: Option<i32>) -> bool {
-        self.report.is_none() && self.failure.is_some_and(|it| Some(it.code) == exit_code)
+        self.failure.as_ref().is_some_and(|failed| {
+            let is_late = failed.is_late && self.has_ever_connected;
+            failed.report.is_some() || crash_of(failed.ended.code).is_some() || is_late
+        })
     }
 
     /// Returns the exit status of the program that has failed first. If a run has no main program,
     /// the scenario's `exit_code` is compared with this status.
     pub(crate) fn first_failed_status<'p>(programs: impl Iterator<Item = &'p Self>) -> Option<i32> {
-        let failures = programs.filter_map(|program| program.failure);
+        let failures = programs.filter_map(|program| Some(program.failure.as_ref()?.ended));
         Some(failures.min_by_key(|ended| ended.at)?.code)
     }
 
@@ -273,30 +251,6 @@ impl Program {
     pub(crate) fn title(&self) -> String {
         format!("node {}: {}", self.spec.node, self.spec.name)
     }
-
-    /// Returns the program's check in the verdict, named like `node 2: daemon: exits successfully`.
-    /// The check has failed if `failure` is given. `now` is used only if the program has not
-    /// exited.
-    pub(crate) fn check(&self, failure: Option<Ended>, now: Duration) -> Check {
-        let at = failure.or(self.ended()).map_or(now, |ended| ended.at);
-        let end = failure.map(|ended| self.describe(ended));
-        let subject = failure.and_then(Ended::subject).unwrap_or("it");
-        let failure = end.as_ref().map(|end| format!("{subject} {end}"));
-        let name = self.spec.name.clone();
-        Check {
-            cause: end.map(|end| Failure::Program { name, end }),
-            ..Check::new(format!("{}: exits successfully", self.title()), at, failure)
-        }
-    }
-
-    /// Describes the failure by the sanitizer's report if there is one, and otherwise by the exit
-    /// status.
-    pub(crate) fn describe(&self, failure: Ended) -> ProgramEnd {
-        match &self.report {
-            Some(report) => ProgramEnd::Sanitizer(report.summary.clone()),
-            None => failure.describe(),
-        }
-    }
 }
 
 #[cfg(test)]
@@ -311,7 +265,7 @@ impl Program {
         };
         program.spec.role = role;
         program.life.ended = Some(ended);
-        program.failure = (code != 0).then_some(ended);
+        program.failure = Failed::of_status(&program, ended);
         program
     }
 }

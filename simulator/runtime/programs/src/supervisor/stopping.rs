@@ -46,23 +46,18 @@ impl Program {
         }
     }
 
-    fn late_stop_text(&self) -> String {
+    /// Tells the user how to give the program more time to stop.
+    pub(super) fn stop_advice(&self) -> &'static str {
         // Only a `[[program]]` has the key, and a program of the command line has no table.
-        let advice = match (self.spec.role, self.spec.stop_timeout) {
-            (Role::Service, Some(_)) => "raise stop_timeout in [[program]]",
-            (Role::Service, None) => "give it a table [[program]] with stop_timeout",
-            _ => "run it as a [[program]], whose time you can choose",
-        };
-        let time = self.time_to_stop();
-        format!("it had not stopped {time:?} after SIGTERM; if it needs more time, {advice}")
-    }
-
-    /// Returns advice about `stop_timeout` to append to the program's failure, if it was killed for
-    /// stopping too slowly.
-    pub(crate) fn stop_advice(&self) -> Option<String> {
-        let is_killed = self.failure?.signal() == Some(Signal::SIGKILL);
-        (is_killed && self.life.has_outlasted_stop && self.life.stopping_since.is_some())
-            .then(|| format!("; {}", self.late_stop_text()))
+        match (self.spec.role, self.spec.stop_timeout) {
+            (Role::Service, Some(_)) => {
+                "; if it needs more time, raise stop_timeout in [[program]]"
+            }
+            (Role::Service, None) => {
+                "; if it needs more time, give it a table [[program]] with stop_timeout"
+            }
+            _ => "; if it needs more time, run it as a [[program]], whose time you can choose",
+        }
     }
 }
 
