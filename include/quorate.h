@@ -417,9 +417,6 @@ quorate_error_t quorate_qdevice_stop(quorate_t *cluster, uint32_t node);
 /**
  * Unregisters and terminates the simulated quorum device of a node.
  *
- * Programs that track events with a libvotequorum older than 8.1 then receive CS_ERR_LIBRARY, as
- * they would from a newer corosync. To avoid this, start the cluster with --compat no-extra-info.
- *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: no device is running
  */
 quorate_error_t quorate_qdevice_unregister(quorate_t *cluster, uint32_t node);

@@ -10,7 +10,7 @@ jobs:
       - uses: actions/checkout@v5
       - run: sudo apt-get update && sudo apt-get install --yes libvotequorum-dev
       - run: make my_daemon
-      - uses: YOUR_ORGANIZATION/quorate@v0.1.5
+      - uses: YOUR_ORGANIZATION/quorate@v0.2.0
         with:
           program: ./my_daemon --foreground
           scenario: "cluster = { nodes = 3 }"

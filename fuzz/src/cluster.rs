@@ -36,9 +36,9 @@ pub fn engine(data: &[u8]) {
             .set_quorum("device.model", "net")
             .expect("a good value");
     }
-    let compat = match options >> 7 {
-        0 => Compat::default(),
-        _ => Compat::COROSYNC_3_1,
+    let compat = Compat {
+        has_extra_info: options >> 7 == 0,
+        ..Compat::default()
     };
     let mut cluster = Cluster::new(config, compat, input.u64());
     // Contradictory options are rejected, as corosync does at startup.

@@ -23,7 +23,7 @@ use quorate_search::find_text;
 
 use crate::value_parsers;
 
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ClusterArguments {
     /// The number of nodes, up to 2000 [default: 3]; corosync supports 384
     #[arg(long, value_name = "N", conflicts_with = "config",
@@ -56,8 +56,7 @@ pub(crate) struct ClusterArguments {
     /// The random seed
     #[arg(long, value_name = "SEED", help_heading = "Cluster")]
     seed: Option<u64>,
-    /// Reproduce defects of corosync: uint8-quorum, lost-tracking, wrapping-votes, no-extra-info,
-    /// corosync-3.1 for those four, or dead-members
+    /// Add to the behaviour of corosync 3.1: corosync-main or dead-members
     #[arg(
         long,
         value_name = "WORD",
@@ -74,6 +73,7 @@ pub(crate) struct ClusterArguments {
     libraries: Option<Libraries>,
 }
 
+#[derive(Clone, Debug)]
 pub(crate) struct LoadedScenario {
     pub(crate) scenario: Scenario,
     /// The TOML text of the scenario. Without `--scenario`, the text is generated from the options.

@@ -27,7 +27,7 @@ use quorate_engine::NodeId;
 use quorate_scenario::{NodeNames, Scenario};
 use quorate_search::stored::{self, TypedProgram};
 
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ProgramArguments {
     /// Run the program on this node, on a list such as 1,2, or on all [default: the first]
     ///

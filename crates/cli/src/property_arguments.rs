@@ -9,7 +9,7 @@ use quorate_search::stored;
 
 use crate::value_parsers;
 
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub(crate) struct PropertyArguments {
     /// A shell command that must succeed after every step and at random moments
     #[arg(long, value_name = "COMMAND", value_parser = value_parsers::command, help_heading = "Properties")]

@@ -10,7 +10,7 @@ use quorate_scenario::{Scenario, SimulatedOnly};
 
 use crate::output::{report, warn};
 
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub(crate) struct RealArguments {
     /// Run the installed corosync on each node, in namespaces and in real time; needs no root
     #[arg(long, conflicts_with_all = ["compat", "allow_users"], help_heading = "Cluster")]

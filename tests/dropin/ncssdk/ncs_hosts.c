@@ -172,7 +172,8 @@ TEST(executed_program_inherits_no_descriptor, .ours = "executed 1, sockets 0, us
 	FILE *list;
 
 	first = registered(ignore);
-	list = popen("ls -l /proc/self/fd; cat /proc/self/maps", "r");
+	/* The preload library of a simulated run numbers its own descriptors from 960. */
+	list = popen("ls -l /proc/self/fd | grep -v ' 9[6-9][0-9] -> '; cat /proc/self/maps", "r");
 	while (list != NULL && fgets(line, sizeof(line), list) != NULL) {
 		sockets += strstr(line, "socket:") != NULL || strstr(line, "eventfd") != NULL ||
 			   strstr(line, "/qb-") != NULL;

@@ -134,7 +134,7 @@ fn agrees(directory: &Shell, scenario: &str, libraries: &[&str]) {
             panic!("{}", failure(&text))
         })
     };
-    let simulated = run(directory, "--compat=corosync-3.1", "theirs");
+    let simulated = run(directory, "--pace=idle", "theirs");
     assert!(simulated.lines().count() > 2, "{simulated}");
     std::thread::scope(|scope| {
         let start = |libraries| scope.spawn(move || run(&self::directory(), "--real", libraries));
@@ -175,7 +175,6 @@ fn resumed_node_may_form_own_ring_first() {
         step = [{{ leave = 2 }}, {{ pause = 4 }}, {{ set_expected = {{ node = 3, votes = 8 }} }},{{ resume = 4 }}, {{ partition = [[1, 4], [2, 3]], expect = [{{ node = 3, members = [3] }}] }}]
         [cluster]
         config = {:?}
-        compat = ['corosync-3.1']
         [expect]
         violations = 'any'", config(&shell, 4)};
     shell.write("s.toml", scenario);
@@ -223,7 +222,6 @@ fn random_scenario(directory: &Shell, seed: u64) -> String {
     let mut text = formatdoc! {"
         [cluster]
         config = {config:?}
-        compat = ['corosync-3.1']
     "};
     let read = |name: &str| fs::read(name).map_err(|error| error.to_string());
     let base = BaseScenario::parse("base", &text, &read).expect("it is valid");

@@ -81,7 +81,6 @@ fn compare(name: &str, calls: Calls, steps: &str) {
     let text = formatdoc! {r#"
         [cluster]
         config = "corosync.conf"
-        compat = ["corosync-3.1"]
         [[step]]
         {steps}"#};
     std::fs::write(&scenario, text).expect("a file can be written");

@@ -151,6 +151,8 @@ impl History {
             "#}
         });
         let text = formatdoc! {"
+            # The seed would let nodes join in two steps.
+            schedule = 'plain'
             [cluster]
             config = {:?}
             {}", corosync.file_name().expect("it has a name"), steps.collect::<String>()};

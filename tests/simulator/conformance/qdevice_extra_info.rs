@@ -15,9 +15,6 @@ use quorate_testkit::{CProgram, Cluster, Library, Shell, source_root};
 
 const DEVICE: &str = "device {\nmodel: net\nvotes: 1\n}";
 
-/// The defects of corosync 3.1 that upstream's daemon still has.
-const COMPAT: [&str; 3] = ["uint8-quorum", "lost-tracking", "wrapping-votes"];
-
 #[quorate_testkit::test("cluster dropin setpriv")]
 fn extra_info_is_delivered_the_same() {
     let program = CProgram::new("extra")
@@ -30,7 +27,7 @@ fn extra_info_is_delivered_the_same() {
     let shell = Shell::new("extra");
     let config = config_with(&shell, 2, DEVICE);
     let simulated = |library| {
-        let stage = AnyCluster::with_compat("extra", &config, &COMPAT);
+        let stage = AnyCluster::with_compat("extra", &config, &["corosync-main"]);
         run_device(&stage, &program, library)
     };
     let real = |library| {

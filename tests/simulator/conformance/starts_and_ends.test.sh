@@ -67,7 +67,7 @@ fault = [
 END
     for libraries in installed quorate; do
         passes quorate run --libraries $libraries --scenario join.toml --log $libraries.jsonl -- ./sender finalize
-        grep -E '"(request|reply|fault)"' $libraries.jsonl > $libraries.calls
+        grep -E '"(request|reply|fault)"' $libraries.jsonl | cut -d, -f2- > $libraries.calls
     done
     has 'cpg_mcast_joined is delayed' quorate.calls
     diff installed.calls quorate.calls

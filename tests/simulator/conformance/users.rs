@@ -73,8 +73,6 @@ fn opened(config: &Path, script: &str) -> std::process::Output {
     quorate(&[
         "--quiet",
         "--allow-users",
-        "--compat",
-        "corosync-3.1",
         "--config",
         config,
         "--",

@@ -169,7 +169,6 @@ fn watch_simulated(
     let text = formatdoc! {r#"
         [cluster]
         nodes = {nodes}
-        compat = ["corosync-3.1"]
         {steps}"#};
     fs::write(&scenario, text).expect("it can be written");
     let start = ["--quiet", "--pace", "idle", "--scenario"].map(OsStr::new);

@@ -153,7 +153,11 @@ fn search_of_ended_program_fails_without_property_or_fault() {
             expect.exit_code = 0
             fault = [{ delay = '1us', nth = 2, function = 'votequorum_getinfo' }]"},
     );
-    shell.write("ends.toml", "cluster.nodes = 3\nexpect.exit_code = 0");
+    // A seeded search would aim its steps at the calls of the short program.
+    shell.write(
+        "ends.toml",
+        "schedule = 'plain'\ncluster.nodes = 3\nexpect.exit_code = 0",
+    );
     let search = "quorate search --seed 1 --runs 2 --steps 2 --timeout 300 --operations partition";
     for program in ["quorate status", "sh -c 'sleep 1000 & quorate status'"] {
         shell.expect(

@@ -68,14 +68,14 @@ case_background_job_of_shell_is_judged() {
 }
 
 case_client_gets_answers_of_outside_server() {
-    python3 "$here/mock.py" serve &
+    python3 mock.py serve &
     await test -s port
     for family in unix tcp; do
-        passes quorate run -q --pace idle -- python3 "$here/mock.py" "$family"
+        passes quorate run -q --pace idle -- python3 mock.py "$family"
         lacks warning
-        fails_with 3 quorate run -q --pace idle -- sh -c "python3 $here/mock.py $family && exit 3"
+        exits 3 quorate run -q --pace idle -- sh -c "python3 mock.py $family && exit 3"
     done
-    passes quorate run -q --pace idle -- python3 "$here/mock.py" tcp-kept-open
+    passes quorate run -q --pace idle -- python3 mock.py tcp-kept-open
 }
 
 case_failure_beside_outside_server_is_no_verdict() {

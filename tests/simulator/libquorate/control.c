@@ -100,9 +100,8 @@ static void grow(quorate_t *cluster)
 
 static void every_function(void)
 {
-	/* The original libvotequorum does not know the quorum device events of newer daemons. */
-	static const char *const old[] = {"--nodes", "3", "--compat", "corosync-3.1", NULL};
-	quorate_t *cluster = quorate_start_with(old);
+	static const char *const options[] = {"--nodes", "3", NULL};
+	quorate_t *cluster = quorate_start_with(options);
 	votequorum_handle_t handle = watch(cluster, 1);
 	uint32_t members[3];
 	size_t count;

@@ -75,6 +75,7 @@ fn examples_work() {
     let text = indoc! {r#"
         [cluster]
         nodes = 3
+        compat = ["corosync-main"]
         [cluster.quorum]
         "device.model" = "net"
         "device.votes" = 1

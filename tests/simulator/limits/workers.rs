@@ -19,7 +19,7 @@ fn only_crash_of_worker_fails() {
         139,
         &["worker-crash"],
     );
-    for schedule in ["", SEEDED] {
+    for schedule in ["schedule = 'plain'", SEEDED] {
         shell.write("s.toml", format!("{schedule}\n{SCENARIO}"));
         for (end, status, name) in [
             ("null", 139, "worker"),

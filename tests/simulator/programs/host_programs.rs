@@ -44,7 +44,7 @@ fn run(name: &str) {
     let shell = Shell::new("hosts");
     let libraries = Library::Ours.find().expect("checked before");
     let output = as_nobody(executable())
-        .args(["run", "--quiet", "--compat", "corosync-3.1", "--config"])
+        .args(["run", "--quiet", "--config"])
         .arg(config(&shell, 1))
         .args([
             "--",

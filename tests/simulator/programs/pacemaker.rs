@@ -255,7 +255,6 @@ fn simulated(shell: &Shell, nodes: usize, steps: &[&Step], library: Library) -> 
     let mut scenario = formatdoc! {"
         [cluster]
         config = 'corosync.conf'
-        compat = ['corosync-3.1']
         {}", program_table()};
     for step in steps {
         scenario += "[[step]]\n";

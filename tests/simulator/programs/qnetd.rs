@@ -373,7 +373,7 @@ fn random_history(seed: u64, algorithm: &str) {
     let cluster = AnyCluster::simulated(algorithm, &config);
     let mut real = QnetdCluster::new(cluster, address);
     let parsed = ClusterConfig::parse("corosync.conf", &text).expect("it is valid");
-    let mut model = quorate_cluster::Cluster::new(parsed, Compat::COROSYNC_3_1, seed);
+    let mut model = quorate_cluster::Cluster::new(parsed, Compat::default(), seed);
     model.start_qnetd();
     model.start_all().expect("the configuration is valid");
     let all: Vec<u32> = (1..=nodes as u32).collect();
@@ -467,7 +467,7 @@ fn failed_heuristics(algorithm: &str) {
     let _devices = [1, 2].map(|node| real.start_device(node));
     let text = fs::read(&config).expect("it was written");
     let parsed = ClusterConfig::parse("corosync.conf", text).expect("it is valid");
-    let mut model = quorate_cluster::Cluster::new(parsed, Compat::COROSYNC_3_1, 1);
+    let mut model = quorate_cluster::Cluster::new(parsed, Compat::default(), 1);
     model.start_qnetd();
     model
         .set_heuristics(NodeId(1), false)

@@ -20,7 +20,7 @@ fn soak() {
     let library = format!("LD_LIBRARY_PATH={}", path.display());
     // It ends itself by SIGALRM, later than the timeout of the test.
     let output = as_nobody(executable())
-        .args(["run", "--quiet", "--compat", "corosync-3.1", "--config"])
+        .args(["run", "--quiet", "--config"])
         .arg(&config)
         .args(["--", "env", &library])
         .arg(program)

@@ -98,7 +98,6 @@ fn sbd_polls_every_second() {
     let steps = indoc! {r#"
         [cluster]
         config = "corosync.conf"
-        compat = ["corosync-3.1"]
         [[step]]
         connected = 1
         [[step]]
@@ -153,7 +152,6 @@ fn qdevice_keeps_node_quorate() {
     let steps = formatdoc! {r#"
         [cluster]
         config = "corosync.conf"
-        compat = ["corosync-3.1"]
         [expect]
         allow = ["no-connection"]
         {three}[[step]]

@@ -67,7 +67,7 @@ fn flow_control(node: u32) -> String {
 
 #[quorate_testkit::test("dropin cc corosync/cpg.h")]
 fn flow_control_refuses_multicasts_for_its_time() {
-    for schedule in ["", "schedule = \"seeded\"\n"] {
+    for schedule in ["schedule = \"plain\"\n", "schedule = \"seeded\"\n"] {
         let output = output(&(schedule.to_owned() + &flow_control(1)), "sleep");
         let lines = output
             .lines()

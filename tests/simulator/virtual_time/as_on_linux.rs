@@ -59,7 +59,7 @@ fn compare(program: &[&str]) {
     let expected = printed(&run(None, program));
     assert_ne!(expected, "");
     for keys in [
-        "",
+        "schedule = 'plain'",
         SEEDED,
         indoc! {"
             schedule = 'seeded'

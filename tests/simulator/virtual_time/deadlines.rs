@@ -65,16 +65,21 @@ fn assert_exact(header: &str, wrapper: &[&str], seeds: u32, lateness_ns: &str) {
 
 #[quorate_testkit::test("cc")]
 fn random_waits_end_at_their_deadlines() {
-    assert_exact("", &[], 12, "999");
+    assert_exact("schedule = 'plain'", &[], 12, "999");
 }
 
 #[quorate_testkit::test("cc")]
 fn random_waits_in_lockstep_end_at_their_deadlines() {
-    assert_exact("schedule = \"seeded\"", &[], 4, "200000");
+    assert_exact("", &[], 4, "200000");
 }
 
 /// A thread has another id there than in the simulation's `/proc`.
 #[quorate_testkit::test("root cc unshare")]
 fn random_waits_in_pid_namespace_end_at_their_deadlines() {
-    assert_exact("", &["unshare", "--pid", "--fork"], 4, "999");
+    assert_exact(
+        "schedule = 'plain'",
+        &["unshare", "--pid", "--fork"],
+        4,
+        "999",
+    );
 }

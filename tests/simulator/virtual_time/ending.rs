@@ -27,7 +27,7 @@ on_call = { function = "cpg_leave" }
 kill = 3
 "#;
 
-const SCHEDULES: [&str; 2] = ["", "schedule = \"seeded\"\n"];
+const SCHEDULES: [&str; 2] = ["schedule = \"plain\"\n", "schedule = \"seeded\"\n"];
 
 const NEEDS: &str = "cc corosync/cpg.h corosync/quorum.h";
 

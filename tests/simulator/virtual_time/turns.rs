@@ -13,6 +13,7 @@ use quorate_testkit::{CProgram, Process, Shell};
 use super::waits::keep_processors_busy;
 use super::ways::build;
 
+const PLAIN: &str = "schedule = \"plain\"\n";
 const SEEDED: &str = "schedule = \"seeded\"\n";
 const STALLS: &str = "stalls = true\n";
 
@@ -60,7 +61,7 @@ fn ways_of(program: &str) -> Vec<String> {
 fn calls_behave_as_on_the_kernel() {
     for way in ways_of(&PROGRAM) {
         printed(&finish(spawn(Command::new(&*PROGRAM).arg(&way))));
-        for head in ["", SEEDED, STALLS] {
+        for head in [PLAIN, SEEDED, STALLS] {
             let output = run_scenario(head, &[], &[&PROGRAM, &way]);
             assert!(output.status.success(), "{head}{way}: {output:?}");
             let may_compute = way == "loops_end";
@@ -221,9 +222,9 @@ fn time_is_right_if_kernel_hides_files() {
         *PROGRAM
     );
     for (hidden, head) in [
-        ("/wchan", ""),
-        ("/syscall", ""),
-        ("/wchan /syscall", ""),
+        ("/wchan", PLAIN),
+        ("/syscall", PLAIN),
+        ("/wchan /syscall", PLAIN),
         ("/wchan /syscall", SEEDED),
     ] {
         let head = formatdoc! {r#"
@@ -243,7 +244,7 @@ fn time_is_right_if_kernel_hides_files() {
 
 #[quorate_testkit::test("root cc /usr/bin/python3 /dev/fuse")]
 fn client_of_fuse_counts_as_blocked() {
-    for head in ["", SEEDED] {
+    for head in [PLAIN, SEEDED] {
         let text = printed(&run_scenario(
             head,
             &[],
@@ -259,7 +260,7 @@ fn client_of_fuse_counts_as_blocked() {
 
 #[quorate_testkit::test("cc gdb /usr/bin/python3")]
 fn breakpoint_holds_time() {
-    for head in ["", SEEDED] {
+    for head in [PLAIN, SEEDED] {
         let head = formatdoc! {r#"
             {head}[[step]]
             at = "1000s"

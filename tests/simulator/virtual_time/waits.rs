@@ -49,6 +49,11 @@ fn every_wait_takes_three_virtual_seconds() {
     let list = printed(&list);
     let shell = Shell::new("waits");
     let file = scenario(&shell, "");
+    // `turns.rs` repeats the waits with the seeded schedule, whose turns take time.
+    shell.write(
+        "scenario.toml",
+        format!("schedule = 'plain'\n{}", shell.read("scenario.toml")),
+    );
     let wrong: Vec<_> = list
         .lines()
         .map(|function| {

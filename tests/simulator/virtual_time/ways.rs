@@ -24,11 +24,13 @@ pub(crate) fn build(source: &str, name: &str, flags: &[&str]) -> String {
         .expect("the path is text")
 }
 
-/// Runs a command in a scenario whose only step is far away.
+/// Runs a command in a scenario whose only step is far away. `turns.rs` repeats the ways with the
+/// seeded schedule, whose turns take time.
 pub(super) fn run<S: AsRef<OsStr>>(command: &[S]) -> Output {
     let shell = Shell::new("ways");
     let file = shell.path("scenario.toml");
     let text = formatdoc! {r#"
+        schedule = "plain"
         [cluster]
         nodes = 1
         [expect]

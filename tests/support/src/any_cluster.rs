@@ -22,12 +22,11 @@ pub enum AnyCluster {
 }
 
 impl AnyCluster {
-    /// With all defects of corosync 3.1.
     pub fn simulated(test: &str, config: &Path) -> Self {
-        Self::with_compat(test, config, &["corosync-3.1"])
+        Self::with_compat(test, config, &[])
     }
 
-    /// With these defects, as `--compat` names them.
+    /// With these words of `--compat`.
     pub fn with_compat(test: &str, config: &Path, compat: &[&str]) -> Self {
         // Tests run in parallel.
         static STARTED: AtomicU32 = AtomicU32::new(0);

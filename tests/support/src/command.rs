@@ -56,9 +56,9 @@ pub fn config_of(parent: &impl AsRef<Path>, nodes: &[u32], quorum: &str) -> Path
     file
 }
 
-/// Runs a program in a simulated cluster as nobody, with all defects of corosync 3.1.
+/// Runs a program in a simulated cluster as nobody.
 pub fn simulated<S: AsRef<OsStr>>(config: &Path, program: &[S]) -> Output {
-    let arguments = ["--quiet", "--compat", "corosync-3.1", "--config"].map(OsStr::new);
+    let arguments = ["--quiet", "--config"].map(OsStr::new);
     let end = [config.as_os_str(), OsStr::new("--")];
     let program = program.iter().map(AsRef::as_ref);
     unprivileged(

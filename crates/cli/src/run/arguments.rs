@@ -15,9 +15,10 @@ use quorate_programs::launch::Leftovers;
 use quorate_programs::{Debugging, RunOptions, Spec, specs, validate_keep};
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{Allowed, NodeNames, Operation, Program, Scenario};
+use quorate_search::find_text::RELEASE;
 
 use super::debug::DebugArguments;
-use crate::cluster_arguments::ClusterArguments;
+use crate::cluster_arguments::{ClusterArguments, LoadedScenario};
 use crate::confinement::Confinement;
 use crate::files::{named_by, validate_outputs};
 use crate::program_arguments::{NodeCommand, Placement, ProgramArguments};
@@ -34,14 +35,14 @@ use crate::value_parsers;
 #[command(after_help = crate::MORE_HELP, after_long_help = HELP)]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    pub(super) cluster: ClusterArguments,
+    pub(crate) cluster: ClusterArguments,
     #[command(flatten)]
     pub(super) real: RealArguments,
     /// Replay a recording made by `quorate record`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "config", "scenario", "seed", "real"], help_heading = "Cluster")]
     replay: Option<PathBuf>,
     #[command(flatten)]
-    programs: ProgramArguments,
+    pub(crate) programs: ProgramArguments,
     /// How virtual time advances [default: idle with a scenario, a recording or several nodes, otherwise real]
     #[arg(
         long,
@@ -52,7 +53,7 @@ pub(crate) struct Arguments {
     )]
     pace: Option<Pace>,
     #[command(flatten)]
-    properties: PropertyArguments,
+    pub(crate) properties: PropertyArguments,
     /// Save the nodes' files in this directory, as node1, node2, ... and shared
     #[arg(long, value_name = "DIRECTORY", help_heading = "Results")]
     pub(super) keep: Option<PathBuf>,
@@ -61,7 +62,7 @@ pub(crate) struct Arguments {
     stop_at_end: bool,
     /// Fail the run if it takes more than this much real time; a plain number means seconds
     #[arg(long, value_name = "TIME", value_parser = value_parsers::timeout, help_heading = "Programs")]
-    timeout: Option<Duration>,
+    pub(crate) timeout: Option<Duration>,
     /// Write all events to a file, as JSON lines
     #[arg(long, value_name = "FILE", help_heading = "Results")]
     pub(super) log: Option<PathBuf>,
@@ -135,11 +136,7 @@ Exit status:
 Replay:
   A recording shows what the programs of one node saw. It does not tell
   whether a lost node was partitioned or restarted; quorate chooses what
-  reproduces the recorded events. Recordings of corosync 3.1 often need
-  --compat corosync-3.1.
-
-Programs linked with libvotequorum of corosync 3.1 or older fail with CS_ERR_LIBRARY when a quorum \
-device unregisters, as with a newer corosync. --compat no-extra-info avoids that.
+  reproduces the recorded events.
 
 Examples:
   quorate run -- corosync-quorumtool -s
@@ -190,15 +187,23 @@ pub(super) struct Plan {
     pub(super) debugging: Option<Debugging>,
     /// The directory in which the programs run, if that is not the working directory.
     pub(super) directory: Option<PathBuf>,
+    /// The scenario as it was read, if another release has stored it as a find. Its seed gives
+    /// another run in this release, so it passes only if other seeds pass too.
+    pub(super) old_find: Option<LoadedScenario>,
 }
 
 impl Arguments {
     pub(super) fn plan(&self) -> anyhow::Result<Plan> {
         // Get the scenario from the cluster options or from a recording. `inputs` are the files
         // that were read, and `recorded` is the node on which the recording was made.
+        let mut old_find = None;
         let (mut scenario, mut inputs, deviations, recorded) = match &self.replay {
             None => {
                 let loaded = self.cluster.scenario()?;
+                let release = loaded.scenario.found_by.as_ref();
+                old_find = release
+                    .is_some_and(|it| it != RELEASE)
+                    .then(|| loaded.clone());
                 (loaded.scenario, loaded.inputs, Vec::new(), None)
             }
             Some(file) => {
@@ -249,8 +254,8 @@ impl Arguments {
         }
         // By default, skip idle time if there are steps to get through, or if the run needs virtual
         // time.
-        let is_virtual = scenario.schedule.is_seeded()
-            || scenario.operations().any(Operation::requires_virtual_time);
+        let is_virtual =
+            scenario.has_labels || scenario.operations().any(Operation::requires_virtual_time);
         let default_pace = if (has_steps || is_virtual) && !self.real.real {
             Pace::Idle
         } else {
@@ -261,9 +266,17 @@ impl Arguments {
         } else {
             self.pace.unwrap_or(default_pace)
         };
+        // A recording already contains the delays of its cluster.
+        if pace == Pace::Idle && recorded.is_none() {
+            scenario.seed_by_default();
+        }
         // Fix the date here, so that both runs of `--check-determinism` start at the same date.
         scenario.date.get_or_insert_with(SystemTime::now);
         self.real.adapt(&mut scenario);
+        let debugging = self.debug.debugging(&names, &programs)?;
+        if pace != Pace::Idle || self.in_search || debugging.is_some() {
+            old_find = None;
+        }
         Ok(Plan {
             own_addresses: scenario.own_addresses()?,
             corosync: self.real.corosync(&scenario)?,
@@ -278,7 +291,8 @@ impl Arguments {
                 restarts_timeout_on_progress: self.in_search
                     || (scenario.found_by.is_some() && self.timeout.is_none()),
             },
-            debugging: self.debug.debugging(&names, &programs)?,
+            debugging,
+            old_find,
             directory,
             scenario,
             deviations,

@@ -32,13 +32,13 @@ use quorate_event_loop::findings;
 use quorate_programs::sweep::Sweeper;
 use quorate_programs::{NotPreloaded, OutputMode, Setup, signals};
 use quorate_scenario::log::{LogEvent, Record};
-use quorate_scenario::{Check, Scenario, Verdict};
+use quorate_scenario::{Check, Verdict};
 use quorate_schedule::process::adopt_orphans;
-use quorate_search::find_text::RELEASE;
 use quorate_timeline::FailureExcerpt;
 use verdict::Reports;
 pub(crate) use verdict::print_verdict;
 
+use crate::cluster_arguments::LoadedScenario;
 use crate::exit::{CommandError, Exit};
 use crate::{files, output};
 
@@ -126,6 +126,10 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         }
         verdict.checks.extend(compare_runs([trace, second]));
     }
+    let mut retried = Exit::Success;
+    if let (Some(find), Exit::Success) = (&plan.old_find, Exit::of_run(&verdict)) {
+        retried = retry(arguments, find, &mut verdict);
+    }
     // In the test reports, the programs that have failed come first.
     verdict
         .checks
@@ -136,6 +140,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         signals::begin_termination();
     }
     let exit = match Exit::of_run(&verdict) {
+        _ if !retried.is_success() => retried,
         // A find fails with the status of its search, unless a program cannot be executed.
         Exit::Program(..126 | 128..)
             if plan.scenario.found_by.is_some() && verdict.failed_program.is_some() =>
@@ -146,8 +151,6 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     };
     if !exit.is_success() {
         crate::real_daemons::keep_logs(&daemon_logs);
-    } else if !arguments.in_search {
-        warn_of_old_find(&plan.scenario);
     }
     Ok(exit)
 }
@@ -165,17 +168,19 @@ fn compare_runs(traces: [Trace; 2]) -> Option<Check> {
     ))
 }
 
-/// Warns if a scenario that has passed is a find of another release. Its seed gives another order
-/// of events in this release, so the pass does not show that the bug is fixed.
-fn warn_of_old_find(scenario: &Scenario) {
-    if let Some(release) = scenario.found_by.as_ref().filter(|it| *it != RELEASE) {
-        let file = &scenario.file;
-        output::warn(format_args!(
-            "{file} was found by {release}, and a seed repeats a run only within one release, so this pass proves little; \
-             try other seeds with 'quorate search --retry --scenario {}'",
-            quorate_conf::shell_word(file)
-        ));
-    }
+/// Runs a find of another release with other seeds, as `quorate search --retry` does.
+fn retry(arguments: &Arguments, find: &LoadedScenario, verdict: &mut Verdict) -> Exit {
+    output::report("another release has stored this find; trying other seeds");
+    let exit = crate::search::retry(arguments, find.clone()).unwrap_or_else(|error| {
+        output::failure(output::describe(&error.cause));
+        error.exit
+    });
+    let failure = (!exit.is_success()).then(|| "see 'quorate search --retry'".to_owned());
+    let name = "the find passes with other seeds";
+    verdict
+        .checks
+        .push(Check::new(name, Duration::ZERO, failure));
+    exit
 }
 
 /// Starts a test cluster, and runs the programs of `plan` in it. Returns the verdict, and the

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
+use clap::{Args as _, FromArgMatches as _};
 use quorate_scenario::Scenario;
 use quorate_search::histories::StepKind;
 use quorate_search::{Options, Shard, TimeLimit};
@@ -115,8 +116,8 @@ With --scenario, the random steps follow the scenario's own steps, and the scena
 apply to every run. Your program runs in virtual time, with empty standard input. After the last \
 step it receives SIGTERM, and must either die of that signal or exit with 0.
 
-If you run programs on several nodes, the seed also decides the order of their threads. The search \
-then aims failures at the programs' calls and events, and repairs the cluster at the end of each \
+The seed also decides the order of your programs' threads. The search \
+aims failures at the programs' calls and events, and repairs the cluster at the end of each \
 history.
 
 Operations:
@@ -127,7 +128,6 @@ Operations:
       --node all
   flow_control, late_reader, ring_seq
       CS_ERR_TRY_AGAIN, late events, ring numbers near 2^32; a default
-      with a seeded schedule
   cut
       a node loses packets in one direction; a default with --real
   lose_writes, disk_error, clock_step
@@ -184,6 +184,12 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const REAL_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Arguments {
+    /// Returns the arguments of a search without any option.
+    pub(super) fn defaults() -> Self {
+        let matches = Self::augment_args(clap::Command::new("search")).get_matches_from(["search"]);
+        Self::from_arg_matches(&matches).expect("no option is required")
+    }
+
     /// Fails if an output file or directory is not writable. Without this test, the user would
     /// learn of the problem only at the end of a search, which may take hours.
     pub(super) fn ensure_writable(&self) -> anyhow::Result<()> {

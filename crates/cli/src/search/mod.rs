@@ -18,6 +18,7 @@ mod printer;
 mod progress;
 mod results;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 pub(crate) use arguments::Arguments;
@@ -25,8 +26,10 @@ use plan::Work;
 use printer::Printer;
 use quorate_programs::sweep::Sweeper;
 use quorate_search::runner::{HistoryRunner, Interrupt};
+use quorate_search::stored::Given;
 use quorate_search::{Campaign, Find, Options, Search, SearchError, synopsis_of};
 
+use crate::cluster_arguments::LoadedScenario;
 use crate::exit::{CommandError, Exit};
 use crate::files;
 use crate::output::{describe, report, warn};
@@ -48,13 +51,39 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         files::change_directory(directory, [output, junit, keep, finds, &mut real.corosync])
             .map_err(CommandError::usage)?;
     }
-    let arguments = &arguments;
-    let options = &arguments.options(plan.work.scenario());
+    if !arguments.real.real {
+        arguments.confinement.apply();
+    }
+    execute(&arguments, plan.work, plan.given)
+}
+
+/// Does for `quorate run` what `--retry` does, with the run's programs and properties.
+pub(crate) fn retry(
+    run: &crate::run::Arguments,
+    find: LoadedScenario,
+) -> Result<Exit, CommandError> {
+    let mut arguments = Arguments::defaults();
+    arguments.cluster = run.cluster.clone();
+    arguments.programs = run.programs.clone();
+    arguments.properties = run.properties.clone();
+    arguments.timeout = run.timeout;
+    let file = PathBuf::from(&find.scenario.file);
+    let options = run
+        .cluster
+        .read_from(None)
+        .map_err(CommandError::internal)?;
+    let planned = arguments.retry_find(&file, find, options);
+    let (work, combined) = planned.map_err(CommandError::internal)?;
+    execute(&arguments, work, combined.given)
+}
+
+fn execute(arguments: &Arguments, work: Work, given: Given) -> Result<Exit, CommandError> {
+    let options = &arguments.options(work.scenario());
     // With `--finds`, load the finds of earlier searches, and warn of entries that cannot be used.
     let campaign = arguments
         .finds
         .as_deref()
-        .map(|finds| Campaign::open(finds, plan.given));
+        .map(|finds| Campaign::open(finds, given));
     let campaign = campaign.transpose().map_err(CommandError::usage)?;
     let ignored = Vec::from_iter(campaign.iter().flat_map(Campaign::ignored));
     for path in &ignored {
@@ -66,9 +95,6 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     // Prepare the runs, each of which is a `quorate run` subprocess. The sweeper removes their
     // clusters' directories if this process is killed.
     let _sweeper = Sweeper::start().map_err(CommandError::internal)?;
-    if !arguments.real.real {
-        arguments.confinement.apply();
-    }
     let interrupt = Interrupt::catch().map_err(CommandError::internal)?;
     let mut run_options = arguments.real.run_options();
     run_options.extend(arguments.cluster.run_options());
@@ -81,7 +107,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     );
     let printer = Printer { arguments, options };
     let mut search = Search::new(campaign, options, &runner, &printer);
-    let error = match run_work(&mut search, plan.work, arguments.runs) {
+    let error = match run_work(&mut search, work, arguments.runs) {
         Ok(()) => None,
         Err(SearchError::Broken(cause)) => Some(CommandError::internal(cause)),
         Err(cause @ SearchError::Usage(_)) => Some(CommandError::usage(cause)),

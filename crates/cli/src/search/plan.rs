@@ -57,9 +57,9 @@ impl Work {
 }
 
 /// The base scenario, after the command line has been merged into it.
-struct Combined {
+pub(super) struct Combined {
     table: Table,
-    given: Given,
+    pub(super) given: Given,
     /// The node of the main program, where the command of `--check` runs too.
     node: NodeId,
     /// Whether the user has named a program on the command line, after `--` or with `--on`. Its
@@ -109,7 +109,7 @@ impl Arguments {
     /// Returns the work for `--retry` of a find, with the programs and options of the command line
     /// merged in. `find` was read from `file`. `options` is the scenario that the command line
     /// would describe without `--scenario`.
-    fn retry_find(
+    pub(super) fn retry_find(
         &self,
         file: &Path,
         find: LoadedScenario,

@@ -195,9 +195,9 @@ fn show_output(found: &FailedRun) {
     if !(verdict.output.is_empty() && check_output.is_empty()) {
         report("output of the last failed run:");
     }
-    // With a seeded schedule, prefer the excerpt, which has the lines that lead up to the failure,
+    // With labels, prefer the excerpt, which has the lines that lead up to the failure,
     // each labelled with its origin.
-    if verdict.excerpt.is_empty() || !found.history.base_scenario().schedule.is_seeded() {
+    if verdict.excerpt.is_empty() || !found.history.base_scenario().has_labels {
         output::eprint(&verdict.output);
     } else {
         output::eprint(&verdict.excerpt);

@@ -55,7 +55,7 @@ pub(super) fn check_daemon(keys: &Keys, totem: &Totem, rejections: &mut Vec<Reje
             let mut config = quorum_config(keys);
             // votequorum reports one error at a time. Correct each error in a copy of the
             // configuration to find the next error.
-            while let Err(refused) = Engine::start(local, config.clone(), Compat::default(), 0) {
+            while let Err(refused) = Engine::start(local, config.clone(), Compat::default()) {
                 let error = refused.error;
                 // An earlier error in the node list can cause these errors, so omit them after any
                 // error.

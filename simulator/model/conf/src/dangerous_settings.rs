@@ -296,7 +296,7 @@ impl ClusterConfig {
     /// stay in effect, because votequorum disables those that conflict.
     fn effective_options(&self, quorum: &QuorumConfig) -> VoteOptions {
         let node = self.nodes.first().map_or(NodeId(1), |node| node.id);
-        let (engine, effects) = Engine::start(node, quorum.clone(), Compat::COROSYNC_3_1, 0)
+        let (engine, effects) = Engine::start(node, quorum.clone(), Compat::default())
             .ok()
             .unzip();
         let is_on = |name| {

@@ -19,11 +19,7 @@ use quorate_proto::CsError;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ConfigSource {
-    /// `restored_barrier` is the highest expected votes that `expected_votes_tracking` has saved in
-    /// the node's previous run, or 0.
-    Startup {
-        restored_barrier: u32,
-    },
+    Startup,
     Reload,
 }
 
@@ -85,7 +81,7 @@ impl Engine {
             self.set_tie_breaker(self.configured_tie_breaker.clone());
         }
         // `listed` sums up the node list's votes, and is `None` if the list lacks the local node.
-        let listed = config.nodelist_votes(self.nodes.local.id, self.compat);
+        let listed = config.nodelist_votes(self.nodes.local.id);
         let device = config.configured_device();
         if let Some(device) = device {
             self.qdevice.timeout = device.timeout;
@@ -99,8 +95,8 @@ impl Engine {
         if self.two_node && device.is_some() {
             self.resolve_two_node_with_device(source)?;
         }
-        if let ConfigSource::Startup { restored_barrier } = source {
-            self.apply_startup_options(config, restored_barrier);
+        if source == ConfigSource::Startup {
+            self.apply_startup_options(config);
         }
         if self.wait_for_all.follows_two_node {
             self.wait_for_all.on = self.two_node;
@@ -152,7 +148,7 @@ impl Engine {
 
     /// Applies the options that a reload cannot change: `wait_for_all`, `last_man_standing`,
     /// `auto_tie_breaker`, `allow_downscale` and `expected_votes_tracking`.
-    fn apply_startup_options(&mut self, config: &QuorumConfig, restored_barrier: u32) {
+    fn apply_startup_options(&mut self, config: &QuorumConfig) {
         self.wait_for_all.on = config.wait_for_all.unwrap_or(false);
         self.wait_for_all.follows_two_node = config.wait_for_all.is_none();
         self.last_man_standing = LastManStanding {
@@ -171,7 +167,7 @@ impl Engine {
             ..Downscale::default()
         };
         if self.downscale.tracking {
-            self.set_tracking_barrier(restored_barrier);
+            self.set_tracking_barrier(0);
         }
     }
 
@@ -282,7 +278,7 @@ impl Engine {
         // configured, recalculate() raises the expected votes when the present votes exceed them.
         let sum = listed.map(|votes| {
             let device_votes = default_votes.unwrap_or(0);
-            self.compat.add_votes(votes.sum, device_votes)
+            votes.sum.wrapping_add(device_votes)
         });
         let expected = self.expected_votes_with_barrier(explicit, sum);
         self.nodes.local.expected_votes = expected;
@@ -293,19 +289,13 @@ impl Engine {
     /// Returns the node's expected votes, taking `expected_votes_tracking` into account.
     ///
     /// The configured value is `quorum.expected_votes` (`explicit`), or else the `sum` of the node
-    /// list's votes. With tracking, the highest value seen so far (the tracking barrier) is a
-    /// minimum, as votequorum(5) says.
-    ///
-    /// With `Compat::lost_tracking`, as in corosync, the barrier replaces the configured value
-    /// instead. It is then 0 after every start, in which case `sum` replaces
-    /// `quorum.expected_votes`.
+    /// list's votes. With tracking, the highest value seen so far (the tracking barrier) replaces
+    /// it, although votequorum(5) calls that a minimum. The barrier is 0 after every start, in
+    /// which case `sum` replaces `quorum.expected_votes`.
     fn expected_votes_with_barrier(&self, explicit: Option<u32>, sum: Option<u32>) -> u32 {
-        let configured = explicit.or(sum).unwrap_or(0);
         let barrier = self.downscale.tracking_barrier;
         if !self.downscale.tracking {
-            configured
-        } else if !self.compat.lost_tracking {
-            configured.max(barrier)
+            explicit.or(sum).unwrap_or(0)
         } else if barrier > 0 {
             barrier
         } else {

@@ -3,7 +3,6 @@
 
 use thiserror::Error;
 
-use crate::compat::Compat;
 use crate::effect::LogLevel;
 use crate::ids::NodeId;
 
@@ -125,11 +124,7 @@ impl QuorumConfig {
 
     /// Sums up the votes of the node list. Returns `None` if the list lacks the local node, because
     /// votequorum then ignores the list.
-    pub(crate) fn nodelist_votes(
-        &self,
-        local_node: NodeId,
-        compat: Compat,
-    ) -> Option<NodelistVotes> {
+    pub(crate) fn nodelist_votes(&self, local_node: NodeId) -> Option<NodelistVotes> {
         let votes_of = |entry: &NodelistEntry| entry.quorum_votes.unwrap_or(1);
         let local = self
             .nodelist
@@ -140,7 +135,7 @@ impl QuorumConfig {
             .nodelist
             .iter()
             .map(votes_of)
-            .fold(0, |a, b| compat.add_votes(a, b));
+            .fold(0, u32::wrapping_add);
         let count = u32::try_from(self.nodelist.len()).unwrap_or(u32::MAX);
         Some(NodelistVotes { local, count, sum })
     }

@@ -6,7 +6,7 @@
 //!
 //! Each option has a lower limit for expected votes, which corosync calls a *barrier*.
 
-use crate::effect::{Effect, KeyValue, LogLevel};
+use crate::effect::{KeyValue, LogLevel};
 use crate::engine::Engine;
 use crate::node::NodeFlags;
 
@@ -20,8 +20,7 @@ pub(crate) struct Downscale {
     pub(crate) barrier: u32,
     /// Whether `expected_votes_tracking` is on, explicitly or through `allow_downscale`.
     pub(crate) tracking: bool,
-    /// The highest expected votes that this node has seen while `expected_votes_tracking` was on,
-    /// including the value restored from an earlier run.
+    /// The highest expected votes that this node has seen while `expected_votes_tracking` was on.
     pub(crate) tracking_barrier: u32,
 }
 
@@ -54,20 +53,13 @@ impl Engine {
         }
     }
 
-    /// Records `barrier` as the highest expected votes seen, and asks the caller to save it for the
-    /// node's next start. With `Compat::lost_tracking`, which imitates a bug of corosync, it logs
-    /// that saving has failed instead.
+    /// Records `barrier` as the highest expected votes seen. Corosync fails to save it for the
+    /// node's next start (since 2.4.0; observed on 3.1.7).
     pub(crate) fn set_tracking_barrier(&mut self, barrier: u32) {
         self.downscale.tracking_barrier = barrier;
         self.set_key("ev_tracking_barrier", KeyValue::U32(barrier));
-        if self.compat.lost_tracking {
-            self.log(
-                LogLevel::Warning,
-                "the barrier of expected_votes_tracking could not be stored",
-            );
-        } else {
-            self.effects.push(Effect::PersistBarrier(barrier));
-        }
+        let text = "the barrier of expected_votes_tracking could not be stored";
+        self.log(LogLevel::Warning, text);
     }
 
     /// Announces the local node's clean stop if `allow_downscale` is on. Without that option, a

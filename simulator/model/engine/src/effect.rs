@@ -48,9 +48,6 @@ pub enum Effect {
         after_ms: u32,
     },
     CancelTimer(Timer),
-    /// Save this barrier of `expected_votes_tracking`, the highest expected votes seen so far, on
-    /// the node's disk, and pass it to the node's next [`start`](crate::Engine::start).
-    PersistBarrier(u32),
     /// Set the cmap key `runtime.votequorum.NAME`.
     SetRuntimeKey {
         name: &'static str,

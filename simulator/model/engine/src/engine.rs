@@ -73,9 +73,6 @@ pub struct StartError {
 impl Engine {
     /// Starts votequorum on a node that has not joined a ring yet.
     ///
-    /// `restored_barrier` is the value of the last [`Effect::PersistBarrier`] of an earlier run on
-    /// this node, or 0.
-    ///
     /// # Errors
     ///
     /// Fails if corosync would not start with this configuration.
@@ -83,7 +80,6 @@ impl Engine {
         node: NodeId,
         config: QuorumConfig,
         compat: Compat,
-        restored_barrier: u32,
     ) -> Result<(Engine, Vec<Effect>), StartError> {
         // Begin inquorate, with all options off and only the local node known.
         let mut engine = Engine {
@@ -112,7 +108,7 @@ impl Engine {
         let applied = if node == NodeId::QDEVICE {
             Err(ConfigError::NodeIdZero)
         } else {
-            engine.apply_config(&config, ConfigSource::Startup { restored_barrier })
+            engine.apply_config(&config, ConfigSource::Startup)
         };
         if let Err(error) = applied {
             // A failed start keeps only its log lines, and discards all other effects.

@@ -8,8 +8,7 @@
 //! cloned at any point.
 //!
 //! The rules are those of votequorum(5), and those observed on corosync 3.1.7 where the manual page
-//! is silent or wrong. Where corosync is unsafe, the engine differs from it, unless [`Compat`]
-//! turns corosync's behaviour on.
+//! is silent or wrong. That includes corosync's unsafe arithmetic.
 //!
 //! # Driving a cluster
 //!
@@ -43,7 +42,7 @@
 //! use quorate_engine::{Compat, Effect, Engine, Input, NodeId, QuorumConfig, RingId};
 //!
 //! let config = QuorumConfig::with_nodes([1, 2, 3]);
-//! let (mut engine, effects) = Engine::start(NodeId(1), config, Compat::default(), 0)?;
+//! let (mut engine, effects) = Engine::start(NodeId(1), config, Compat::default())?;
 //! let mut to_deliver = effects;
 //! let ring = RingId { node: NodeId(1), seq: 4 };
 //! to_deliver.extend(engine.handle(Input::SyncInit { ring, members: vec![NodeId(1)] }));

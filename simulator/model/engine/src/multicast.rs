@@ -244,7 +244,7 @@ impl Engine {
     }
 
     fn on_extra_info(&mut self, id: NodeId, data: &[u8]) {
-        if self.compat.no_extra_info {
+        if !self.compat.has_extra_info {
             return;
         }
         if data.len() > EXTRA_INFO_MAX {

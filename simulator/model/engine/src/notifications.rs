@@ -76,7 +76,7 @@ impl Engine {
     /// has any.
     fn notify_current_state(&mut self, client: ClientId, context: u64) {
         let mut batch = vec![self.node_list_notification(), self.quorum_notification()];
-        if !self.compat.no_extra_info {
+        if self.compat.has_extra_info {
             let has_info = |node: &&Node| node.flags.contains(NodeFlags::QDEVICE_EXTRA_INFO);
             let nodes = self.nodes.iter().filter(has_info);
             batch.extend(nodes.map(extra_info_notification));

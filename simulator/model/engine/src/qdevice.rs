@@ -145,7 +145,7 @@ impl Engine {
             | NodeFlags::QDEVICE_CAST_VOTE
             | NodeFlags::QDEVICE_MASTER_WINS;
         self.assign_local_flags(all, false);
-        if !self.compat.no_extra_info {
+        if self.compat.has_extra_info {
             self.store_extra_info(Vec::new());
         }
         self.multicast_local_info();
@@ -200,7 +200,7 @@ impl Engine {
     }
 
     pub(crate) fn set_extra_info(&mut self, data: Vec<u8>) -> Result<(), CsError> {
-        if self.compat.no_extra_info {
+        if !self.compat.has_extra_info {
             return Err(CsError::CS_ERR_INVALID_PARAM);
         }
         self.check_enabled()?;
@@ -223,7 +223,7 @@ impl Engine {
 
     /// Answers `votequorum_get_qdevice_extra_info`.
     pub(crate) fn stored_extra_info(&self, node: NodeId) -> Result<Vec<u8>, CsError> {
-        if self.compat.no_extra_info {
+        if !self.compat.has_extra_info {
             return Err(CsError::CS_ERR_INVALID_PARAM);
         }
         self.check_enabled()?;

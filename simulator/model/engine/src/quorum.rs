@@ -17,49 +17,16 @@
 //! can still be quorate through the tie breaker or the quorum device's `master_wins`, and
 //! `wait_for_all` can hold back a partition that has a majority.
 
-use crate::compat::Compat;
 use crate::effect::{KeyValue, LogLevel};
 use crate::engine::Engine;
 use crate::node::NodeFlags;
 use crate::node_table::NodeTable;
 use crate::tie_breaker::NodeIdRange;
 
-/// Arithmetic on votes. Sums that exceed 32 bits saturate, so that absurdly high votes make a
-/// cluster inquorate. With `wrapping_votes` they wrap as in corosync, which can make every
-/// partition quorate.
-impl Compat {
-    pub(crate) fn add_votes(self, a: u32, b: u32) -> u32 {
-        self.votes_from(u64::from(a) + u64::from(b))
-    }
-
-    /// Narrows a sum of votes to 32 bits, by saturating or by wrapping.
-    fn votes_from(self, sum: u64) -> u32 {
-        if self.wrapping_votes {
-            sum as u32
-        } else {
-            u32::try_from(sum).unwrap_or(u32::MAX)
-        }
-    }
-
-    /// Returns the lowest number that is more than half of `votes`. corosync computes
-    /// `(votes + 2) / 2`, which can wrap.
-    fn majority(self, votes: u32) -> u32 {
-        if self.wrapping_votes {
-            votes.wrapping_add(2) / 2
-        } else {
-            votes / 2 + 1
-        }
-    }
-
-    /// Returns `quorum` unchanged, or only its lowest 8 bits if `uint8_quorum` imitates that bug of
-    /// corosync.
-    fn stored_quorum(self, quorum: u32) -> u32 {
-        if self.uint8_quorum {
-            quorum & 0xff
-        } else {
-            quorum
-        }
-    }
+/// Returns the lowest number that is more than half of `votes`. Like all of corosync's arithmetic
+/// on votes, this wraps at 2³², so that expected votes of 2³²-1 give a quorum of 0.
+fn majority(votes: u32) -> u32 {
+    votes.wrapping_add(2) / 2
 }
 
 /// The totals of a partition's members from which quorum is calculated.
@@ -73,22 +40,22 @@ pub(crate) struct VoteCount {
 
 impl VoteCount {
     /// Adds up the votes of the local partition's members, without the quorum device's votes.
-    pub(crate) fn members(nodes: &NodeTable, compat: Compat) -> Self {
+    pub(crate) fn members(nodes: &NodeTable) -> Self {
         let members = nodes.member_totals();
         VoteCount {
-            votes: compat.votes_from(members.votes),
+            votes: members.votes as u32,
             voters: members.members,
             highest_expected: members.highest_expected,
         }
     }
 
     /// Adds the quorum device's votes, and the device as one more voter, if `counted` is set.
-    fn with_qdevice_if(self, counted: bool, nodes: &NodeTable, compat: Compat) -> Self {
+    fn with_qdevice_if(self, counted: bool, nodes: &NodeTable) -> Self {
         if !counted {
             return self;
         }
         VoteCount {
-            votes: compat.add_votes(self.votes, nodes.qdevice.votes),
+            votes: self.votes.wrapping_add(nodes.qdevice.votes),
             voters: self.voters + 1,
             ..self
         }
@@ -97,16 +64,16 @@ impl VoteCount {
     /// Counts the most votes that the partition could have: those of its members and of the quorum
     /// device, even if the device does not cast them. The caller raises the expected votes to at
     /// least this count.
-    pub(crate) fn possible(nodes: &NodeTable, compat: Compat) -> Self {
+    pub(crate) fn possible(nodes: &NodeTable) -> Self {
         let has_votes = nodes.qdevice.votes > 0;
-        VoteCount::members(nodes, compat).with_qdevice_if(has_votes, nodes, compat)
+        VoteCount::members(nodes).with_qdevice_if(has_votes, nodes)
     }
 
     /// Counts the votes that decide whether the partition is quorate: those of its members, and the
     /// quorum device's votes only if the device votes for the local node.
-    pub(crate) fn cast(nodes: &NodeTable, compat: Compat) -> Self {
+    pub(crate) fn cast(nodes: &NodeTable) -> Self {
         let casts = nodes.local.flags.contains(NodeFlags::QDEVICE_CAST_VOTE);
-        VoteCount::members(nodes, compat).with_qdevice_if(casts, nodes, compat)
+        VoteCount::members(nodes).with_qdevice_if(casts, nodes)
     }
 }
 
@@ -126,14 +93,13 @@ pub(crate) struct QuorumRules {
 /// Returns the number of votes that a partition needs: a majority of the expected votes or of the
 /// present votes, whichever is higher. With `two_node` and at most two voters, returns 1
 /// (votequorum(5)).
-pub(crate) fn quorum(count: VoteCount, rules: QuorumRules, compat: Compat) -> u32 {
+pub(crate) fn quorum(count: VoteCount, rules: QuorumRules) -> u32 {
     if rules.two_node && count.voters <= 2 {
         return 1;
     }
     let expected = rules.expected_votes.unwrap_or(count.highest_expected);
-    compat
-        .majority(expected)
-        .max(compat.majority(count.votes))
+    majority(expected)
+        .max(majority(count.votes))
         .max(rules.minimum)
 }
 
@@ -155,7 +121,7 @@ impl Engine {
     /// Recalculates the expected votes and quorum, and decides whether the partition is quorate.
     pub(crate) fn recalculate(&mut self, change: QuorumChange) {
         // A cluster has at least the votes that are present, so the expected votes grow with them.
-        let possible = VoteCount::possible(&self.nodes, self.compat);
+        let possible = VoteCount::possible(&self.nodes);
         if possible.votes > self.nodes.local.expected_votes {
             self.nodes.local.expected_votes = possible.votes;
             self.notify_expected_votes();
@@ -166,7 +132,7 @@ impl Engine {
         // to be expected.
         let lowers_expected = change == QuorumChange::ExpectMembersOnly && possible.voters > 0;
         let members_only = lowers_expected.then_some(possible.voters);
-        let cast = VoteCount::cast(&self.nodes, self.compat);
+        let cast = VoteCount::cast(&self.nodes);
         let rules = QuorumRules {
             minimum: match change {
                 QuorumChange::RaiseOnly => self.quorum,
@@ -175,7 +141,8 @@ impl Engine {
             expected_votes: members_only.map(|nodes| self.downscale.at_least_barrier(nodes)),
             two_node: self.two_node,
         };
-        self.quorum = self.compat.stored_quorum(quorum(cast, rules, self.compat));
+        // Corosync keeps only 8 bits, so three nodes with 200 votes each have a quorum of 45.
+        self.quorum = quorum(cast, rules) & 0xff;
         if let Some(nodes) = members_only {
             self.set_members_expected_votes(nodes);
         }
@@ -249,7 +216,7 @@ mod tests {
             voters,
             highest_expected,
         };
-        quorum(count, rules, Compat::default())
+        quorum(count, rules)
     }
 
     #[test]
@@ -287,18 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn vote_arithmetic_saturates() {
-        let compat = Compat::default();
-        assert_eq!(compat.add_votes(u32::MAX, 5), u32::MAX);
-        assert_eq!(quorum_of(3, 3, u32::MAX, QuorumRules::default()), 1 << 31);
-        assert_eq!(compat.stored_quorum(301), 301);
-    }
-
-    #[test]
-    fn vote_arithmetic_with_compat_wraps_and_truncates() {
-        let compat = Compat::COROSYNC_3_1;
-        assert_eq!(compat.add_votes(u32::MAX, 5), 4);
-        assert_eq!(compat.majority(u32::MAX), 0);
-        assert_eq!(compat.stored_quorum(301), 45);
+    fn quorum_of_maximum_votes_wraps() {
+        assert_eq!(majority(u32::MAX), 0);
     }
 }

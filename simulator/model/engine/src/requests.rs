@@ -65,13 +65,13 @@ impl Engine {
     fn set_expected(&mut self, expected_votes: u32) -> CsError {
         // Calculate the new quorum without the barrier of allow_downscale, which would hide a loss
         // of quorum.
-        let cast = VoteCount::cast(&self.nodes, self.compat);
+        let cast = VoteCount::cast(&self.nodes);
         let rules = QuorumRules {
             expected_votes: (expected_votes > 0).then_some(expected_votes),
             two_node: self.two_node,
             ..QuorumRules::default()
         };
-        let quorum = quorum::quorum(cast, rules, self.compat);
+        let quorum = quorum::quorum(cast, rules);
         if expected_votes < cast.votes || (self.quorate && quorum > cast.votes) {
             return CsError::CS_ERR_INVALID_PARAM;
         }
@@ -88,12 +88,12 @@ impl Engine {
         let Some(before) = replaced else {
             return CsError::CS_ERR_NAME_NOT_FOUND;
         };
-        let cast = VoteCount::cast(&self.nodes, self.compat);
+        let cast = VoteCount::cast(&self.nodes);
         let rules = QuorumRules {
             two_node: self.two_node,
             ..QuorumRules::default()
         };
-        let quorum = quorum::quorum(cast, rules, self.compat);
+        let quorum = quorum::quorum(cast, rules);
         if quorum < cast.votes / 2 || quorum > cast.votes {
             self.nodes.update(id, |node| node.votes = before);
             return CsError::CS_ERR_INVALID_PARAM;
@@ -120,10 +120,10 @@ impl Engine {
             id
         };
         let node = self.nodes.get(id)?;
-        let count = VoteCount::members(&self.nodes, self.compat);
+        let count = VoteCount::members(&self.nodes);
         let qdevice_votes = self.nodes.qdevice.votes;
         let total_votes = if node.flags.contains(NodeFlags::QDEVICE_CAST_VOTE) {
-            self.compat.add_votes(count.votes, qdevice_votes)
+            count.votes.wrapping_add(qdevice_votes)
         } else {
             count.votes
         };
@@ -170,7 +170,7 @@ impl Engine {
                 VOTEQUORUM_INFO_QDEVICE_MASTER_WINS,
             ),
             (
-                node.contains(extra_info) && !self.compat.no_extra_info,
+                node.contains(extra_info) && self.compat.has_extra_info,
                 VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO,
             ),
         ];

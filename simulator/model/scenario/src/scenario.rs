@@ -36,7 +36,7 @@ pub struct Scenario {
     pub config: ClusterConfig,
     /// The seed of all random decisions.
     pub seed: u64,
-    /// The defects and version-specific behaviours of corosync that the simulation is to reproduce.
+    /// What the simulation adds to the behaviour of corosync 3.1.
     pub compat: Compat,
     /// Whether corosync starts on all nodes at time 0. If not, the nodes are down until steps start
     /// them.
@@ -80,9 +80,14 @@ pub struct Scenario {
     /// which check that the programs work, have succeeded on the other nodes.
     pub progress_while_ended: bool,
     /// The way in which the programs' threads are scheduled: by the kernel, or in a repeatable
-    /// order that follows from `seed`. The order is repeatable if the scenario has
-    /// `schedule = "seeded"`, `stalls = true`, `slow_children = true` or a `[[program]]`.
+    /// order that follows from `seed`. A run in virtual time calls [`Self::seed_by_default`].
     pub schedule: Schedule,
+    /// Whether the scenario has the key `schedule`.
+    pub names_schedule: bool,
+    /// Whether each line of the programs' output is labelled with its time and node, and is an
+    /// event of the log, as their starts and ends are. That is so with a `[[program]]`, and with
+    /// any key that asks for the seeded schedule.
+    pub has_labels: bool,
     /// Whether the simulator delays some child processes right after a program under test has
     /// forked them (the key `slow_children`). This exposes races between parent and child.
     pub has_slow_children: bool,
@@ -302,8 +307,7 @@ pub enum Schedule {
     /// The seed decides the order of the programs' threads, so that a run can be repeated exactly:
     ///
     /// * In virtual time, the simulation and the programs run in lockstep.
-    /// * Programs start, receive signals and end one at a time. They have the host name of their
-    ///   node, and their starts, ends and output are events of the log.
+    /// * Programs start, receive signals and end one at a time.
     /// * When a ring breaks apart, the seed also decides which nodes still receive the last
     ///   messages, and when they notice the break.
     /// * A search varies the kinds of steps, their timing and the seed between runs.
@@ -395,14 +399,18 @@ impl Scenario {
         self.setup.iter().chain(steps)
     }
 
-    /// Adds a program for the run to start. This also makes the schedule
-    /// [seeded](Schedule::Seeded), so that the seed and not the kernel decides the order of
-    /// threads.
+    /// Adds a program for the run to start.
     pub fn add_program(&mut self, program: Program) {
-        if self.schedule == Schedule::Plain {
+        self.seed_by_default();
+        self.has_labels = true;
+        self.programs.push(program);
+    }
+
+    /// Makes the schedule [seeded](Schedule::Seeded), unless the scenario has chosen one.
+    pub fn seed_by_default(&mut self) {
+        if self.schedule == Schedule::Plain && !self.names_schedule {
             self.schedule = Schedule::Seeded;
         }
-        self.programs.push(program);
     }
 
     /// Chooses between the installed client libraries and Quorate's, if the user has not chosen.

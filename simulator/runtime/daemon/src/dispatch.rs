@@ -287,7 +287,7 @@ impl SimDaemons {
                 let request = votequorum::decode(bytes)?;
                 // Versions of votequorum before 8.1 lack the calls for a quorum device's extra
                 // information.
-                let lacks_8_1 = self.cluster.compat().no_extra_info;
+                let lacks_8_1 = !self.cluster.compat().has_extra_info;
                 let is_full = self.cluster.backlog(connection.node) >= MAX_BACKLOG;
                 if lacks_8_1 && votequorum::requires_8_1(&request) {
                     self.refuse(conn, connection, bytes, CS_ERR_INVALID_PARAM);

@@ -43,7 +43,7 @@
 //! # Differences from a real corosync
 //!
 //! The services votequorum, quorum, cmap, cfg and cpg behave as those of corosync 3.1.7, with
-//! votequorum 8.1 unless `Compat` says otherwise.
+//! votequorum 8.0 unless `Compat` says otherwise.
 //!
 //! **Connecting.** The sockets of a node that is down do not exist. Until its first synchronization
 //! a node answers `CS_ERR_TRY_AGAIN`. A paused node is a stopped process: its connections stay

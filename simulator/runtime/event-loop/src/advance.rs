@@ -73,11 +73,7 @@ pub(crate) fn perform(
         Next::Step => Change::Step,
         Next::WholeStep => Change::WholeStep,
     };
-    // A step that is due at a program's start is postponed to let the program's threads run, and so
-    // must not fail as late.
-    if testbed.scheduler().is_in_lockstep() && testbed.state.is_step_due_at_program_start() {
-        testbed.state.player.excuse(before);
-    }
+    testbed.state.excuse_postponed_step(before);
     // A `check` that has failed is retried only after something has happened.
     let is_activity = matches!(next, Next::Event | Next::Time(_) | Next::Deadline(_));
     if is_activity || programs != ProgramsState::Blocked {

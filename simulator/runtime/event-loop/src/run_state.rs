@@ -62,10 +62,16 @@ impl<'a> RunState<'a> {
     }
 
     /// Returns whether the next step is due at the instant at which a program was last started. If
-    /// so, the programs' runnable threads run first. That makes the step late, which is not
-    /// reported as a failure.
+    /// so, the programs' runnable threads run first.
     pub(crate) fn is_step_due_at_program_start(&self) -> bool {
         self.program_started_at.map(Due::At) == Some(self.player.due())
+    }
+
+    /// Keeps a step from failing as late if it has waited for the threads of a new program.
+    pub(crate) fn excuse_postponed_step(&mut self, now: Duration) {
+        if self.scheduler.is_in_lockstep() && self.is_step_due_at_program_start() {
+            self.player.excuse(now);
+        }
     }
 
     /// Brings this state up to date after a change of the nodes. It halts the programs on nodes

@@ -146,6 +146,7 @@ impl<'a> Testbed<'a> {
     pub fn force_step(&mut self) -> Result<()> {
         self.read_reports()?;
         self.state.player.splits.note(Reaction::Ignored);
+        self.state.excuse_postponed_step(self.now());
         match self.player().due() {
             Due::Call => self.state.player.skip_call(self.backend.nodes()),
             Due::Command => self.state.player.skip_command(self.backend.nodes()),

@@ -353,9 +353,6 @@ pub extern "C-unwind" fn quorate_qdevice_stop(
 
 /// Unregisters and terminates the simulated quorum device of a node.
 ///
-/// Programs that track events with a libvotequorum older than 8.1 then receive CS_ERR_LIBRARY, as
-/// they would from a newer corosync. To avoid this, start the cluster with --compat no-extra-info.
-///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: no device is running
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_qdevice_unregister(

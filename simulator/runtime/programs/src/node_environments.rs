@@ -134,7 +134,7 @@ impl NodeEnvironments {
         let mut environments = Self {
             files,
             phases: PhaseFiles::default(),
-            has_host_names: scenario.schedule.is_seeded(),
+            has_host_names: scenario.has_labels,
             seed: scenario.seeded_random.then_some(scenario.seed),
             confines: false,
             has_real_daemons: corosync.is_some(),

@@ -39,8 +39,8 @@ pub struct Setup<'a> {
     pub allows_users: bool,
     /// The directory for the nodes' files, if they are to outlast the cluster.
     pub keep: Option<&'a Path>,
-    /// Whether the programs' output is inherited, forwarded or also logged. A run with a seeded
-    /// schedule ignores this, and prints each line with its node and virtual time.
+    /// Whether the programs' output is inherited, forwarded or also logged. A scenario with labels
+    /// ignores this, and prints each line with its node and virtual time.
     pub plain_output: Mode,
     /// Whether the scheduler records what programs do, to explain why two runs differ.
     pub records_activities: bool,
@@ -67,7 +67,7 @@ impl<'a> Setup<'a> {
         if let Some(activities) = scheduler.findings_mut().activities() {
             *activities = self.records_activities.then(Vec::new);
         }
-        let mode = if scenario.schedule.is_seeded() {
+        let mode = if scenario.has_labels {
             Mode::Labelled
         } else {
             self.plain_output

@@ -135,7 +135,7 @@ impl Outputs {
     }
 
     /// Takes the oldest output of a random connection that `is_ready` accepts. If `with_all`
-    /// returns true, or that output is a disconnect, the batch first drains all connections of the
+    /// returns true, or that output is a reply or a disconnect, the batch first drains all connections of the
     /// same process, each up to its first reply.
     fn choose(
         &mut self,
@@ -150,7 +150,9 @@ impl Outputs {
         let (chosen, process) = self.rng.pick(&ready);
         let mut outputs = Vec::new();
         let first_kind = self.queues.get(&chosen)?.outputs.front()?.kind;
-        let drains_process = first_kind == HeldKind::Close || with_all(&mut self.rng);
+        let drains_process = first_kind == HeldKind::Close
+            || with_all(&mut self.rng)
+            || first_kind == HeldKind::Reply;
         if drains_process {
             let queues = self.queues.iter_mut();
             for (conn, queue) in queues.filter(|(_, queue)| queue.process == process) {

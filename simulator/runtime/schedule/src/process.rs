@@ -307,7 +307,7 @@ pub(crate) fn program_of(process: u32, cluster: &Path, except: &[u32]) -> u32 {
         !except.contains(process)
             && run_dir_of(*process).is_some_and(|directory| directory.starts_with(cluster))
     };
-    let family = ancestors(process).into_iter();
+    let family = std::iter::successors(Some(process), |&id| parent_of(id));
     family.take_while(is_part).last().unwrap_or(process)
 }
 

@@ -372,7 +372,8 @@ impl Scheduler {
             return Ok(ProgramsState::Blocked);
         }
         // Stop waiting for a thread that computes for long, so that other threads can be scheduled.
-        if let Examined::Computing(_) = self.examined {
+        // Programs in real time may never be blocked all at once, and time must not wait for that.
+        if self.is_following || matches!(self.examined, Examined::Computing(_)) {
             self.threads.end_turn(true);
         }
         Ok(match self.examined {
@@ -380,7 +381,9 @@ impl Scheduler {
             Examined::Computing(process) if self.must_follow(agenda) => {
                 self.follow(WallClockProgram::Computes { process })
             }
-            Examined::Computing(_) if self.is_following => ProgramsState::WallClock,
+            Examined::Computing(_) | Examined::Running if self.is_following => {
+                ProgramsState::WallClock
+            }
             Examined::Computing(_) => ProgramsState::Busy,
             Examined::Blocked | Examined::Spinning | Examined::Running => ProgramsState::Running,
         })

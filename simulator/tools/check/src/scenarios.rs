@@ -99,7 +99,7 @@ fn header(question: &Question, name: &str, config: &str) -> String {
     if question.is_other_machine {
         text += "other_machine = true\n";
     }
-    text + "compat = [\"corosync-3.1\"]\n"
+    text
 }
 
 /// Returns the TOML that makes a scenario start its cluster by `operations`: `start = false`, which

@@ -41,7 +41,8 @@ fn generated_histories_are_valid_scenarios() {
         .into_iter()
         .flat_map(|size| [(size, &without[..]), (size, &StepKind::ALL)])
     {
-        let text = format!("[cluster]\n{nodes}\n[[step]]\nat = \"1s\"\nkill = 2\n");
+        let text =
+            format!("schedule = 'plain'\n[cluster]\n{nodes}\n[[step]]\nat = \"1s\"\nkill = 2\n");
         let text = match nodes {
             "nodes = 1" => text.replace("kill = 2", "pause = 1"),
             _ => text,
@@ -174,7 +175,11 @@ fn shrink_finds_shortest_failing_history() {
     // Exclude reloads: they add a sixth node, which would count as down without having failed.
     let mut kinds = StepKind::ALL.to_vec();
     kinds.retain(|kind| *kind != StepKind::Reload);
-    let generator = generator("name = \"five\"\n[cluster]\nnodes = 5\n", &kinds, 25);
+    let generator = generator(
+        "schedule = 'plain'\nname = \"five\"\n[cluster]\nnodes = 5\n",
+        &kinds,
+        25,
+    );
     let mut found = 0;
     for seed in 0..200 {
         let history = generator.history(seed);
@@ -212,7 +217,7 @@ fn shrink_finds_shortest_failing_history() {
 /// Checks that a generated history keeps the base scenario's steps, faults and expectations.
 #[test]
 fn history_keeps_base_scenario() {
-    let text = "[cluster]\nnodes = 2\nseed = 3\ncompat = [\"uint8-quorum\"]\n[[fault]]\nstall = true\n\
+    let text = "[cluster]\nnodes = 2\nseed = 3\ncompat = [\"dead-members\"]\n[[fault]]\nstall = true\n\
         [[step]]\nat = \"1s\"\nkill = 2\nexpect = { node = 1, quorate = false }\n\
         [expect]\nexit_code = 4\n";
     let generator = generator(text, &[StepKind::Up, StepKind::Fault], 3);
@@ -221,7 +226,7 @@ fn history_keeps_base_scenario() {
         (nothing.seed, nothing.exit_code, nothing.faults.len()),
         (3, Some(4), 1)
     );
-    assert!(nothing.compat.uint8_quorum);
+    assert!(nothing.compat.dead_members);
     for seed in 0..20 {
         let history = generator.history(seed);
         let scenario = scenario(&history);

@@ -58,7 +58,6 @@ fn survived(file: &File, lacks_device: bool, is_link: bool, at_once: bool) -> u3
         [cluster]
         config = 'file'
         other_machine = true
-        compat = ['corosync-3.1']
     "};
     let scenario = Scenario::parse("base", base, &|_| Ok(text.clone().into_bytes()))
         .expect("the file is valid");

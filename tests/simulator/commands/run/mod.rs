@@ -319,7 +319,7 @@ fn invalid_arguments_are_rejected() {
         ),
         (
             &["--compat", "nothing", "--", "true"],
-            "--compat nothing: unknown behaviour; expected uint8-quorum",
+            "--compat nothing: unknown behaviour; expected corosync-main",
         ),
     ] {
         let output = unprivileged(arguments);

@@ -112,16 +112,7 @@ fn recorded_node_causes_same_callbacks() {
     cluster.node(1).kill();
     let (log, events) = observers.finish();
     let log = log.to_str().expect("text");
-    let replay = [
-        "--quiet",
-        "--compat",
-        "corosync-3.1",
-        "--pace",
-        "idle",
-        "--replay",
-        log,
-        "--",
-    ];
+    let replay = ["--quiet", "--pace", "idle", "--replay", log, "--"];
     let program = program.to_str().expect("text");
     let output = quorate(&[&replay[..], &[program, "blocking"]].concat());
     assert_same("the replay", &events, &printed(&output));

@@ -34,7 +34,7 @@ assert not os.path.exists(os.environ["QUORATE_NODE_DIR"] + "/session"), "the ses
 assert not os.path.exists(os.environ["QUORATE_NODE_DIR"] + "/lease")
 END
     build daemon 'system("touch $QUORATE_NODE_DIR/lease")' 'system("touch $QUORATE_NODE_DIR/session")'
-    fails search --finds finds --runs 16 --steps 1 --operations restart,partition --invariant '/usr/bin/python3 -S property.py' -- ./daemon
+    fails search --finds finds --runs 32 --steps 1 --operations restart,partition --invariant '/usr/bin/python3 -S property.py' -- ./daemon
     test "$(count_finds)" = 2
     has '"gist": "AssertionError: the session is lost"' finds/*/find.json
     has '"gist": "assert not os.path' finds/*/find.json

@@ -12,7 +12,7 @@ case_endless_variants_of_one_find_leave_time_for_second_find_and_new_history() {
     fails search --finds finds --steps 2 --operations restart,partition --runs 16 -- ./daemon
     build daemon 'if (system("mkdir once")) for (;;) {}' 'reconnect(); exit(4)'
     fails search --finds finds --operations up --duration 2s -- ./daemon
-    has 'no time for 20 more seeds'
+    has 'no time for 100 more seeds'
     has 'warning: not examined: finds/'
     has 'still fails'
     lacks 'covered by 0 runs'

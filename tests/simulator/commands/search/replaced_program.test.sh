@@ -71,8 +71,8 @@ case_placement_on_all_nodes_comes_from_find() {
     ls ran1 ran2
 }
 
-case_pass_of_find_from_first_release_proves_little() {
+case_pass_of_find_from_first_release_needs_other_seeds() {
     sed -i /^found_by/d found.toml
     passes quorate run --scenario found.toml -- ./good
-    has 'proves little'
+    has 'in 100 runs with other seeds'
 }

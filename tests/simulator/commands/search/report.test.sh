@@ -22,13 +22,12 @@ case_result_leads_with_steps_and_last_words() {
     is_refused quorate run --scenario finds/* --log finds/*/scenario.toml
 }
 
-case_failure_without_steps_has_output_and_plain_scenario() {
+case_failure_without_steps_has_output_and_scenario() {
     fails quorate search --nodes 2 -- sh -c 'echo said; exit 3'
     has 'the program fails without any steps: expected sh to succeed, but it ended with 3'
     has 'quorate: node 1: sh: ended with 3' <(grep -A1 -x said out)
     has '[cluster]'
-    lacks 'date ='
-    lacks 'random ='
+    has 'random = "seeded"'
 }
 
 case_flaky_failure_is_called_so() {
@@ -45,7 +44,9 @@ case_summary_names_operations_that_were_left_out() {
 }
 
 case_steps_after_end_of_program_are_not_counted() {
-    fails search --runs 3 --operations partition -- quorate status
+    # A seeded search would aim its steps at the program's calls.
+    printf 'schedule = "plain"\ncluster.nodes = 3\n' > plain.toml
+    fails search --scenario plain.toml --runs 3 --operations partition -- quorate status
     has 'partition 0'
 }
 

@@ -42,7 +42,7 @@ impl Simulated {
     pub(crate) fn new(configuration: &Configuration) -> Self {
         let text = file(configuration, &configuration.first_nodes());
         let config = ClusterConfig::parse(configuration.name, text).expect("a good configuration");
-        let mut cluster = Cluster::new(config, Compat::COROSYNC_3_1, 0);
+        let mut cluster = Cluster::new(config, Compat::default(), 0);
         // Partitions name nodes that are not in the list yet.
         cluster.add_nodes((1..=configuration.nodes()).map(NodeId));
         Simulated {

@@ -48,7 +48,7 @@ impl Scenario {
         };
         let file = configuration::file_of(&quorum);
         let config = ClusterConfig::parse("corosync.conf", &file).expect("a valid file");
-        let mut cluster = Cluster::new(config, Compat::COROSYNC_3_1, seed);
+        let mut cluster = Cluster::new(config, Compat::default(), seed);
         let partition_of = cluster.nodes().map(|node| (node.0, 0)).collect();
         // vqsim's nodes join one by one.
         for node in cluster.nodes().collect::<Vec<_>>() {

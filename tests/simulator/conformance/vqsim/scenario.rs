@@ -44,7 +44,7 @@ impl Scenario {
             random,
             config,
             // vqsim has the defects of the installed corosync.
-            clusters: vec![Cluster::empty(Compat::COROSYNC_3_1)],
+            clusters: vec![Cluster::empty(Compat::default())],
             partitions: vec![Partition::default(); PARTITIONS],
         };
         for node in scenario.all_nodes() {

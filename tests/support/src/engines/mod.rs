@@ -32,7 +32,6 @@ struct TestNode {
 pub struct Cluster {
     nodes: BTreeMap<u32, TestNode>,
     rings: Vec<Ring>,
-    barriers: BTreeMap<u32, u32>,
     compat: Compat,
     now_ms: u64,
     /// The index of the member of a new ring that gets the token first.
@@ -59,7 +58,6 @@ impl Cluster {
         Cluster {
             nodes: BTreeMap::new(),
             rings: Vec::new(),
-            barriers: BTreeMap::new(),
             compat,
             now_ms: 0,
             first_sender: 0,
@@ -100,8 +98,7 @@ impl Cluster {
 
     /// Starts a node without forming a ring.
     pub fn boot(&mut self, node: u32, config: QuorumConfig) -> Result<(), StartError> {
-        let barrier = self.barriers.get(&node).copied().unwrap_or(0);
-        let (engine, effects) = Engine::start(NodeId(node), config, self.compat, barrier)?;
+        let (engine, effects) = Engine::start(NodeId(node), config, self.compat)?;
         let node_state = TestNode {
             engine,
             timers: BTreeMap::new(),
@@ -232,9 +229,6 @@ impl Cluster {
                     self.rings[ring].waiting.remove(&node);
                 }
                 Effect::SyncReleased => retry = true,
-                Effect::PersistBarrier(barrier) => {
-                    self.barriers.insert(node, barrier);
-                }
                 other => node_state.events.push(other),
             }
         }
@@ -307,10 +301,6 @@ impl Cluster {
             info.quorum,
             self.quorate(node),
         )
-    }
-
-    pub fn barrier(&self, node: u32) -> Option<u32> {
-        self.barriers.get(&node).copied()
     }
 
     /// Returns the node's other effects since the last call.

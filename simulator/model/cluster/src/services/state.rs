@@ -44,9 +44,6 @@ pub(super) struct NodeServices {
     /// Whether `Cluster::subscribe` has been called for the node, so that its new rings, quorum
     /// changes and similar events appear in `Cluster::take_outputs`.
     pub(super) is_subscribed: bool,
-    /// The lower limit for expected votes that `expected_votes_tracking` has stored on the node's
-    /// disk. votequorum calls this limit the barrier.
-    pub(super) stored_barrier: u32,
     /// How many cpg messages ([`TotemMessage::Cpg`]) the node has multicast. Each message carries
     /// this count as its serial number, and the numbering continues after a restart.
     pub(super) cpg_sent: u64,
@@ -139,7 +136,6 @@ impl Services {
             config: RunningConfig::new(id, &self.file),
             process: CorosyncProcess::default(),
             is_subscribed: self.nodes.values().take(1).any(|first| first.is_subscribed),
-            stored_barrier: 0,
             cpg_sent: 0,
             progress: Progress::default(),
         };

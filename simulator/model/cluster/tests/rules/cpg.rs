@@ -601,7 +601,7 @@ fn with_dead_members() -> Compat {
 #[test]
 fn leave_that_overtakes_join_keeps_process_until_its_node_stops() {
     for (compat, listed, logged) in [
-        (Compat::COROSYNC_3_1, &[101, 102][..], &[][..]),
+        (Compat::default(), &[101, 102][..], &[][..]),
         (with_dead_members(), &[7, 101, 102], &[KeptUntil::Restart]),
     ] {
         let (mut test, _) = broken_ring(compat);
@@ -620,7 +620,7 @@ fn leave_that_overtakes_join_keeps_process_until_its_node_stops() {
 
 #[test]
 fn leave_after_list_of_processes_keeps_process_on_other_nodes_until_next_ring() {
-    for compat in [Compat::COROSYNC_3_1, with_dead_members()] {
+    for compat in [Compat::default(), with_dead_members()] {
         let mut ghosts = 0;
         for micros in (0..2000).step_by(50) {
             let (mut test, members) = broken_ring(compat);

@@ -84,8 +84,9 @@ fn run(config: &ClusterConfig, compat: Compat, seed: u64, ops: &[Op]) -> Cluster
 }
 
 /// Configurations in which no vote counts for two partitions.
+/// The quorum stays below 256, above which corosync truncates it.
 fn exclusive() -> impl Strategy<Value = ClusterConfig> {
-    let votes = vec(prop_oneof![3 => Just(1u32), 1 => 0..300u32], 2..=6);
+    let votes = vec(prop_oneof![3 => Just(1u32), 1 => 0..80u32], 2..=6);
     (votes, any::<bool>(), 0..3u32).prop_map(|(votes, wait, more)| {
         let expected = (votes.iter().sum::<u32>() + more).to_string();
         let wait = if wait { "1" } else { "0" };
@@ -149,7 +150,7 @@ proptest! {
         if options[4] {
             keys = vec![("device.model", "net"), ("device.timeout", "1000")];
         }
-        let mut cluster = Cluster::new(config(&[1; 4], &keys), Compat::COROSYNC_3_1, seed);
+        let mut cluster = Cluster::new(config(&[1; 4], &keys), Compat::default(), seed);
         cluster.start_all().expect("a valid configuration");
         for op in &ops {
             match op {

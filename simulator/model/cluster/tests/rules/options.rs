@@ -2,10 +2,10 @@
 
 use quorate_cluster::ViolationKind;
 use quorate_conf::Value;
-use quorate_engine::{Compat, NodeId};
+use quorate_engine::NodeId;
 use quorate_proto::CsError;
 
-use crate::{cluster, cluster_of, config, down, heal, ms, quorate, split, up, view, votes};
+use crate::{cluster, config, down, heal, ms, quorate, split, up, view, votes};
 
 /// As with corosync-vqsim 3.1.7.
 #[test]
@@ -118,20 +118,8 @@ fn last_man_standing_stays_quorate_down_to_two_nodes() {
 /// Observed on corosync 3.1.7: 3 nodes with 200 votes each have a quorum of 45 instead of 301.
 #[test]
 fn uint8_quorum_makes_three_partitions_quorate() {
-    let split_in_three = |compat| {
-        let mut cluster = cluster_of(config(&[200; 3], &[]), compat);
-        split(&mut cluster, &[&[1], &[2], &[3]]);
-        cluster
-    };
-    let sound = split_in_three(Compat::default());
-    assert_eq!(votes(&sound, 1), (600, 200, 301));
-    assert_eq!(quorate(&sound, &[1, 2, 3]), [false; 3]);
-    assert_eq!(sound.violations(), []);
-
-    let original = split_in_three(Compat {
-        uint8_quorum: true,
-        ..Compat::default()
-    });
+    let mut original = cluster(&[200; 3], &[]);
+    split(&mut original, &[&[1], &[2], &[3]]);
     assert_eq!(votes(&original, 1), (600, 200, 45));
     assert_eq!(quorate(&original, &[1, 2, 3]), [true; 3]);
     let last = original.violations().last().expect("a violation");
@@ -158,14 +146,14 @@ fn allow_downscale_clean_stop_lowers_expected_votes_only() {
 }
 
 #[test]
-fn expected_votes_tracking_barrier_survives_restart() {
+fn expected_votes_tracking_barrier_is_lost_at_restart() {
     let mut cluster = cluster(&[1; 3], &[("expected_votes_tracking", "1")]);
     assert_eq!(cluster.set_expected(NodeId(1), 5), Ok(CsError::CS_OK));
     cluster.run_until_idle();
     assert_eq!(votes(&cluster, 1), (5, 3, 3));
     down(&mut cluster, 1);
     cluster.up(NodeId(1)).unwrap();
-    assert_eq!(votes(&cluster, 1).0, 5, "the barrier was stored");
+    assert_eq!(votes(&cluster, 1).0, 3);
 }
 
 #[test]

@@ -64,7 +64,6 @@ name = "split brain"
 nodes = 3
 votes = 200
 seed = 7
-compat = ["uint8-quorum"]
 
 [[step]]
 pace = "idle"
@@ -89,12 +88,12 @@ violations = 2
 #[test]
 fn scenario_triple_split_brain_reports_violations() {
     assert_eq!(failures(SPLIT_BRAIN), [""; 0]);
-    let sound = SPLIT_BRAIN.replace("\"uint8-quorum\"", "");
+    let sound = SPLIT_BRAIN.replace("votes = 200\nseed", "votes = 100\nseed");
     let failures = failures(&sound);
     assert_eq!(
         failures[0],
-        "Some(12) node 1: quorate, votes 600, expected 600, quorum 45, members [1, 2, 3]: \
-         quorum: expected 45, found 301"
+        "Some(11) node 1: quorate, votes 600, expected 600, quorum 45, members [1, 2, 3]: \
+         votes: expected 600, found 300; expected: expected 600, found 300; quorum: expected 45, found 151"
     );
     let last = failures.last().unwrap();
     assert!(
@@ -382,7 +381,7 @@ fn parse_errors_name_place_and_key() {
         ),
         (
             "[cluster]\nnodes = 2\ncompat = [\"x\"]\n".to_owned(),
-            "3:11: compat: unknown behaviour; expected uint8-quorum, lost-tracking, wrapping-votes, no-extra-info, dead-members or corosync-3.1",
+            "3:11: compat: unknown behaviour; expected corosync-main, dead-members or corosync-3.1",
         ),
         (
             "[cluster]\nnodes = 2\nquorum.two_nodes = 1\n".to_owned(),

@@ -9,7 +9,7 @@
 //! - with `two_node`, which relies on fencing;
 //! - with `last_man_standing`, `allow_downscale`, or expected votes that an administrator changed or
 //!   configured too low;
-//! - with `uint8_quorum` and a quorum above 255.
+//! - with a quorum above 255.
 //!
 //! Under the same conditions all nodes agree on quorum after a merge; with `wait_for_all` only if
 //! all nodes are up, because an interrupted synchronization can leave a node waiting.
@@ -37,10 +37,10 @@ fn quorate_rings(cluster: &Cluster) -> Vec<RingId> {
     rings
 }
 
-/// Configurations in which no vote counts for two partitions.
+/// Configurations in which no vote counts for two partitions, and the quorum is below 256.
 fn exclusive_config() -> impl Strategy<Value = QuorumConfig> {
     let votes = vec(
-        prop_oneof![3 => Just(1u32), 2 => 0..5u32, 1 => 0..1000u32],
+        prop_oneof![3 => Just(1u32), 2 => 0..5u32, 1 => 0..100u32],
         2..=5,
     );
     (votes, 0..4u32, any::<bool>(), any::<bool>()).prop_map(|(votes, more, explicit, wait)| {
@@ -129,10 +129,10 @@ proptest! {
     #[test]
     fn random_history_is_deterministic(
         config in any_config(),
-        original in any::<bool>(),
+        has_extra_info in any::<bool>(),
         ops in vec(op(), 0..40),
     ) {
-        let compat = if original { Compat::COROSYNC_3_1 } else { Compat::default() };
+        let compat = Compat { has_extra_info, ..Compat::default() };
         let run = || {
             let mut cluster = Cluster::empty(compat);
             for node in 1..=NODES {
@@ -157,9 +157,8 @@ proptest! {
     fn random_configuration_starts_or_error_names_key(
         config in any_config(),
         node in 0..=NODES + 1,
-        barrier in any::<u32>(),
     ) {
-        match Engine::start(NodeId(node), config, Compat::default(), barrier) {
+        match Engine::start(NodeId(node), config, Compat::default()) {
             Ok((engine, effects)) => {
                 prop_assert_eq!(engine.node_id(), NodeId(node));
                 let is_multicast = |effect: &Effect| matches!(effect, Effect::Multicast(_));

@@ -9,7 +9,7 @@ use quorate_proto::votequorum::{VOTEQUORUM_INFO_AUTO_TIE_BREAKER, VOTEQUORUM_INF
 use crate::with_votes;
 
 fn start(config: &QuorumConfig) -> Result<(Engine, Vec<Effect>), StartError> {
-    Engine::start(NodeId(1), config.clone(), Compat::default(), 0)
+    Engine::start(NodeId(1), config.clone(), Compat::default())
 }
 
 fn refused(config: &QuorumConfig) -> ConfigError {
@@ -58,7 +58,7 @@ fn start_without_expected_votes_or_nodelist_is_refused() {
         ..QuorumConfig::default()
     };
     assert_eq!(refused(&zero), ConfigError::NoExpectedVotes);
-    let error = Engine::start(NodeId(0), nodes(1), Compat::default(), 0).unwrap_err();
+    let error = Engine::start(NodeId(0), nodes(1), Compat::default()).unwrap_err();
     assert_eq!(error.error, ConfigError::NodeIdZero);
 }
 

@@ -1,7 +1,7 @@
 //! `allow_downscale` and `expected_votes_tracking`.
 
 use quorate_engine::NodeState::{Dead, Leaving, Member};
-use quorate_engine::{Compat, Effect, Input, KeyValue, NodeId, QuorumConfig, RingId};
+use quorate_engine::{Effect, Input, KeyValue, NodeId, QuorumConfig};
 use quorate_proto::CsError;
 use quorate_testkit::engines::{Cluster, node_list, quorum};
 
@@ -63,21 +63,9 @@ fn tracking(nodes: u32) -> QuorumConfig {
 }
 
 #[test]
-fn tracking_barrier_survives_restart() {
+fn tracking_barrier_is_lost_at_restart() {
     let mut cluster = Cluster::of(&tracking(3));
-    assert_eq!(cluster.barrier(1), Some(3));
     assert_eq!(cluster.status(1, set_expected(5)), CsError::CS_OK);
-    assert_eq!(cluster.barrier(1), Some(5));
-    cluster.crash(1);
-    cluster.start(1, tracking(3)).unwrap();
-    assert_eq!(cluster.votes(1), (5, 1, 3, false));
-}
-
-#[test]
-fn tracking_barrier_with_compat_is_lost_at_restart() {
-    let mut cluster = Cluster::with_compat(&tracking(3), Compat::COROSYNC_3_1);
-    assert_eq!(cluster.status(1, set_expected(5)), CsError::CS_OK);
-    assert_eq!(cluster.barrier(1), None);
     let logged = cluster
         .events(1)
         .iter()
@@ -88,20 +76,17 @@ fn tracking_barrier_with_compat_is_lost_at_restart() {
     assert_eq!(cluster.votes(1), (3, 1, 2, false));
 }
 
-/// In the original, a barrier of 0 replaces `quorum.expected_votes`, and a node without a node list
+/// A barrier of 0 replaces `quorum.expected_votes`, and a node without a node list
 /// is quorate alone.
 #[test]
-fn tracking_barrier_does_not_lower_configured_expected_votes() {
+fn tracking_barrier_replaces_configured_expected_votes() {
     let config = QuorumConfig {
         expected_votes: Some(4),
         ..tracking(0)
     };
-    let mut original = Cluster::with_compat(&QuorumConfig::default(), Compat::COROSYNC_3_1);
-    original.start(1, config.clone()).unwrap();
+    let mut original = Cluster::of(&QuorumConfig::default());
+    original.start(1, config).unwrap();
     assert_eq!(original.votes(1), (1, 1, 1, true));
-    let mut cluster = Cluster::of(&QuorumConfig::default());
-    cluster.start(1, config).unwrap();
-    assert_eq!(cluster.votes(1), (4, 1, 3, false));
 }
 
 #[test]
@@ -135,28 +120,4 @@ fn tracking_records_expected_votes_of_inquorate_nodes() {
     let seen_by_2 = cluster.engine(2).node_info(NodeId(1)).unwrap();
     assert_eq!((seen_by_2.expected_votes, seen_by_2.quorum), (6, 4));
     assert_eq!(cluster.info(2).expected_votes, 4);
-}
-
-#[test]
-fn tracking_barrier_is_stored_only_when_raised() {
-    let mut cluster = Cluster::of(&tracking(3));
-    let nodes = vec![NodeId(1), NodeId(2)];
-    let ring = RingId {
-        node: NodeId(1),
-        seq: 999,
-    };
-    let mut effects = cluster.handle(
-        1,
-        Input::SyncInit {
-            ring,
-            members: nodes,
-        },
-    );
-    effects.extend(cluster.handle(1, Input::SyncProcess));
-    effects.extend(cluster.handle(1, Input::SyncActivate));
-    assert!(
-        effects
-            .iter()
-            .all(|effect| !matches!(effect, Effect::PersistBarrier(_)))
-    );
 }

@@ -1,6 +1,6 @@
 //! Extra info of a quorum device (8.1).
 
-use quorate_engine::{Compat, EXTRA_INFO_MAX, NodeId, Notification, Reply, Request};
+use quorate_engine::{Compat, EXTRA_INFO_MAX, NodeId, Notification, QuorumConfig, Reply, Request};
 use quorate_proto::CsError;
 use quorate_proto::votequorum::VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO;
 use quorate_testkit::engines::Cluster;
@@ -8,9 +8,17 @@ use quorate_testkit::engines::Cluster;
 use crate::qdevice::{NAME, config, flags, register, unregister};
 use crate::track;
 
+fn with_extra_info(config: &QuorumConfig) -> Cluster {
+    let compat = Compat {
+        has_extra_info: true,
+        ..Compat::default()
+    };
+    Cluster::with_compat(config, compat)
+}
+
 #[test]
 fn set_extra_info_notifies_all_nodes() {
-    let mut cluster = Cluster::of(&config(2));
+    let mut cluster = with_extra_info(&config(2));
     let set = |data: &[u8]| Request::SetExtraInfo {
         data: data.to_vec(),
     };
@@ -58,7 +66,7 @@ fn set_extra_info_notifies_all_nodes() {
 
 #[test]
 fn extra_info_survives_membership_changes() {
-    let mut cluster = Cluster::of(&config(3));
+    let mut cluster = with_extra_info(&config(3));
     cluster.status(1, register(NAME));
     cluster.status(
         1,
@@ -75,7 +83,7 @@ fn extra_info_survives_membership_changes() {
 
 #[test]
 fn extra_info_with_compat_3_1_returns_invalid_param() {
-    let mut cluster = Cluster::with_compat(&config(2), Compat::COROSYNC_3_1);
+    let mut cluster = Cluster::of(&config(2));
     cluster.status(1, register(NAME));
     cluster.status(2, track(7, 4));
     cluster.events(2);

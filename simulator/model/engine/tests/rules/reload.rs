@@ -1,7 +1,8 @@
 //! Configuration changes at runtime.
 
 use quorate_engine::{
-    DeviceConfig, Effect, Input, LogLevel, Message, NodeId, QuorumConfig, Reconfigure, Request,
+    Compat, DeviceConfig, Effect, Input, LogLevel, Message, NodeId, QuorumConfig, Reconfigure,
+    Request,
 };
 use quorate_proto::CsError;
 use quorate_proto::votequorum::{
@@ -136,7 +137,11 @@ fn reload_device_with_conflicting_option_is_disabled() {
         last_man_standing: true,
         ..QuorumConfig::with_nodes(1..=3)
     };
-    let mut cluster = Cluster::of(&lms);
+    let compat = Compat {
+        has_extra_info: true,
+        ..Compat::default()
+    };
+    let mut cluster = Cluster::with_compat(&lms, compat);
     let device = with_device(3).device;
     let effects = reload(
         &mut cluster,

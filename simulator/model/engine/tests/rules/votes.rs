@@ -95,15 +95,10 @@ fn votes_without_nodelist_come_from_quorum_votes() {
 fn uint8_quorum_makes_three_partitions_quorate() {
     let config = with_votes(&[200, 200, 200]);
     let split: &[&[u32]] = &[&[1], &[2], &[3]];
-    let mut original = Cluster::with_compat(&config, Compat::COROSYNC_3_1);
+    let mut original = Cluster::of(&config);
     assert_eq!(original.votes(1), (600, 600, 45, true));
     original.partition(split);
     assert_eq!(quorate(&original), [(1, true), (2, true), (3, true)]);
-
-    let mut cluster = Cluster::of(&config);
-    assert_eq!(cluster.votes(1), (600, 600, 301, true));
-    cluster.partition(split);
-    assert_eq!(quorate(&cluster), [(1, false), (2, false), (3, false)]);
 }
 
 #[test]
@@ -136,7 +131,7 @@ fn two_node_with_third_node_requires_majority() {
 fn setexpected_below_total_or_losing_quorum_returns_invalid_param() {
     let mut cluster = Cluster::of(&QuorumConfig::with_nodes(1..=3));
     cluster.status(2, track(5, 4));
-    for refused in [0, 1, 2, 6, u32::MAX] {
+    for refused in [0, 1, 2, 6, u32::MAX - 2] {
         assert_eq!(
             cluster.status(1, set_expected(refused)),
             CsError::CS_ERR_INVALID_PARAM,
@@ -182,9 +177,9 @@ fn setexpected_makes_inquorate_partition_quorate() {
 }
 
 #[test]
-fn setexpected_maximum_returns_invalid_param_unless_wrapping() {
+fn setexpected_maximum_wraps() {
     let config = QuorumConfig::with_nodes(1..=3);
-    let mut original = Cluster::with_compat(&config, Compat::COROSYNC_3_1);
+    let mut original = Cluster::of(&config);
     assert_eq!(original.status(1, set_expected(u32::MAX)), CsError::CS_OK);
     assert_eq!(original.votes(1), (u32::MAX, 3, 2, true));
 }
@@ -226,12 +221,9 @@ fn setvotes_losing_quorum_returns_invalid_param_and_changes_nothing() {
 #[test]
 fn setvotes_node_0_sets_qdevice_votes() {
     let config = QuorumConfig::with_nodes(1..=2);
-    let mut cluster = Cluster::with_compat(&config, Compat::COROSYNC_3_1);
-    assert_eq!(cluster.status(1, set_votes(0, 1000)), CsError::CS_OK);
-    assert_eq!(cluster.votes(1), (1002, 2, 246, false));
     let mut cluster = Cluster::of(&config);
     assert_eq!(cluster.status(1, set_votes(0, 1000)), CsError::CS_OK);
-    assert_eq!(cluster.votes(1), (1002, 2, 502, false));
+    assert_eq!(cluster.votes(1), (1002, 2, 246, false));
 }
 
 #[test]
@@ -279,11 +271,11 @@ fn setexpected_with_full_multicast_queue_returns_no_resources() {
 }
 
 #[test]
-fn maximum_votes_saturate_and_are_inquorate() {
+fn maximum_votes_wrap_and_make_minority_quorate() {
     let mut cluster = Cluster::of(&with_votes(&[u32::MAX, u32::MAX, 1]));
-    assert_eq!(cluster.votes(3), (u32::MAX, u32::MAX, 1 << 31, true));
+    assert_eq!(cluster.votes(3), (u32::MAX, u32::MAX, 0, true));
     cluster.partition(&[&[1, 2], &[3]]);
-    assert!(!cluster.quorate(3));
+    assert!(cluster.quorate(3));
 }
 
 #[test]

@@ -128,21 +128,13 @@ fn set_quorum_key(config: &mut ClusterConfig, name: &str, value: &Value) -> Resu
 }
 
 /// Turns on the behaviour of corosync that a word of the key `compat` names, such as
-/// `uint8-quorum`. Returns `None` if the word is unknown.
+/// `dead-members`. Returns `None` if the word is unknown.
 pub fn add_compat(compat: &mut Compat, word: &str) -> Option<()> {
     match word {
-        "uint8-quorum" => compat.uint8_quorum = true,
-        "lost-tracking" => compat.lost_tracking = true,
-        "wrapping-votes" => compat.wrapping_votes = true,
-        "no-extra-info" => compat.no_extra_info = true,
+        "corosync-main" => compat.has_extra_info = true,
         "dead-members" => compat.dead_members = true,
-        // This preset leaves `dead-members` as it is, so that the order of the words is free.
-        "corosync-3.1" => {
-            *compat = Compat {
-                dead_members: compat.dead_members,
-                ..Compat::COROSYNC_3_1
-            };
-        }
+        // These words describe the default.
+        "corosync-3.1" | "uint8-quorum" | "lost-tracking" | "wrapping-votes" | "no-extra-info" => {}
         _ => return None,
     }
     Some(())

@@ -67,18 +67,28 @@ fn set_environment(
     raw: &RawScenario,
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
-    let is_seeded = |word: &Option<Spanned<Word>>| match word {
-        Some(word) if &**word.get_ref() != "seeded" => source.fail(word, "expected \"seeded\""),
-        word => Ok(word.is_some()),
-    };
     scenario.has_slow_children = raw.slow_children == Some(true);
-    if is_seeded(&raw.schedule)? || scenario.has_slow_children {
-        scenario.schedule = Schedule::Seeded;
+    scenario.schedule = match (raw.stalls, scenario.has_slow_children) {
+        (Some(true), _) => Schedule::SeededWithStalls,
+        (_, true) => Schedule::Seeded,
+        (_, false) => Schedule::Plain,
+    };
+    if let Some(word) = &raw.schedule {
+        match (&**word.get_ref(), scenario.schedule) {
+            ("seeded", _) => scenario.seed_by_default(),
+            ("plain", Schedule::Plain) => {}
+            ("plain", _) => return source.fail(word, "stalls and slow_children need \"seeded\""),
+            _ => return source.fail(word, "expected \"seeded\" or \"plain\""),
+        }
+        scenario.names_schedule = true;
     }
-    if raw.stalls == Some(true) {
-        scenario.schedule = Schedule::SeededWithStalls;
+    scenario.has_labels = scenario.schedule.is_seeded();
+    if let Some(word) = &raw.random {
+        if &**word.get_ref() != "seeded" {
+            return source.fail(word, "expected \"seeded\"");
+        }
+        scenario.seeded_random = true;
     }
-    scenario.seeded_random = is_seeded(&raw.random)?;
     scenario.progress_while_stopped = raw.progress_while_stopped == Some(true);
     scenario.progress_while_ended = raw.progress_while_ended == Some(true);
     scenario.shares_log = raw.share_log == Some(true);

@@ -23,7 +23,9 @@ use crate::findings;
 use crate::testbed::Testbed;
 pub use lost_corosync::{has_lost_corosync, may_lack_corosync};
 pub(crate) use observations::{Observations, is_client, observe};
-pub use table::{Collector, EndedBy, Record, Role, TIME_TO_STOP, describe_missed_steps, end_with};
+pub use table::{
+    Collector, EndedBy, ORPHAN, Record, Role, TIME_TO_STOP, describe_missed_steps, end_with,
+};
 pub(crate) use usage::{GRACE, suspects};
 pub use usage::{evicted, misuse_of};
 

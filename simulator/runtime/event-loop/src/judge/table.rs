@@ -14,6 +14,9 @@ use crate::evidence::crash_of;
 /// The virtual time that a program gets from SIGTERM to SIGKILL by default, as from systemd.
 pub const TIME_TO_STOP: Duration = Duration::from_secs(90);
 
+/// What messages call a process that a program has left behind.
+pub const ORPHAN: &str = "a process in its background";
+
 /// What is known about one process.
 #[derive(Clone, Debug, Default)]
 pub struct Record {
@@ -22,6 +25,8 @@ pub struct Record {
     /// The virtual time of the process's end or misuse.
     pub at: Duration,
     pub role: Role,
+    /// Whether the status is that of a process which the program has left in the background.
+    pub is_of_orphan: bool,
     /// The exit status as a shell shows it, or `None` if the process runs or the status is unknown.
     pub status: Option<i32>,
     /// One line of a sanitizer's report.
@@ -126,7 +131,8 @@ impl Record {
         let (name, node) = (self.name.clone(), self.node.0);
         let (rule, mut text, cause) = match breach {
             Breach::End(end) => {
-                let text = format!("it {end}");
+                let subject = if self.is_of_orphan { ORPHAN } else { "it" };
+                let text = format!("{subject} {end}");
                 (
                     "exits successfully",
                     text,

@@ -556,8 +556,7 @@ impl<'a, 'b> Run<'a, 'b> {
         let acts = |operation: &Operation| {
             operation.target().is_some() || matches!(operation, Operation::PowerOn(_))
         };
-        let has_no_result =
-            self.scenario.schedule.is_seeded() || matches!(self.scenario.exit_code, None | Some(0));
+        let has_no_result = matches!(self.scenario.exit_code, None | Some(0));
         main.was_ended_by_step()
             && ((self.options.stops_at_end && has_no_result)
                 || self.scenario.properties.follow_repairs()

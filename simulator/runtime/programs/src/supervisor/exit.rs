@@ -94,7 +94,7 @@ impl Supervisor<'_> {
                 program.restart_at = program.spec.restart_after.map(|after| ended.at + after);
             }
         }
-        if self.scenario.schedule.is_seeded() {
+        if self.scenario.has_labels {
             testbed.log_event(program.spec.node, exit_event(program, ended, has_failed));
         }
         self.register(testbed);
@@ -116,6 +116,7 @@ impl Supervisor<'_> {
         };
         let mut record = Record {
             status: Some(ended.code),
+            is_of_orphan: ended.is_of_orphan,
             ended_by,
             ..program.record(ended.at)
         };

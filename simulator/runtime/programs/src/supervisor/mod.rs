@@ -188,7 +188,7 @@ impl<'a> Supervisor<'a> {
         let pipe = self.pipe.insert(Pipe::create(&pipe_path(testbed))?);
         testbed.watch_fd(pipe.0.as_fd()).map_err(io::Error::other)?;
         let setup = testbed.take_program_actions();
-        if self.scenario.schedule.is_seeded() {
+        if self.scenario.has_labels {
             for (target, action) in setup {
                 self.act_on(testbed, &target, action)?;
             }
@@ -532,7 +532,7 @@ impl<'a> Supervisor<'a> {
             began_without_corosync: !usage::has_corosync(testbed, node),
             ..Life::default()
         };
-        if self.scenario.schedule.is_seeded() {
+        if self.scenario.has_labels {
             let program = program.spec.name.clone();
             testbed.log_event(node, LogEvent::ProgramStarted { program });
         }

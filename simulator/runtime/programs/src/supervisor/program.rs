@@ -142,7 +142,7 @@ impl Ended {
 
     /// Returns the subject for a message about the exit, or `None` for the program's first process.
     pub(crate) fn subject(self) -> Option<&'static str> {
-        self.is_of_orphan.then_some("a process in its background")
+        self.is_of_orphan.then_some(judge::ORPHAN)
     }
 }
 

@@ -97,7 +97,7 @@ impl<'a> Baseline<'a> {
     fn start_whole(config: &'a ClusterConfig) -> Result<Self, OperationError> {
         let addresses = config.addresses();
         let device = config.device();
-        let mut cluster = Cluster::new(config.clone(), Compat::COROSYNC_3_1, 1);
+        let mut cluster = Cluster::new(config.clone(), Compat::default(), 1);
         cluster.start_qnetd();
         let mut started = Vec::from_iter(config.nodes());
         started.retain(|node| !addresses.absent.contains(&node.id));

@@ -65,7 +65,9 @@ pub(crate) struct PassRecord {
 
 impl PassRecord {
     pub(crate) fn of(find: &Path, history: &History, is_real: bool) -> Self {
-        let hash = hash(history.to_toml().bytes().chain([is_real.into()]));
+        // Another release makes other runs of the same seeds.
+        let text = history.to_toml() + crate::find_text::RELEASE;
+        let hash = hash(text.bytes().chain([is_real.into()]));
         Self {
             campaign: find.parent().unwrap_or(find).to_owned(),
             find: directory::name_of(find).to_string_lossy().into_owned(),

@@ -71,7 +71,8 @@ impl BaseScenario {
         text: &str,
         read: &dyn Fn(&str) -> Result<Vec<u8>, String>,
     ) -> Result<Self, ScenarioError> {
-        let scenario = Scenario::parse(file, text, read)?;
+        let mut scenario = Scenario::parse(file, text, read)?;
+        scenario.seed_by_default();
         // The text has just been parsed as a scenario, so parsing it as TOML cannot fail.
         let mut table: toml::Table = toml::from_str(text).unwrap_or_default();
         // Fix the date and the random numbers only for a seeded schedule. Otherwise programs may

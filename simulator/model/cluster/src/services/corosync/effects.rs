@@ -163,7 +163,6 @@ impl Corosync<'_> {
                     .schedule_in(after, Event::Timer(self.node, timer, number));
             }
             Effect::CancelTimer(timer) => self.state.process.timers[timer_slot(timer)] = None,
-            Effect::PersistBarrier(barrier) => self.state.stored_barrier = barrier,
             Effect::SetRuntimeKey { name, value } => {
                 self.publish_key(format!("runtime.votequorum.{name}"), Some(value.into()));
             }

@@ -69,7 +69,7 @@ impl Corosync<'_> {
     /// Starts votequorum and cpg. Fails, and logs why, if votequorum refuses the configuration.
     pub(crate) fn start(&mut self) -> Result<(), ConfigError> {
         let (id, config) = (self.node.id(), self.file.quorum.clone());
-        let started = Engine::start(id, config, self.compat, self.state.stored_barrier);
+        let started = Engine::start(id, config, self.compat);
         let (engine, effects) = started.map_err(|refused| {
             for line in refused.log {
                 self.log(log_text::level(line.level), line.text);

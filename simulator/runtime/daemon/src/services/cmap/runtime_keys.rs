@@ -86,7 +86,7 @@ fn services(has_votequorum: bool, compat: Compat) -> Vec<KeyValue> {
         let runtime = format!("runtime.services.{name}");
         keys.push((format!("{runtime}.service_id"), Value::U16(number as u16)));
         // The quorum device's extra information has a message type of its own.
-        let has_extra_info = name == "votequorum" && !compat.no_extra_info;
+        let has_extra_info = name == "votequorum" && compat.has_extra_info;
         for message in 0..messages + usize::from(has_extra_info) {
             // The simulation does not count messages.
             keys.push((format!("{runtime}.{message}.rx"), Value::U64(0)));
