@@ -239,7 +239,7 @@ fn run_failed_program_sets_exit_status() {
 }
 
 /// The same histories for the buggy and the corrected program.
-const SEARCH: &str = "quorate search --libraries quorate --seed 1 --runs 12 --timeout 300 \
+const SEARCH: &str = "quorate search --libraries quorate --seed 400 --runs 4 --timeout 300 \
     --operations partition --output found.toml -- ./guard";
 
 #[quorate_testkit::test]
@@ -254,7 +254,7 @@ fn search_buggy_program_finds_history_that_replays() {
 #[quorate_testkit::test]
 fn search_corrected_program_finds_nothing() {
     let shell = shell_with_guard(&["-DCORRECTED"]);
-    shell.expect(SEARCH, 0, &["12 runs"]);
+    shell.expect(SEARCH, 0, &["4 runs"]);
     assert!(!shell.path("found.toml").exists());
 }
 

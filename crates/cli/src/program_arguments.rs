@@ -79,6 +79,16 @@ pub(crate) struct Placement {
 }
 
 impl ProgramArguments {
+    /// Returns these arguments as if the user had typed the scenario's main program that `--node`
+    /// moves.
+    pub(crate) fn with_main_of(&self, scenario: &Scenario) -> Self {
+        let mut arguments = self.clone();
+        if let (Some(main), Some(_), []) = (&scenario.main, &self.node, &self.words[..]) {
+            arguments.words.clone_from(&main.words);
+        }
+        arguments
+    }
+
     /// Decides which programs run on which nodes. If the typed program replaces a `[[program]]`,
     /// this function changes that entry in `scenario`. `recorded` is the node on which the
     /// recording of `--replay` was made, which is then the default node.

@@ -73,4 +73,7 @@ END
     has '<failure' report.xml
     passes quorate run -q --scenario find.toml -- true
     has 'in 100 runs with other seeds'
+    # The retries run one at a time, and on the nodes that the run has chosen.
+    echo "flock -n lock.\$QUORATE_NODE sleep 1" > program.sh
+    passes quorate run -q --scenario find.toml --node all
 }

@@ -28,7 +28,7 @@ def ask(family, address, requests):
         server.settimeout(30)
         server.connect(address)
         for request in range(requests):
-            time.sleep(60 if request else 0)
+            time.sleep(3600 if request else 0)
             server.sendall(b"?")
             assert server.recv(1) == b"y"
 

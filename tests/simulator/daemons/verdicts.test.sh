@@ -75,7 +75,9 @@ case_client_gets_answers_of_outside_server() {
         lacks warning
         exits 3 quorate run -q --pace idle -- sh -c "python3 mock.py $family && exit 3"
     done
+    # Between its requests, the client sleeps for hours with an open connection.
     passes quorate run -q --pace idle -- python3 mock.py tcp-kept-open
+    lacks warning
 }
 
 case_failure_beside_outside_server_is_no_verdict() {

@@ -94,7 +94,7 @@ pub(crate) struct Arguments {
     pub(super) always: bool,
     /// The most runs at once [default: by the number of processors; 1 with --check]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024), help_heading = "Histories", hide_short_help = true)]
-    jobs: Option<u16>,
+    pub(super) jobs: Option<u16>,
     /// A run hangs if it stands still for this real time; a number is seconds [default: 30; with --real, 600]
     #[arg(long, value_name = "TIME", value_parser = value_parsers::timeout, help_heading = "Programs")]
     pub(super) timeout: Option<Duration>,

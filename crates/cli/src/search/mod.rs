@@ -64,7 +64,9 @@ pub(crate) fn retry(
 ) -> Result<Exit, CommandError> {
     let mut arguments = Arguments::defaults();
     arguments.cluster = run.cluster.clone();
-    arguments.programs = run.programs.clone();
+    // The run has passed alone, and its programs may share a file or a port with any other.
+    arguments.jobs = Some(1);
+    arguments.programs = run.programs.with_main_of(&find.scenario);
     arguments.properties = run.properties.clone();
     arguments.timeout = run.timeout;
     let file = PathBuf::from(&find.scenario.file);

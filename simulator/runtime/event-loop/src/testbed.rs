@@ -204,8 +204,11 @@ impl<'a> Testbed<'a> {
         if !self.scheduler().is_in_lockstep() {
             self.read_reports()?;
         }
-        let (now, cluster) = (self.now(), self.backend.server().runtime_dir());
-        Ok(self.state.limits.examine_outside_calls(cluster, now))
+        let now = self.now();
+        let RunState {
+            limits, scheduler, ..
+        } = &mut self.state;
+        Ok(limits.examine_outside_calls(scheduler, now))
     }
 
     /// Fails if a disk fault or a `clock_step` could not be simulated. `is_end` says that the event

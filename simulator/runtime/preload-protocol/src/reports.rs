@@ -89,9 +89,12 @@ pub enum Fact<'a> {
         child: u32,
         status: i32,
     },
-    /// The process has connected its Unix socket `inode` to one at which the process `server`
-    /// listens. That id is 0 if the server is outside its PID namespace.
-    CallsProcess { server: u32, inode: u32 },
+    /// The process connects its stream socket with this inode to a server.
+    Calls {
+        process: u32,
+        inode: u32,
+        server: Server,
+    },
     /// One process has sent another a signal such as SIGSEGV, so the receiver's death is no crash.
     Sent {
         /// The id of the process that receives the signal, or 0 for a group of processes.
@@ -101,6 +104,13 @@ pub enum Fact<'a> {
     /// The process exits with an error, crashes, or has a sanitizer's report. Only processes that
     /// `quorate run` has not started send this, because Quorate does not get their exit statuses.
     Ends(Ending<'a>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Server {
+    Tcp(SocketAddr),
+    /// The listener of a Unix socket, or 0 if it is outside the caller's PID namespace.
+    Process(u32),
 }
 
 /// Describes the failure of a process that a test or a shell has started on a node. The process ids
@@ -258,9 +268,14 @@ impl<'a> Report<'a> {
                 child: second.parse().ok()?,
                 status: third.parse().ok()?,
             },
-            "calls" => Fact::CallsProcess {
-                server: first.parse().ok()?,
+            "calls" => Fact::Calls {
+                process: first.parse().ok()?,
                 inode: second.parse().ok()?,
+                server: third
+                    .parse()
+                    .map(Server::Process)
+                    .or(third.parse().map(Server::Tcp))
+                    .ok()?,
             },
             "sent" => Fact::Sent {
                 process: first.parse().ok()?,
@@ -300,7 +315,14 @@ impl fmt::Display for Report<'_> {
                 child,
                 status,
             } => write!(f, "child-failed {parent} {child} {status}"),
-            Fact::CallsProcess { server, inode } => write!(f, "calls {server} {inode}"),
+            Fact::Calls {
+                process,
+                inode,
+                server,
+            } => match server {
+                Server::Tcp(address) => write!(f, "calls {process} {inode} {address}"),
+                Server::Process(id) => write!(f, "calls {process} {inode} {id}"),
+            },
             Fact::Sent { process, signal } => write!(f, "sent {process} {signal}"),
             Fact::Ends(ending) => write!(f, "ends {ending}"),
         }
@@ -346,9 +368,15 @@ mod tests {
             Fact::NoAddress("10.0.0.1"),
             Fact::Forbidden("reboot"),
             Fact::NoDaemon("cpg"),
-            Fact::CallsProcess {
-                server: 7,
+            Fact::Calls {
+                process: 6,
                 inode: 9,
+                server: Server::Process(7),
+            },
+            Fact::Calls {
+                process: 6,
+                inode: 9,
+                server: Server::Tcp(socket(Protocol::Tcp).address),
             },
             Fact::ChildFailed {
                 parent: 6,

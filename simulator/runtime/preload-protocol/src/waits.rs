@@ -124,6 +124,14 @@ pub struct WaitRequest {
     pub number: u64,
     /// The virtual time in nanoseconds at which the wait times out, or [`NEVER`](crate::NEVER).
     pub deadline: u64,
+    /// The [bits](descriptor_bit) of the descriptors that may end the wait.
+    pub descriptors: u64,
+}
+
+/// Returns the bit that a descriptor shares with every 64th other.
+#[must_use]
+pub fn descriptor_bit(fd: i32) -> u64 {
+    1 << (fd & 63)
 }
 
 impl WaitRequest {
@@ -237,6 +245,7 @@ mod tests {
             thread: 7,
             number: 8,
             deadline: 9,
+            descriptors: 10,
         };
         let bytes = request.to_bytes();
         assert_eq!(WaitRequest::from_bytes(&bytes), Some(request));

@@ -38,6 +38,11 @@ pub trait Findings {
         false
     }
 
+    /// Returns whether a thread of the process may be in an announced wait for this descriptor.
+    fn awaits_descriptor(&self, _process: u32, _fd: i32) -> bool {
+        false
+    }
+
     /// Describes every thread of the programs: its node, program, state and system call.
     fn describe(&self) -> Vec<String> {
         Vec::new()

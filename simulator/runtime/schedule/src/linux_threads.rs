@@ -461,6 +461,11 @@ impl Findings for LinuxThreads {
         self.detector.has_working_thread()
     }
 
+    fn awaits_descriptor(&self, process: u32, fd: i32) -> bool {
+        self.waits()
+            .is_some_and(|waits| waits.awaits_descriptor(process, fd))
+    }
+
     fn describe(&self) -> Vec<String> {
         self.detector.describe(self.waits())
     }

@@ -352,6 +352,7 @@ mod tests {
             is_repeated: false,
             call: FunctionName::new("poll"),
             date_of: 0,
+            descriptors: 0,
             thread: 0,
             number,
             deadline: 0,

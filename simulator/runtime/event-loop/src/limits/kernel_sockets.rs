@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use procfs::net::{self, TcpState, UdpState};
-use procfs::process::{FDInfo, FDTarget, all_processes};
+use procfs::process::{FDTarget, all_processes};
 use quorate_preload_protocol::programs::NODE_PREFIX;
 use quorate_preload_protocol::reports::{Protocol, Socket};
 use quorate_scenario::NodeId;
@@ -58,24 +58,8 @@ pub(super) fn all() -> Vec<OpenSocket> {
     sockets.collect()
 }
 
-/// A descriptor of a socket in a process of the cluster.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Owner {
-    pub(super) node: NodeId,
-    pub(super) process: i32,
-    pub(super) fd: i32,
-}
-
-impl Owner {
-    /// Returns whether the descriptor still refers to the socket with this inode.
-    pub(super) fn has(self, inode: u32) -> bool {
-        let descriptor = FDInfo::from_raw_fd(self.process, self.fd);
-        descriptor.is_ok_and(|it| matches!(it.target, FDTarget::Socket(own) if own as u32 == inode))
-    }
-}
-
-/// Maps the inode of each socket that a process of this cluster has open to its owner.
-pub(super) fn owners(cluster: &Path) -> BTreeMap<u32, Owner> {
+/// Maps the inode of each socket that a process of this cluster has open to that process's node.
+pub(super) fn owners(cluster: &Path) -> BTreeMap<u32, NodeId> {
     let mut owners = BTreeMap::new();
     // Skip what cannot be read, because processes exit and close descriptors meanwhile.
     for process in all_processes().into_iter().flatten().flatten() {
@@ -84,8 +68,7 @@ pub(super) fn owners(cluster: &Path) -> BTreeMap<u32, Owner> {
         };
         for descriptor in process.fd().into_iter().flatten().flatten() {
             if let FDTarget::Socket(inode) = descriptor.target {
-                let (process, fd) = (process.pid, descriptor.fd);
-                owners.insert(inode as u32, Owner { node, process, fd });
+                owners.insert(inode as u32, node);
             }
         }
     }

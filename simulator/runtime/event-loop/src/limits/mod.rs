@@ -31,12 +31,12 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_preload_protocol::programs::DEBTS;
-use quorate_preload_protocol::reports::{Fact, PORTS, Protocol, Socket};
+use quorate_preload_protocol::reports::{Fact, PORTS, Protocol, Server, Socket};
 use quorate_proto::CsError;
 use quorate_scenario::fault::{Function, service_named};
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{Check, NodeId, Nodes, Scenario, Voids};
-use quorate_schedule::Pace;
+use quorate_schedule::{Pace, Scheduler};
 
 use addresses::Addresses;
 use crashes::Crashes;
@@ -194,11 +194,24 @@ impl Limits {
                 process,
                 signal,
             }),
-            Fact::CallsProcess { server, inode }
-                if self.outruns_servers && self.network.is_outside(node, server) =>
-            {
-                let occasion = format!("node {node} called a Unix socket");
-                self.outside_calls.push(OutsideCall::new(inode, occasion));
+            Fact::Calls {
+                process,
+                inode,
+                server,
+            } if self.outruns_servers => {
+                let occasion = match server {
+                    Server::Tcp(_) if self.has_own_network => None,
+                    Server::Tcp(address) => {
+                        self.network
+                            .look_for_outside_server(node, Protocol::Tcp, address)
+                    }
+                    Server::Process(id) => {
+                        let is_outside = self.network.is_outside(node, id);
+                        is_outside.then(|| format!("node {node} called a Unix socket"))
+                    }
+                };
+                let call = occasion.map(|it| OutsideCall::new(process, inode, it));
+                self.outside_calls.extend(call);
             }
             _ => {}
         }
@@ -212,23 +225,21 @@ impl Limits {
         if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
             self.meet(Limit::UncutTraffic, now, occasion);
         }
-        if self.outruns_servers && !self.has_own_network {
-            match self.network.look_for_outside_server(node, socket) {
-                Some(occasion) if socket.protocol == Protocol::Tcp => {
-                    let call = OutsideCall::new(socket.inode, occasion);
-                    self.outside_calls.push(call);
-                }
-                Some(occasion) => self.meet(Limit::OutsideServer, now, occasion),
-                None => {}
+        if socket.protocol == Protocol::Udp && self.outruns_servers && !self.has_own_network {
+            let outside = self
+                .network
+                .look_for_outside_server(node, Protocol::Udp, socket.address);
+            if let Some(occasion) = outside {
+                self.meet(Limit::OutsideServer, now, occasion);
             }
         }
     }
 
     /// Returns whether a server outside the run owes an answer, and forgets the closed calls.
-    pub(crate) fn examine_outside_calls(&mut self, cluster: &Path, now: Duration) -> bool {
+    pub(crate) fn examine_outside_calls(&mut self, scheduler: &Scheduler, now: Duration) -> bool {
         let mut is_due = false;
         self.outside_calls.retain_mut(|call| {
-            let answer = call.examine(cluster);
+            let answer = call.examine(scheduler.findings());
             if answer == Answer::GivenUp {
                 let first = self.met.entry(Limit::OutsideServer);
                 first.or_insert_with(|| (now, call.occasion.clone()));

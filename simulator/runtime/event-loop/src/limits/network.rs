@@ -97,11 +97,9 @@ impl ProgramNetwork {
     pub(super) fn look_for_outside_server(
         &mut self,
         from: NodeId,
-        socket: Socket,
+        protocol: Protocol,
+        address: SocketAddr,
     ) -> Option<String> {
-        let Socket {
-            protocol, address, ..
-        } = socket;
         if !self.receivers(protocol, address).is_empty() || self.is_private(from) {
             return None;
         }
@@ -202,10 +200,7 @@ impl ProgramNetwork {
             // A UDP socket also receives at the port that the kernel has given it for sending.
             let receives = socket.peer.is_none() || socket.own.protocol == Protocol::Udp;
             let inode = socket.own.inode;
-            let owner = self
-                .senders
-                .get(&inode)
-                .or(unreported.get(&inode).map(|it| &it.node));
+            let owner = self.senders.get(&inode).or(unreported.get(&inode));
             if let (Some(node), true) = (owner, receives) {
                 self.add_listener(*node, socket.own);
             }
@@ -215,10 +210,7 @@ impl ProgramNetwork {
             let Socket {
                 protocol, inode, ..
             } = socket.own;
-            let owner = self
-                .senders
-                .get(&inode)
-                .or(unreported.get(&inode).map(|it| &it.node));
+            let owner = self.senders.get(&inode).or(unreported.get(&inode));
             if let Some((&from, peer)) = owner.zip(socket.peer) {
                 let others = self
                     .receivers(protocol, peer)

@@ -11,7 +11,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use libc::{addrinfo, hostent, sockaddr, socklen_t};
-use quorate_preload_protocol::reports::{Fact, Protocol, Socket, is_group};
+use quorate_preload_protocol::reports::{Fact, Protocol, Server, Socket, is_group};
 
 use super::addresses;
 use super::report::{period, report, report_refusal};
@@ -69,6 +69,9 @@ pub(crate) unsafe fn refuse_or_report(
             address: peer,
             inode: inode(fd),
         });
+        if protocol == Some(Protocol::Tcp) {
+            report_call(fd, Server::Tcp(peer));
+        }
     }
     None
 }
@@ -77,11 +80,16 @@ pub(crate) unsafe fn refuse_or_report(
 pub(crate) fn report_unix_peer(fd: c_int) {
     if !is_check() && option(fd, libc::SO_TYPE, 0) != libc::SOCK_DGRAM {
         // The option begins with the process id, and the kernel truncates it.
-        report(Fact::CallsProcess {
-            server: option(fd, libc::SO_PEERCRED, 0),
-            inode: inode(fd),
-        });
+        report_call(fd, Server::Process(option(fd, libc::SO_PEERCRED, 0)));
     }
+}
+
+fn report_call(fd: c_int, server: Server) {
+    report(Fact::Calls {
+        process: std::process::id(),
+        inode: inode(fd),
+        server,
+    });
 }
 
 /// Reports that a socket connects or sends to an address. A repeated report within one [`period`]

@@ -284,6 +284,7 @@ pub(crate) fn request(kind: WaitKind, number: u64) -> WaitRequest {
         thread: THREAD_ID.get(),
         number,
         deadline: NEVER,
+        descriptors: 0,
     }
 }
 

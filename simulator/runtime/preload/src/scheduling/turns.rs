@@ -31,6 +31,10 @@ use crate::tools::debugger;
 /// that polls a variable under a mutex would otherwise keep out the thread that changes it.
 const LONGEST_TURN: u32 = 100_000;
 
+/// The number of stall points that a poll counts for. Python's process pool polls a readable pipe
+/// until another thread has run.
+const POLL_POINTS: u32 = 500;
+
 /// Whether the threads of this process take turns. This library's constructor sets the flag, so the
 /// constructors of other libraries that run earlier need no turn.
 static ARE_ENABLED: AtomicBool = AtomicBool::new(false);
@@ -163,10 +167,16 @@ pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
     // Both conditions count this call, and compare the count from before it.
     if POINTS.replace(POINTS.get().saturating_sub(1)) == 1 {
         ask(WaitKind::Stall, call);
-    } else if PASSED.replace(PASSED.get().wrapping_add(1)) == LONGEST_TURN {
+    } else if PASSED.replace(PASSED.get().saturating_add(1)) >= LONGEST_TURN {
+        PASSED.set(0);
         ask(WaitKind::Yield, call);
     }
     Some(clock)
+}
+
+/// Brings the end of the turn nearer, because the thread polls descriptors.
+pub(crate) fn count_poll() {
+    PASSED.set(PASSED.get().saturating_add(POLL_POINTS));
 }
 
 /// Calls `exec`, which executes a program, so that the parent of a `vfork` afterwards has to ask

@@ -19,7 +19,9 @@ use std::ffi::c_void;
 
 use libc::{c_int, c_short, pollfd, sigset_t, timespec};
 use quorate_preload_protocol::NEVER;
-use quorate_preload_protocol::waits::{FunctionName, WaitKind, WaitRequest, slice_ns};
+use quorate_preload_protocol::waits::{
+    FunctionName, WaitKind, WaitRequest, descriptor_bit, slice_ns,
+};
 
 use crate::descriptors::awaited;
 use crate::processes::{environment, signals};
@@ -64,6 +66,8 @@ pub(crate) struct Wait<'a> {
     /// The program's descriptors whose readiness ends the wait. With a seeded schedule, the
     /// simulator watches them in the thread's place where it can.
     pub(crate) descriptors: Option<Descriptors<'a>>,
+    /// Whether any other descriptor may end the wait too, through an epoll instance.
+    pub(crate) is_indirect: bool,
     /// Whether the thread is blocking again for the same call, after a wake-up that brought neither
     /// a result nor a signal. The simulator is told so, and does not take it for progress of the
     /// program.
@@ -101,6 +105,7 @@ impl<'a> Wait<'a> {
             on_signal: OnSignal::Ends,
             mask: None,
             descriptors: None,
+            is_indirect: false,
             is_repeated: false,
         }
     }
@@ -156,6 +161,9 @@ impl<'a> Wait<'a> {
     ) -> Result<R, c_int> {
         let reason = errno();
         let mut error = 0;
+        if self.descriptors.is_some() {
+            turns::count_poll();
+        }
         let result = loop {
             // After a signal, try once more, unless the call has its own signal mask: such a call
             // reports either a signal or a result.
@@ -236,7 +244,12 @@ impl<'a> Wait<'a> {
             } else {
                 self.kind
             };
+            let mut descriptors = if self.is_indirect { u64::MAX } else { 0 };
+            if let Some(all) = self.descriptors {
+                all(&mut |fd, _| descriptors |= descriptor_bit(fd));
+            }
             connection.send(WaitRequest {
+                descriptors,
                 is_repeated: self.is_repeated,
                 call: FunctionName::new(self.call),
                 deadline: self.deadline,

@@ -29,7 +29,8 @@ unsafe fn wait_for(
         return fail(libc::ENOSYS);
     };
     // SAFETY: the caller passes null or a valid signal mask.
-    let wait = unsafe { poll_wait(clock, "epoll_wait", timeout, mask) };
+    let mut wait = unsafe { poll_wait(clock, "epoll_wait", timeout, mask) };
+    wait.is_indirect = true;
     let attempt = |epoll| {
         // SAFETY: the caller passes room for `size` events, and null or a valid signal mask.
         Some(unsafe { epoll_pwait(epoll, events, size, 0, mask) }).filter(|ready| *ready != 0)

@@ -27,7 +27,7 @@ use std::ops::Range;
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
-use quorate_preload_protocol::waits::{WaitKind, WaitReply, WaitRequest};
+use quorate_preload_protocol::waits::{WaitKind, WaitReply, WaitRequest, descriptor_bit};
 use quorate_preload_protocol::{NEVER, NO_TURNS};
 use rustix::net::{SendFlags, send};
 
@@ -537,6 +537,12 @@ impl Waits {
         self.by_thread
             .range(ThreadId::all_of(process))
             .map(|(thread, _)| *thread)
+    }
+
+    pub(crate) fn awaits_descriptor(&self, process: u32, fd: i32) -> bool {
+        let mut waiters = self.threads_of(process).filter_map(|it| self.waiter_of(it));
+        waiters
+            .any(|it| it.phase == Phase::Waiting && it.wait.descriptors & descriptor_bit(fd) != 0)
     }
 
     /// Returns the pid of each thread that is in an announced wait, and in a seeded run also of
