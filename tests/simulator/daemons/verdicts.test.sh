@@ -12,6 +12,13 @@ case_daemon_and_its_wrapper_pass() {
     passes search --runs 10 -- ./follows
 }
 
+case_daemon_passes_after_short_use_of_another_service() {
+    sed -e '1i #include <corosync/cmap.h>' -e 's/for (;; sleep(1))/daemon(1, 1); &/' \
+        -e 's/quorum_dispatch(/{ cmap_handle_t map; cmap_initialize(\&map); cmap_finalize(map); } &/' daemon.c > forks.c
+    cc -w -o forks forks.c -DON_NO_QUORUM= '-DON_NO_COROSYNC=exit(1)' -lquorum -lcmap
+    passes run ./forks
+}
+
 case_later_steps_test_the_restarted_daemon() {
     build crashes 'drop_lease()' 'exit(1)'
     dies_of SEGV run ./crashes

@@ -44,8 +44,10 @@ pub fn has_lost_corosync(
     let (Some(process), true) = (process, is_traceable) else {
         let of_clients = all.iter().filter(|it| clients.contains(&it.id));
         let last = of_clients.max_by_key(|it| (it.connected, it.is_abandoned));
-        return last
-            .is_some_and(|it| it.is_abandoned || (is_gone && status != 0 && it.lost.is_some()));
+        let mut services = all
+            .iter()
+            .filter(|it| last.is_some_and(|last| last.id == it.id));
+        return services.any(|it| it.is_abandoned || (is_gone && status != 0 && it.lost.is_some()));
     };
     let child_of = |parent: &u32| {
         let child = testbed.observed.failed_children.get(&(node, *parent))?;
