@@ -243,7 +243,14 @@ fn calls_count_since_change() {
 fn correct_service_passes_all_finds() {
     let shell = built_example(None);
     for bug in bugs() {
-        assert_passes(&shell, &file_of(&bug, "toml"));
+        // As a find of another release, each would run again with up to 500 other seeds.
+        let find = fs::read_to_string(file_of(&bug, "toml")).expect("each bug has a find");
+        let lines = find.lines().filter(|line| !line.starts_with("found_by"));
+        let find = Vec::from_iter(lines).join("\n");
+        let release = env!("CARGO_PKG_VERSION");
+        let copy = format!("{bug}.toml");
+        shell.write(&copy, format!("found_by = 'quorate {release}'\n{find}"));
+        assert_passes(&shell, &shell.path(&copy));
     }
 }
 
