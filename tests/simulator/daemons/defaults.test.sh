@@ -48,6 +48,8 @@ case_schedule_does_not_excuse_killed_test() {
     for schedule in '' 'schedule = "plain"' 'schedule = "seeded"'; do
         { echo "$schedule"; sed 's/partition = .*]]/power_off = 1/' split.toml; } > s.toml
         dies_of KILL quorate run -q --scenario s.toml -- sleep 10
+        echo 'expect.exit_code = 137' >> s.toml
+        passes quorate run -q --scenario s.toml --stop-at-end -- sleep 10
     done
 }
 

@@ -197,6 +197,7 @@ impl LinuxThreads {
         if let Some(tracer) = self.detector.tracer() {
             // The debugger started by `--debug` runs outside the schedule, and needs no release.
             if self.detector.contains(tracer) {
+                waits.tracers.insert(tracer);
                 waits.release_early(page, |process| {
                     process::ancestors(process).contains(&tracer)
                         && process::tracer(process, process).is_none()

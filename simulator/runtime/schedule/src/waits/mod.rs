@@ -142,6 +142,9 @@ pub(crate) struct Waits {
     /// call, as on a shared semaphore. The value says whether another attempt is due, because
     /// something has happened since the last.
     retrying: BTreeMap<WaitId, bool>,
+    /// The debuggers and tracers within the run. Each attempt of a traced thread wakes its tracer,
+    /// which must not make the other `retrying` threads try again, or they would never stop.
+    pub(crate) tracers: BTreeSet<u32>,
     /// The thread whose turn it is.
     holder: Option<ThreadId>,
     /// The threads that are blocked in a real call such as `poll`. The kernel can wake them without
@@ -173,6 +176,7 @@ impl Waits {
             ready: BTreeSet::new(),
             urgent: VecDeque::new(),
             retrying: BTreeMap::new(),
+            tracers: BTreeSet::new(),
             holder: None,
             polling: BTreeMap::new(),
             descriptors: Descriptors::new()?,
@@ -255,8 +259,9 @@ impl Waits {
         self.dirty.threads_changed = true;
         self.something_happened();
         let is_last = self.threads_of(process).next().is_none();
-        if let Some(turns) = self.turns.as_mut().filter(|_| is_last) {
+        if let (Some(turns), true) = (&mut self.turns, is_last) {
             turns.end_process(process);
+            self.tracers.remove(&process);
         }
     }
 
@@ -314,7 +319,8 @@ impl Waits {
         let is_ready = waiter.ready_for == wait.number;
         if self.turns.is_some() {
             self.changed.insert(ChangedWait::new(thread, id));
-            if !wait.is_repeated {
+            let is_tracing = wait.kind == WaitKind::Turn && self.tracers.contains(&process);
+            if !wait.is_repeated && !is_tracing {
                 self.something_happened();
             }
         } else if wait.deadline != NEVER {

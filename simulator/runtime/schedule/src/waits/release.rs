@@ -145,7 +145,13 @@ impl Waits {
             self.admit(id, page);
             self.send_reply(id, NO_TURNS, TurnPlan::default());
             page.suspend_turns();
-            self.disturb();
+            self.dirty.includes_all = true;
+            if !self
+                .process(id)
+                .is_some_and(|it| self.tracers.contains(&it))
+            {
+                self.something_happened();
+            }
         }
         !chosen.is_empty()
     }
