@@ -68,3 +68,12 @@ case_slow_program_is_awaited_but_suspended_server_is_given_up() {
     lacks failed after-CONT
     has 'no reply' after-STOP
 }
+
+# In about half of the rounds, the server sees the signal just before the subscription.
+case_program_that_subscribes_during_stop_gets_time_to_read() {
+    cc -o late late_subscriber.c -lquorum
+    printf '%s\n' 'cluster.nodes = 1' 'program = [{ command = "./late" }]' > late.toml
+    for _ in {1..8}; do
+        passes sh -c 'SERVER=$$ exec quorate serve --name "verdict-$$" --scenario late.toml'
+    done
+}

@@ -140,7 +140,7 @@ impl ControlServer {
         // Forget the waits of clients that have disconnected.
         self.waits
             .retain(|&client, _| client == STOP || self.socket.has(client));
-        if self.stage == StopStage::Grace && !self.waits.contains_key(&STOP) {
+        if matches!(self.stage, StopStage::Grace(_)) && !self.waits.contains_key(&STOP) {
             // The stop is about to begin its next wait.
             timeouts.push(Duration::ZERO);
         }

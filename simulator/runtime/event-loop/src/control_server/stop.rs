@@ -12,7 +12,7 @@ use quorate_schedule::process::{self, with_descendants};
 use super::waits::{ClientWait, Until};
 use super::{ControlServer, done};
 use crate::attached;
-use crate::judge::{self, EndedBy, Record, TIME_TO_STOP};
+use crate::judge::{self, EndedBy, Grace, Record, Suspects, TIME_TO_STOP};
 use crate::testbed::Testbed;
 
 /// The key in `ControlServer::waits` under which a stopping cluster waits for its programs to block
@@ -26,7 +26,7 @@ pub(super) enum StopStage {
     Serving,
     /// The cluster has been asked to stop, but has not sent SIGTERM yet. A program that seems to
     /// misuse corosync gets time to catch up.
-    Grace,
+    Grace(Grace),
     /// The cluster has sent SIGTERM to the attached programs, and waits for them to exit.
     /// `has_time` is false if virtual time must stand still meanwhile, for example because it would
     /// otherwise run a step of the scenario that the test has not reached.
@@ -43,14 +43,9 @@ impl ControlServer {
         if self.stage != StopStage::Serving {
             return;
         }
-        self.stage = StopStage::Grace;
+        self.stage = StopStage::Grace(Grace::begin(testbed));
         self.requester = requester;
         testbed.observed.note_requester(requester);
-        if may_advance(testbed) && !judge::suspects(testbed).checks.is_empty() {
-            let end = testbed.now() + testbed.state.scenario.settle + judge::GRACE;
-            self.waits
-                .insert(STOP, ClientWait::new(Until::Recovered(end), requester));
-        }
     }
 
     /// Enters the next stage, if the present stage is over. Returns true exactly once, on entering
@@ -61,7 +56,21 @@ impl ControlServer {
         }
         match self.stage {
             StopStage::Serving | StopStage::Over => false,
-            StopStage::Grace => {
+            StopStage::Grace(grace) => {
+                // The programs keep running, so one may have become a suspect only just now.
+                let suspects = if may_advance(testbed) {
+                    judge::suspects(testbed)
+                } else {
+                    Suspects::default()
+                };
+                if grace.awaits(&suspects, testbed.now()) {
+                    let wait = ClientWait::new(Until::Recovered(grace), self.requester);
+                    self.waits.insert(STOP, wait);
+                    return false;
+                }
+                for check in suspects.checks {
+                    testbed.add_check(check);
+                }
                 self.terminate(testbed);
                 // `terminate` has entered the next stage, which may be over at once.
                 self.continue_stop(testbed)
@@ -76,13 +85,8 @@ impl ControlServer {
         }
     }
 
-    /// Judges how the programs use corosync, and then sends SIGTERM to the attached programs.
+    /// Sends SIGTERM to the attached programs.
     fn terminate(&mut self, testbed: &mut Testbed<'_>) {
-        if may_advance(testbed) {
-            for check in judge::suspects(testbed).checks {
-                testbed.add_check(check);
-            }
-        }
         // Read the reports of the exits that the cleanup has not caused. The verdict has its own
         // check for an error.
         let _ = testbed.read_reports();

@@ -75,9 +75,8 @@ pub(super) enum Until {
     },
     /// Wait until all programs are blocked. The reply says whether the given process has exited.
     Blocked { process: Option<u32> },
-    /// Wait until no program seems to misuse corosync, but at most until this virtual time. A
-    /// program that sleeps in real time gets [`judge::GRACE`] in real time.
-    Recovered(Duration),
+    /// Wait until no program seems to misuse corosync, or until the grace is over.
+    Recovered(judge::Grace),
     /// Wait until all attached programs have exited, but at most until the virtual time `end`.
     /// `seen` is the virtual time of the last poll.
     Stopped { end: Duration, seen: Duration },
@@ -112,7 +111,7 @@ pub(super) fn add_time_requests<'a>(
             Until::Exit { .. } | Until::Stopped { .. } | Until::Recovered(_)
                 if matches!(pace, Pace::Real(_)) => {}
             Until::Stopped { end, .. } if !have_stopped(testbed, end) => limits.push(end),
-            Until::Recovered(end) if now < end => limits.push(end),
+            Until::Recovered(grace) if now < grace.end => limits.push(grace.end),
             Until::Exit { time, process } if now < time && !has_exited(testbed, process) => {
                 limits.push(time);
             }
@@ -234,11 +233,8 @@ impl ClientWait {
                     self.since = Instant::now();
                 }
             }
-            Until::Recovered(end) => {
-                let suspects = judge::suspects(testbed);
-                let is_over = now >= end && !suspects.wait_in_real_time;
-                // A program that never blocks keeps virtual time from reaching the end.
-                if suspects.checks.is_empty() || is_over || passed >= judge::GRACE {
+            Until::Recovered(grace) => {
+                if !grace.awaits(&judge::suspects(testbed), now) {
                     self.until = Until::Blocked { process: None };
                     self.since = Instant::now();
                 }

@@ -6,7 +6,7 @@
 //! applies the rules to those records.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_daemon::ClientProcess;
 use quorate_scenario::{Allowed, Check, DaemonState, Misuse, NodeId};
@@ -27,7 +27,31 @@ pub(crate) const GRACE: Duration = Duration::from_secs(60);
 pub(crate) struct Suspects {
     pub(crate) checks: Vec<Check>,
     /// Whether one of them sleeps in real time, so that skipping virtual time does not wake it.
-    pub(crate) wait_in_real_time: bool,
+    wait_in_real_time: bool,
+}
+
+/// The time that a stopping served cluster grants its [`Suspects`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Grace {
+    /// In virtual time.
+    pub(crate) end: Duration,
+    began: Instant,
+}
+
+impl Grace {
+    pub(crate) fn begin(testbed: &Testbed<'_>) -> Self {
+        Self {
+            end: testbed.now() + testbed.state.scenario.settle + GRACE,
+            began: Instant::now(),
+        }
+    }
+
+    /// Returns whether there are suspects who still have time. Real time is limited too, because a
+    /// program that never blocks keeps virtual time from reaching the end.
+    pub(crate) fn awaits(self, suspects: &Suspects, now: Duration) -> bool {
+        let has_time = now < self.end || suspects.wait_in_real_time;
+        !suspects.checks.is_empty() && has_time && self.began.elapsed() < GRACE
+    }
 }
 
 /// Returns the misuses that the scenario does not allow.
