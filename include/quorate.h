@@ -591,8 +591,8 @@ quorate_error_t quorate_run_dir(const quorate_t *cluster, uint32_t node, char *b
  * client libraries and with corosync's. Existing connections are not affected. You can call the
  * function again to select another node or cluster.
  *
- * The function sets QUORATE_RUN_DIR and LD_PRELOAD in the environment. Like setenv(), it is not
- * safe while other threads use the environment.
+ * The function sets QUORATE_RUN_DIR, QUORATE_HOSTNAME and LD_PRELOAD in the environment. Like
+ * setenv(), it is not safe while other threads use the environment.
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_SYSTEM: corosync's libraries
  * cannot be redirected, and would reach the machine's corosync

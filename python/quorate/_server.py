@@ -54,6 +54,7 @@ def outside_environment(environment: Any) -> dict[str, str]:
     """The environment without the variables that lead to a node."""
     result = {os.fsdecode(name): os.fsdecode(value) for name, value in environment.items()}
     result.pop("QUORATE_RUN_DIR", None)
+    result.pop("QUORATE_HOSTNAME", None)
     libraries = result.pop("LD_PRELOAD", "").replace(":", " ").split()
     if others := [library for library in libraries if not library.endswith("libquorate_preload.so")]:
         result["LD_PRELOAD"] = " ".join(others)

@@ -37,6 +37,11 @@ def test_run_matches_subprocess(cluster, args, options):
     assert outcome(cluster.node(1).run) == outcome(subprocess.run)
 
 
+def test_program_has_host_name_of_its_node(cluster):
+    names = [cluster.node(node).run(["uname", "-n"], stdout=PIPE, text=True).stdout for node in (1, 2)]
+    assert names == ["node1\n", "node2\n"]
+
+
 def test_output_has_lines_that_program_has_not_flushed(cluster):
     process = cluster.node(1).spawn(["grep", "-h", "^root", "/etc/passwd", "-"], stdin=PIPE)
     cluster.wait_idle()

@@ -41,7 +41,7 @@ fn use_node_keeps_test_from_machines_corosync() {
         let options = ["-q", "--real", "--nodes=1", "--", "env", "-u", "LD_PRELOAD"];
         let words = [&*path, &command, program.to_str().expect("a path is text")];
         let run = |mode| command::quorate(&[&options[..], &words, &[mode]].concat());
-        let simulated = "test: 3 votes\nchild: 3 votes, real time\n";
+        let simulated = "test: 3 votes\nchild: 3 votes, real time, node2\n";
         assert_eq!(command::printed(&run("late")), simulated, "{library:?}");
         let expected = format!("before: 1 votes\n{simulated}");
         assert_eq!(command::printed(&run("early")), expected, "{library:?}");

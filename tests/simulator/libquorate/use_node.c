@@ -35,16 +35,19 @@ int main(int argc, char **argv)
         return 2;
     }
     if (strcmp(argv[1], "child") == 0) {
+        char name[64];
+
         /* In virtual time this would last until the test advances it. */
         usleep(1000);
-        printf("child: %u votes, real time\n", votes());
+        gethostname(name, sizeof(name));
+        printf("child: %u votes, real time, %s\n", votes(), name);
         return 0;
     }
     if (strcmp(argv[1], "early") == 0) {
         printf("before: %u votes\n", votes());
     }
     cluster = quorate_start(3);
-    if (quorate_use_node(cluster, 1) != QUORATE_OK) {
+    if (quorate_use_node(cluster, 2) != QUORATE_OK) {
         printf("%s\n", quorate_error_text());
         return 1;
     }

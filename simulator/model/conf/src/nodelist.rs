@@ -9,6 +9,7 @@ use quorate_engine::NodeId;
 use crate::error::Rejection;
 use crate::error_messages::Problem;
 use crate::keys::{Keys, Value, node_key};
+use crate::machine::is_host_name;
 use crate::totem::Totem;
 
 /// One node of the section `nodelist`.
@@ -28,6 +29,16 @@ pub struct NodeConfig {
 }
 
 impl NodeConfig {
+    /// Returns the host name of the node in a test cluster: its name, unless that is an address or
+    /// a number.
+    #[must_use]
+    pub fn host_name(&self) -> String {
+        if is_host_name(&self.name) {
+            return self.name.clone();
+        }
+        format!("node{}", self.id)
+    }
+
     /// Returns the number and the address of each link that the node has.
     pub fn links(&self) -> impl Iterator<Item = (usize, IpAddr)> {
         let links = self.addresses.iter().enumerate();

@@ -1,5 +1,5 @@
-//! Injects the faults of a node's hardware: disk errors, writes that a power cut loses, and jumps
-//! of the node's date (`clock_step`). Also describes their effects for the log.
+//! Injects the faults of a node's hardware: disk errors, writes that a power cut loses, reboots,
+//! and jumps of the node's date (`clock_step`). Also describes their effects for the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -25,6 +25,8 @@ pub(crate) struct HardwareFaults {
     unmatched: BTreeSet<String>,
     /// By how many microseconds `clock_step` has put the date of each node ahead.
     pub(crate) skews: BTreeMap<NodeId, i64>,
+    /// The nodes that have lost their power, and have not booted since.
+    unpowered: BTreeSet<NodeId>,
     /// The error with which each node's disk was last made to fail.
     errors: BTreeMap<NodeId, Errno>,
     /// The disk errors and the lost writes that have hit programs, from which a search reports what
@@ -55,22 +57,40 @@ pub(crate) fn disks(scheduler: &mut Scheduler) -> Option<&mut Disks> {
 
 impl HardwareFaults {
     pub(crate) fn new(scenario: &Scenario, scheduler: &mut Scheduler) -> Self {
-        if let Some(disks) = disks(scheduler) {
+        if let Some(mut hardware) = scheduler.hardware() {
+            hardware.set_seed(scenario.seed);
             let nodes = scenario.nodes().into_iter();
             let private =
                 nodes.filter(|node| Private::of_node(&scenario.programs, *node).is_some());
-            disks
+            hardware
+                .disks()
                 .volatile
                 .extend(private.map(|node| (node.0, VOLATILE.map(Into::into).into())));
-            disks.seed = scenario.seed;
         }
         Self {
             losses: Losses::All(false),
             unmatched: BTreeSet::new(),
             skews: BTreeMap::new(),
+            unpowered: BTreeSet::new(),
             errors: BTreeMap::new(),
             coverage: Coverage::default(),
             error: None,
+        }
+    }
+
+    /// Starts the clock of each node that comes back from a power cut in these events, by `power_on`
+    /// or by `up`.
+    pub(crate) fn follow_boots(&mut self, records: &[Record], scheduler: &mut Scheduler) {
+        for record in records {
+            match (&record.event, record.node, scheduler.hardware()) {
+                (LogEvent::PoweredOff, Some(node), _) => _ = self.unpowered.insert(node),
+                (LogEvent::PoweredOn | LogEvent::Started, Some(node), Some(mut hardware)) => {
+                    if self.unpowered.remove(&node) {
+                        self.error = hardware.boot(node.0).err().or(self.error.take());
+                    }
+                }
+                _ => {}
+            }
         }
     }
 

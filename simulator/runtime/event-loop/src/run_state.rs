@@ -91,6 +91,7 @@ impl<'a> RunState<'a> {
         self.log.write(&records);
         self.limits.note_events(&records, nodes);
         scheduler.set_time(now);
+        self.hardware_faults.follow_boots(&records, scheduler);
         let operations = nodes.take_machine_operations();
         if !operations.is_empty() {
             self.log

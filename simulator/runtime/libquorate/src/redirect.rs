@@ -18,6 +18,7 @@ use std::mem::transmute;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
+use quorate_control_protocol::host_name;
 use quorate_preload_protocol::programs::{LIBRARY, ONLY_CONNECTING};
 
 const PRELOAD: &CStr = c"LD_PRELOAD";
@@ -33,7 +34,10 @@ const LIBQB: [&CStr; 2] = [c"libqb.so.100", c"libqb.so.0"];
 /// No other thread uses the environment.
 pub(crate) unsafe fn use_node(run_dir: &Path) -> io::Result<()> {
     // SAFETY: the caller guarantees that no other thread uses the environment.
-    unsafe { set_variable(c"QUORATE_RUN_DIR", run_dir.as_os_str().as_bytes())? };
+    unsafe {
+        set_variable(c"QUORATE_RUN_DIR", run_dir.as_os_str().as_bytes())?;
+        set_variable(c"QUORATE_HOSTNAME", host_name(run_dir).as_bytes())?;
+    }
     if is_preloaded() {
         return Ok(());
     }

@@ -80,6 +80,9 @@ pub enum DiskAction {
         start: u64,
         end: u64,
     },
+    /// The program is about to sync a file or a directory. The reply is 1 if the disk has all of it
+    /// already, so that the sync takes no time.
+    WillFlush(FileId),
     /// The program syncs a file or a directory, which takes until the virtual time `until`.
     Syncs {
         file: FileId,
@@ -130,6 +133,7 @@ enum Opcode {
     WillSync = 13,
     WillSyncMapping = 14,
     FindsEmpty = 15,
+    WillFlush = 16,
 }
 
 /// The layout of an encoded [`DiskRequest`]. Unused words are 0.
@@ -166,6 +170,7 @@ impl DiskRequest {
             WillUse(file, Sync) => (Opcode::WillSync, file, [0, 0]),
             WillSyncMapping(range) => (Opcode::WillSyncMapping, range, [0, 0]),
             FindsEmpty(file) => (Opcode::FindsEmpty, file, [0, 0]),
+            WillFlush(file) => (Opcode::WillFlush, file, [0, 0]),
         };
         transmute!(WireRequest {
             stamp: STAMP,
@@ -204,6 +209,7 @@ impl DiskRequest {
             Opcode::WillSync => WillUse(file, Sync),
             Opcode::WillSyncMapping => WillSyncMapping(range),
             Opcode::FindsEmpty => FindsEmpty(file),
+            Opcode::WillFlush => WillFlush(file),
         };
         Some(Self { node, action })
     }
@@ -236,6 +242,7 @@ mod tests {
             WillUse(file, Sync),
             WillSyncMapping(range),
             FindsEmpty(file),
+            WillFlush(file),
         ] {
             let request = DiskRequest { node: 7, action };
             assert_eq!(DiskRequest::from_bytes(&request.to_bytes()), Some(request));

@@ -7,10 +7,11 @@
 //! seeded schedule its threads have to take turns. That must keep working through fork, exec,
 //! threads, signals and PID namespaces.
 //!
-//! So the two sides meet at two files in the cluster's directory. Programs map [`PAGE`] read-only,
-//! and read the [time](ClockPage) from it. [`SOCKET`] accepts one connection for each thread that
-//! [waits], and one for each request about a [timer](timers). Messages about [disks] may arrive on
-//! any connection. The size of a message tells the three kinds apart.
+//! So the two sides meet at three files in the cluster's directory. Programs map [`PAGE`] read-only,
+//! and read the [time](ClockPage) from it. Both sides write to the [ledger]. [`SOCKET`] accepts one
+//! connection for each thread that [waits], and one for each request about a [timer](timers).
+//! Messages about [disks] may arrive on any connection. The size of a message tells the three kinds
+//! apart.
 //!
 //! The kernel closes a connection when its process exits, so nothing has to be cleaned up, and
 //! `SO_PEERCRED` tells the simulator which process has connected. If the simulator closes a
@@ -19,6 +20,7 @@
 #![forbid(unsafe_code)]
 
 pub mod disks;
+pub mod ledger;
 pub mod programs;
 pub mod reports;
 pub mod timers;
@@ -60,8 +62,8 @@ pub const ANY_TURN: u64 = u64::MAX;
 pub struct ClockPage {
     /// Virtual nanoseconds since the start of the cluster.
     pub time: AtomicU64,
-    /// `CLOCK_MONOTONIC` at virtual time 0, in nanoseconds.
-    pub monotonic: AtomicU64,
+    /// The scenario's seed.
+    pub seed: AtomicU64,
     /// `CLOCK_REALTIME` at virtual time 0, in nanoseconds.
     pub realtime: AtomicU64,
     /// The serial number of the current turn. A thread whose turn has an earlier number has to ask
@@ -72,8 +74,8 @@ pub struct ClockPage {
     /// The virtual nanoseconds that a call such as `fsync` takes. The value is 0 unless power cuts
     /// discard unsynced writes, and with 0 programs need not report their writes.
     pub sync_time: AtomicU64,
-    /// An entry for each node whose date or disk the scenario has changed, followed by unused
-    /// entries.
+    /// An entry for each node whose date or disk the scenario has changed, or that has booted
+    /// again, followed by unused entries.
     pub machines: [NodePage; 2048],
     /// Whether virtual time advances only when a control client asks for that.
     pub is_manual: AtomicBool,
@@ -89,7 +91,7 @@ impl ClockPage {
     }
 }
 
-/// The part of the [`ClockPage`] with the clock skew and the disk error of one node.
+/// The part of the [`ClockPage`] with the clocks and the disk error of one node.
 #[derive(Debug)]
 #[repr(C)]
 pub struct NodePage {
@@ -101,4 +103,8 @@ pub struct NodePage {
     pub error_end: AtomicU64,
     /// The nanoseconds by which the node's `CLOCK_REALTIME` is ahead of the cluster's.
     pub skew: AtomicI64,
+    /// How often the node has booted since the start of the cluster.
+    pub reboots: AtomicU64,
+    /// The virtual time of the last of these boots.
+    pub booted_at: AtomicU64,
 }

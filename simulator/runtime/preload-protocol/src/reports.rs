@@ -14,21 +14,48 @@
 //! ```
 
 use core::fmt;
-use core::net::{IpAddr, SocketAddr};
+use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// The file in the cluster's directory to which the preload library appends each [`Report`]. It
 /// begins with the cluster's [stamp](crate::version).
 pub const REPORTS: &str = "reports";
 
 /// The file in the cluster's directory that says which addresses programs must not reach. Both the
-/// cluster and the preload library append to the file. There are three kinds of lines:
+/// cluster and the preload library append to the file. There are four kinds of lines:
 ///
 /// | line | meaning |
 /// |---|---|
 /// | `host ADDRESS` or `host NAME` | corosync.conf names this machine |
+/// | `node ID ADDRESS NAME` | a [`NodeName`] |
 /// | `machine NAMESPACE` | the cluster runs in this PID namespace |
 /// | `own network` | the cluster's network namespace reaches no other machine |
 pub const ADDRESSES: &str = "addresses";
+
+/// The host name of a simulated node, and the local address to which that name resolves.
+#[derive(Clone, Copy, Debug)]
+pub struct NodeName<'a> {
+    pub node: u32,
+    pub address: IpAddr,
+    pub name: &'a str,
+}
+
+impl<'a> NodeName<'a> {
+    /// The first two bytes of the loopback addresses of the nodes that share the machine's network.
+    pub const SHARED: [u8; 2] = [127, 1];
+    /// The address of each private node, which no other node can reach.
+    pub const PRIVATE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 1, 1));
+
+    /// Parses a line of [`ADDRESSES`].
+    #[must_use]
+    pub fn parse(line: &'a str) -> Option<Self> {
+        let mut words = line.strip_prefix("node ")?.splitn(3, ' ');
+        Some(Self {
+            node: words.next()?.parse().ok()?,
+            address: words.next()?.parse().ok()?,
+            name: words.next()?,
+        })
+    }
+}
 
 /// The file in the cluster's directory that lists the ports at which the cluster's programs listen.
 /// Other programs may reach these ports even at an address that [`ADDRESSES`] forbids. A line is

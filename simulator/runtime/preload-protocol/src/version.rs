@@ -10,7 +10,7 @@ use core::fmt;
 pub type Stamp = [u8; 8];
 
 /// This release's stamp, whose digits are the version of the protocol.
-pub const STAMP: Stamp = *b"v000003\n";
+pub const STAMP: Stamp = *b"v000004\n";
 
 /// The versions of a preload library and a cluster that cannot work together.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

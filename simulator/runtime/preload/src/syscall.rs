@@ -12,7 +12,7 @@ use libc::{c_int, c_long, timer_t};
 
 use crate::descriptors::close;
 use crate::files::disk::{Disk, StoredFile};
-use crate::files::{open, syncs, truncate, writes};
+use crate::files::{open, stat, syncs, truncate, writes};
 use crate::limits::{cluster_file, host_guard};
 use crate::locking::{futex, locks};
 use crate::processes::exec::with_child_env;
@@ -65,6 +65,7 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
             .or_else(|| posix_timer_call(number, arguments, kernel))
             .or_else(|| time_call(number, arguments))
             .or_else(|| descriptor_call(number, arguments, kernel))
+            .or_else(|| stat_call(number, arguments, kernel))
             .or_else(|| disk_call(number, arguments))
     };
     result.unwrap_or_else(|| kernel(arguments))
@@ -163,6 +164,27 @@ unsafe fn posix_timer_call(
             _ => None,
         }
     }
+}
+
+/// Handles the system calls that read a file's times.
+///
+/// # Safety
+///
+/// The arguments must be valid for the system call `number`.
+unsafe fn stat_call(
+    number: c_long,
+    arguments @ [_, b, c, _, e, _]: [usize; 6],
+    kernel: impl Fn([usize; 6]) -> c_long,
+) -> Option<c_long> {
+    // SAFETY: in each arm, `number` fixes the argument to which the kernel writes on success.
+    Some(unsafe {
+        match number {
+            libc::SYS_fstat => call!(stat::after_stat(kernel(arguments), b)),
+            libc::SYS_newfstatat => call!(stat::after_stat(kernel(arguments), c)),
+            libc::SYS_statx => call!(stat::after_statx(kernel(arguments), e)),
+            _ => return None,
+        }
+    })
 }
 
 /// Handles the system calls that close or replace descriptors.

@@ -1,5 +1,5 @@
-//! Gives each process the environment of its node: directories, variables, a host name, random
-//! numbers and namespaces.
+//! Gives each process the environment of its node: directories, variables, random numbers and
+//! namespaces.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use std::process::Stdio;
 use std::rc::Rc;
 
 use anyhow::anyhow;
-use quorate_conf::ClusterConfig;
+use quorate_conf::{ClusterConfig, NodeConfig};
 use quorate_daemon::run_dir;
 use quorate_event_loop::Testbed;
 use quorate_ipc::server::Shortage;
@@ -41,9 +41,6 @@ pub(crate) struct NodeEnvironments {
     /// Writes each node's `QUORATE_PHASE_FILE`, which says whether the run is at its steps, at
     /// `progress` or at `eventually`.
     pub(crate) phases: PhaseFiles,
-    /// Whether each node's programs see the node's name as their host name. That is so with a
-    /// seeded schedule.
-    has_host_names: bool,
     /// The seed from which each process's `QUORATE_RANDOM_SEED` is derived. It is `None` unless the
     /// scenario asks for repeatable random numbers.
     seed: Option<u64>,
@@ -134,7 +131,6 @@ impl NodeEnvironments {
         let mut environments = Self {
             files,
             phases: PhaseFiles::default(),
-            has_host_names: scenario.has_labels,
             seed: scenario.seeded_random.then_some(scenario.seed),
             confines: false,
             has_real_daemons: corosync.is_some(),
@@ -362,12 +358,6 @@ impl NodeEnvironments {
         real::adapt(&mut variables, &testbed.run_dir(node));
         let phase_file = self.phases.add(testbed, node)?;
         variables.extend(phase_file.map(|file| ("QUORATE_PHASE_FILE", file.into())));
-        if self.has_host_names {
-            variables.push((
-                "QUORATE_HOSTNAME",
-                host_name(testbed.nodes().config(), node).into(),
-            ));
-        }
         Ok(entry.insert(variables))
     }
 }
@@ -403,7 +393,7 @@ fn node_dir(node: NodeId) -> String {
 
 fn host_name(config: &ClusterConfig, node: NodeId) -> String {
     let config = config.node(node);
-    config.map_or_else(|| format!("node{node}"), |config| config.name.clone())
+    config.map_or_else(|| format!("node{node}"), NodeConfig::host_name)
 }
 
 /// Returns a function that puts the node's id before an error message.

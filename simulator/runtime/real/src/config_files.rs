@@ -102,19 +102,24 @@ pub(crate) fn hosts(config: &ClusterConfig) -> String {
     for node in config.nodes() {
         for (link, address) in node.links() {
             let key = format!("nodelist.node.{}.ring{link}_addr", node.position);
-            names.extend(config.keys().str(&key).map(|name| (address, name)));
+            names.extend(
+                config
+                    .keys()
+                    .str(&key)
+                    .map(|name| (address, name.to_owned())),
+            );
         }
         if let Some((_, address)) = node.links().next() {
-            names.push((address, node.name.as_str()));
+            names.push((address, node.host_name()));
         }
     }
-    names.extend(server(config).map(|server| (server.address, server.name)));
+    names.extend(server(config).map(|server| (server.address, server.name.to_owned())));
     let mut text = "127.0.0.1 localhost\n".to_owned();
     // Write each name once, and skip those that are numeric addresses.
     let mut seen = std::collections::BTreeSet::new();
     for (address, name) in names {
-        let is_new = seen.insert(name);
-        if is_new && literal_address(name).is_none() {
+        let is_new = seen.insert(name.clone());
+        if is_new && literal_address(&name).is_none() {
             text += &format!("{address} {name}\n");
         }
     }

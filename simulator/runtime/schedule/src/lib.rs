@@ -30,6 +30,7 @@ mod chosen_threads;
 mod descriptors;
 mod dirty_set;
 pub mod disk;
+mod file_times;
 mod findings;
 mod ids;
 mod kernel_timers;

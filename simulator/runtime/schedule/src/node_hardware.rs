@@ -28,6 +28,20 @@ impl<'a> NodeHardware<'a> {
         &mut self.0.disks
     }
 
+    /// Sets the seed that decides what the disks lose, and the ids of the nodes' boots.
+    pub fn set_seed(&mut self, seed: u64) {
+        self.0.disks.seed = seed;
+        self.0.page.set_seed(seed);
+    }
+
+    /// Starts a node's monotonic clock again, for the processes that start from now on.
+    pub fn boot(&mut self, node: u32) -> io::Result<()> {
+        let machine = self.0.page.machine(node)?;
+        machine.booted_at.store(self.0.page.now(), Release);
+        machine.reboots.fetch_add(1, Release);
+        Ok(())
+    }
+
     /// Makes a node's date (`CLOCK_REALTIME`) jump by `by` nanoseconds, backwards if negative.
     /// Waits and timers that end at a date follow the jump.
     pub fn step_clock(&mut self, node: u32, by: i64) -> io::Result<()> {

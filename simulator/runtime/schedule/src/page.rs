@@ -5,19 +5,16 @@ use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::rc::Rc;
 use std::sync::atomic::Ordering::Release;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use quorate_preload_protocol::{ANY_TURN, ClockPage, NO_TURNS, NodePage, PAGE};
 use quorate_random::Rng;
-use rustix::time::{ClockId, clock_gettime};
 
 use crate::Pace;
-use crate::sys::MappedPage;
-
-/// The value of `CLOCK_MONOTONIC` at virtual time 0 of a seeded run. It is fixed, so that the
-/// host's uptime cannot affect the run.
-const SEEDED_UPTIME: Duration = Duration::from_secs(1000);
+use crate::file_times::FileTimes;
+use crate::sys::Mapped;
 
 /// The upper bound of the simulated load average, in hundredths. The bound is low enough that
 /// programs do not throttle themselves.
@@ -30,7 +27,8 @@ const HIGHEST_LOAD: u64 = 50;
 /// because the programs' clock is some nanoseconds ahead of the cluster's clock.
 #[derive(Debug)]
 pub(crate) struct Page {
-    mapped: MappedPage,
+    mapped: Mapped<ClockPage>,
+    pub(crate) file_times: Rc<FileTimes>,
     now: u64,
     /// The *lead*: the nanoseconds by which the programs' clock is ahead of `now`.
     lead: u64,
@@ -49,17 +47,14 @@ impl Page {
         seed: Option<u64>,
     ) -> io::Result<Self> {
         let since_1970 = |date: SystemTime| date.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let uptime = clock_gettime(ClockId::Monotonic);
-        let today = since_1970(SystemTime::now());
-        let (uptime, today) = match seed {
+        let mut today = since_1970(SystemTime::now());
+        if seed.is_some() {
             // Start at a whole second, so that seconds roll over at the same virtual time in every
-            // run.
-            Some(_) => (SEEDED_UPTIME, Duration::from_secs(today.as_secs())),
-            None => (
-                Duration::new(uptime.tv_sec as u64, uptime.tv_nsec as u32),
-                today,
-            ),
-        };
+            // run. It is the next one, so that no file from before the run is newer than the run's.
+            today = Duration::from_secs(today.as_secs() + 1);
+        }
+        // The ledger comes first, because a program looks for it only once, after the page.
+        let file_times = Rc::new(FileTimes::create(directory)?);
         // Fill the file under a temporary name, so that programs never see it incomplete.
         let unfinished = directory.join("clock.new");
         let file = File::options()
@@ -71,10 +66,9 @@ impl Page {
         // the mapping raises SIGBUS.
         io::Write::write_all(&mut &file, &[0; 4096])?;
         file.set_len(size_of::<ClockPage>() as u64)?;
-        let mapped = MappedPage::new(&file)?;
+        let mapped = Mapped::<ClockPage>::new(&file)?;
         // A seeded run begins with the first turn number. Other runs keep `NO_TURNS`.
         let turn = NO_TURNS + u64::from(seed.is_some());
-        mapped.monotonic.store(nanoseconds(uptime), Release);
         mapped
             .realtime
             .store(nanoseconds(date.map_or(today, since_1970)), Release);
@@ -88,6 +82,7 @@ impl Page {
         fs::rename(unfinished, directory.join(PAGE))?;
         Ok(Self {
             mapped,
+            file_times,
             now: 0,
             lead: 0,
             turn,
@@ -105,6 +100,7 @@ impl Page {
     }
 
     pub(crate) fn set(&mut self, now: u64) {
+        self.file_times.advance(self.now, now);
         self.now = now;
         self.mapped.time.store(self.shown(), Release);
     }
@@ -129,13 +125,17 @@ impl Page {
         self.set(self.now);
     }
 
-    /// Returns a node's slot in the page, which tells programs the node's date offset and disk
+    /// Returns a node's slot in the page, which tells programs the node's clocks and disk
     /// errors. Claims a free slot if the node has none, and fails if none is left.
     pub(crate) fn machine(&self, node: u32) -> io::Result<&NodePage> {
         let too_many = || io::Error::other("too many nodes have dates or disk errors of their own");
         let machine = self.mapped.machine(node).ok_or_else(too_many)?;
         machine.node.store(node, Release);
         Ok(machine)
+    }
+
+    pub(crate) fn set_seed(&self, seed: u64) {
+        self.mapped.seed.store(seed, Release);
     }
 
     /// Tells programs [how long a disk sync takes](ClockPage::sync_time). `None` means that power

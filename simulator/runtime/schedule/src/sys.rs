@@ -5,17 +5,22 @@ use std::os::fd::{AsRawFd as _, BorrowedFd};
 
 use libc::{c_int, c_long};
 use quorate_preload_protocol::ClockPage;
+use quorate_preload_protocol::ledger::Ledger;
 use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
-/// A writable shared mapping of the file that holds the [`ClockPage`]. Other processes only read
-/// the file.
-#[derive(Debug)]
-pub(crate) struct MappedPage(*mut ClockPage);
+/// A structure that consists of atomic integers, so that any bytes are valid for it.
+pub(crate) trait Shared {}
+impl Shared for ClockPage {}
+impl Shared for Ledger {}
 
-impl MappedPage {
+/// A writable shared mapping of a file that holds a `T`.
+#[derive(Debug)]
+pub(crate) struct Mapped<T: Shared>(*mut T);
+
+impl<T: Shared> Mapped<T> {
     pub(crate) fn new(file: &std::fs::File) -> std::io::Result<Self> {
-        let (size, access) = (size_of::<ClockPage>(), ProtFlags::READ | ProtFlags::WRITE);
+        let (size, access) = (size_of::<T>(), ProtFlags::READ | ProtFlags::WRITE);
         // SAFETY: the kernel chooses the address, so the new mapping overlaps no existing memory.
         let page = unsafe {
             mmap(
@@ -31,21 +36,19 @@ impl MappedPage {
     }
 }
 
-impl std::ops::Deref for MappedPage {
-    type Target = ClockPage;
+impl<T: Shared> std::ops::Deref for Mapped<T> {
+    type Target = T;
 
-    fn deref(&self) -> &ClockPage {
-        // SAFETY: the mapping lives as long as `self`, and all fields of the page are atomic. The
-        // file starts as zeros, which are valid for each field, and is changed only through these
-        // fields.
+    fn deref(&self) -> &T {
+        // SAFETY: the mapping lives as long as `self`, and `Shared` admits any content.
         unsafe { &*self.0 }
     }
 }
 
-impl Drop for MappedPage {
+impl<T: Shared> Drop for Mapped<T> {
     fn drop(&mut self) {
         // SAFETY: `new` created this mapping, and no reference to the mapping is left.
-        let _ = unsafe { munmap(self.0.cast(), size_of::<ClockPage>()) };
+        let _ = unsafe { munmap(self.0.cast(), size_of::<T>()) };
     }
 }
 

@@ -13,6 +13,7 @@ use std::io::{self, Write as _};
 use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd, OwnedFd};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::rc::Rc;
 use std::time::SystemTime;
 
 use quorate_preload_protocol::disks::DiskRequest;
@@ -130,10 +131,10 @@ impl VirtualClock {
         let timers = Timers::new()?;
         watch(&poller, timers.fd(), TIMERS)?;
         Ok(Self {
+            disks: Disks::new(directory, Rc::clone(&page.file_times)),
             page,
             waits: Waits::new(seeded)?,
             timers,
-            disks: Disks::new(directory),
             listener,
             poller,
             new: BTreeMap::new(),

@@ -8,6 +8,7 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
+use quorate_control_protocol::host_name;
 use quorate_preload_protocol::programs::{
     FILES, LIBRARY, NODE_PREFIX, PYTHON_UNBUFFERED, UNKNOWN_PROCESS,
 };
@@ -30,14 +31,15 @@ pub type Variable = (&'static str, OsString);
 /// The directories that contain corosync's tools, and that the `PATH` of ordinary users lacks.
 const SYSTEM_PROGRAMS: [&str; 2] = ["/usr/sbin", "/sbin"];
 
-/// Returns the two variables that put a program on the node whose sockets are in `run_dir`:
-/// `LD_PRELOAD`, with the preload library at the path `library` first, and `RUN_DIR`.
-pub fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
+/// Returns the variables that put a program on the node whose sockets are in `run_dir`:
+/// `LD_PRELOAD`, with the preload library at the path `library` first, `RUN_DIR` and the host name.
+pub fn of_node(run_dir: &Path, library: &Path) -> [Variable; 3] {
     let mut libraries = other_preloads();
     libraries.insert(0, library.into());
     [
         ("LD_PRELOAD", libraries.join(OsStr::new(" "))),
         (RUN_DIR, run_dir.into()),
+        ("QUORATE_HOSTNAME", host_name(run_dir).into()),
     ]
 }
 

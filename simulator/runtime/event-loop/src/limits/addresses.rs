@@ -1,5 +1,6 @@
 //! Writes the hosts of corosync.conf to a file, so that the preload library can refuse connections
-//! to them. The configuration may be that of a live cluster, which a test must not reach.
+//! to them. The configuration may be that of a live cluster, which a test must not reach. The file
+//! also has the nodes' host names, and the local addresses that programs get for them.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -8,9 +9,9 @@ use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use quorate_conf::ClusterConfig;
-use quorate_preload_protocol::reports::ADDRESSES;
-use quorate_scenario::Scenario;
+use quorate_conf::{ClusterConfig, NodeConfig};
+use quorate_preload_protocol::reports::{ADDRESSES, NodeName};
+use quorate_scenario::{NodeId, Private, Scenario};
 
 use super::report_file::create_shared;
 
@@ -18,6 +19,9 @@ use super::report_file::create_shared;
 pub(super) struct Addresses {
     file: File,
     hosts: BTreeSet<String>,
+    named: BTreeSet<NodeId>,
+    private: Vec<NodeId>,
+    has_own_network: bool,
     /// The lines, such as `host 10.0.0.1`, that are still to be appended to `file`.
     unwritten: String,
 }
@@ -25,12 +29,16 @@ pub(super) struct Addresses {
 impl Addresses {
     pub(super) fn create(cluster: &Path, scenario: &Scenario) -> io::Result<Self> {
         let namespace = fs::metadata("/proc/self/ns/pid").map_or(0, |it| it.ino());
+        let is_private = |node: &NodeId| Private::of_node(&scenario.programs, *node).is_some();
         let mut addresses = Self {
             file: create_shared(&cluster.join(ADDRESSES))?,
             hosts: BTreeSet::new(),
+            named: BTreeSet::new(),
+            private: Vec::from_iter(scenario.nodes().into_iter().filter(is_private)),
+            has_own_network: scenario.own_network.is_some(),
             unwritten: format!("machine {namespace}\n"),
         };
-        if scenario.own_network.is_some() {
+        if addresses.has_own_network {
             addresses.unwritten += "own network\n";
         }
         addresses.add(&scenario.config);
@@ -44,6 +52,10 @@ impl Addresses {
         let keys = config.keys();
         let mut hosts = Vec::from_iter(keys.str("quorum.device.net.host").map(str::to_owned));
         for node in config.nodes() {
+            if self.named.insert(node.id) {
+                let address = self.local_address(node);
+                self.unwritten += &format!("node {} {address} {}\n", node.id, node.host_name());
+            }
             hosts.push(node.name.clone());
             for (link, address) in node.links() {
                 let key = format!("nodelist.node.{}.ring{link}_addr", node.position);
@@ -63,6 +75,17 @@ impl Addresses {
         }
         // An error can be ignored here, because the next `flush` returns it and ends the run.
         let _ = self.flush();
+    }
+
+    /// Chooses the address of a node that has just been named. Nodes on one network get different
+    /// addresses, so that all can listen at one port.
+    fn local_address(&self, node: &NodeConfig) -> IpAddr {
+        let ([a, b], index) = (NodeName::SHARED, self.named.len() - 1);
+        match node.links().next() {
+            Some((_, address)) if self.has_own_network => address,
+            _ if self.private.contains(&node.id) => NodeName::PRIVATE,
+            _ => IpAddr::from([a, b, (index / 250) as u8, (index % 250) as u8 + 1]),
+        }
     }
 
     pub(super) fn flush(&mut self) -> io::Result<()> {

@@ -25,7 +25,6 @@ mod report_file;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -75,12 +74,12 @@ impl Limit {
             Self::NodeAddress => [
                 "connections to the addresses of corosync.conf",
                 "simulated nodes have no addresses without `own_network = true`, and connections to a \
-                 live cluster are refused; pass --real to give the nodes their host names too",
+                 live cluster are refused; use the nodes' host names, or pass --real",
             ],
             Self::SharedPorts => [
                 "a network for each node",
                 "simulated nodes share their ports, which outlast a power cut; let each node bind its \
-                 own address, which needs `own_network = true`, or pass --real",
+                 host name, which in parallel jobs needs `own_network = true`, or pass --real",
             ],
             Self::OutsideServer => [
                 "answers from a server outside the run",
@@ -151,13 +150,8 @@ impl Limits {
             Fact::Listens(socket) => self.network.add_listener(node, socket),
             Fact::Sends(socket) => self.note_traffic(node, socket, nodes),
             Fact::Unreachable(host) => {
-                // Many programs look up their own host name, and do without the result.
-                let is_own = nodes.config().node(node).is_some_and(|it| it.name == host);
-                let is_address = host.parse::<IpAddr>().is_ok();
-                if !is_own || is_address {
-                    let occasion = format!("node {node} could not reach {host}");
-                    self.meet(Limit::NodeAddress, now, occasion);
-                }
+                let occasion = format!("node {node} could not reach {host}");
+                self.meet(Limit::NodeAddress, now, occasion);
             }
             Fact::NoAddress(host) => {
                 let occasion = format!("node {node} could not bind to {host}");

@@ -20,6 +20,7 @@
 use libc::{c_int, c_uint};
 
 use crate::descriptors::private::{self, is_private};
+use crate::files::times;
 use crate::scheduling::connection::slots;
 use crate::scheduling::turns;
 use crate::support::errno::{fail, keeping_errno};
@@ -30,6 +31,7 @@ use crate::waits::unannounced;
 /// Gives a duplicate to each other thread that waits for one of the descriptors `first..=last`.
 /// Call this before the program closes them. Leaves `errno` unchanged.
 pub(crate) fn before_closing(first: c_int, last: c_int) {
+    times::forget_descriptors();
     for slot in slots() {
         // Only other threads get a duplicate: a signal handler that closes a descriptor ends the
         // call of its own thread.
@@ -143,15 +145,7 @@ interpose! {
         replacing(source, target)
     }
 
-    // Programs use `fstat` and `fcntl` to find out which descriptors are open.
-    fn fstat(fd: c_int, status: *mut libc::stat) -> c_int {
-        refusal(fd)
-    }
-
-    fn fstat64(fd: c_int, status: *mut libc::stat) -> c_int {
-        refusal(fd)
-    }
-
+    // Programs use `fcntl` to find out which descriptors are open.
     fn fcntl(fd: c_int, command: c_int; ... argument: usize) -> c_int {
         let original = fcntl::original()?;
         // SAFETY: the program's arguments are valid for `fcntl`, and are passed on unchanged.

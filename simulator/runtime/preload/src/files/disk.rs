@@ -172,9 +172,12 @@ impl StoredFile {
     }
 
     /// Reports a sync of this file by the function `call`, and sleeps for the virtual time that it
-    /// takes.
+    /// takes, which is none if the file has not changed.
     pub(crate) fn sync(self, call: &'static str) {
         let file = self.id;
+        if self.disk.loses_writes() && self.disk.ask(DiskAction::WillFlush(file)) == Some(1) {
+            return self.disk.tell(DiskAction::Syncs { file, until: 0 });
+        }
         let action = |until| DiskAction::Syncs { file, until };
         self.disk.sync(call, action);
     }

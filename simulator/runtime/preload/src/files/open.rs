@@ -1,8 +1,8 @@
 //! Interposes `open`, `fopen` and their variants.
 //!
 //! These functions report the files that they create or truncate to the simulator, and refuse the
-//! files that would reset the machine. They also replace the content of `/proc/uptime` and
-//! `/proc/loadavg` by simulated values, and recognize streams of `/dev/random` and `/dev/urandom`.
+//! files that would reset the machine. They also give `/proc/uptime`, `/proc/loadavg` and `boot_id`
+//! simulated values, and recognize streams of `/dev/random` and `/dev/urandom`.
 
 use std::ffi::CStr;
 use std::io::Write as _;
@@ -11,6 +11,7 @@ use libc::{FILE, c_char, c_int, mode_t};
 use quorate_preload_protocol::disks::{Change, DiskAction, HiddenSyncs};
 
 use crate::files::disk::StoredFile;
+use crate::files::times;
 use crate::limits::host_guard::refuse_opening;
 use crate::randomness::random;
 use crate::scheduling::turns;
@@ -18,8 +19,8 @@ use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{fail, keeping_errno};
 use crate::support::fd::close;
 use crate::support::interpose::interpose;
-use crate::time::clock::Epoch;
-use crate::time::clock_gettime;
+use crate::time::clock::{Clock, Epoch};
+use crate::time::{boot, clock_gettime};
 
 /// Lets the simulator save the content of a file that an open with `O_TRUNC` is about to empty. A
 /// power cut may have to restore it.
@@ -47,8 +48,8 @@ pub(crate) fn after_opening(fd: c_int, flags: c_int) -> c_int {
     fd
 }
 
-/// If `path` is `/proc/uptime` or `/proc/loadavg`, makes the newly opened `fd` refer to a file with
-/// the simulated values of this moment. Returns `fd`.
+/// If `path` is a file of `/proc` that is simulated, makes the newly opened `fd` refer to a file with
+/// the values of this moment. Returns `fd`.
 ///
 /// # Safety
 ///
@@ -60,6 +61,7 @@ unsafe fn replace_proc_file(path: *const c_char, fd: c_int) -> c_int {
     let write = match (fd >= 0).then(|| unsafe { CStr::from_ptr(path) }.to_bytes()) {
         Some(b"/proc/uptime") => write_uptime,
         Some(b"/proc/loadavg") => write_load,
+        Some(b"/proc/sys/kernel/random/boot_id") => write_boot_id,
         _ => return fd,
     };
     let mut text = ProcText::new([0; 128]);
@@ -97,6 +99,14 @@ fn write_load(_: c_int, text: &mut ProcText) -> Option<()> {
     text.write_all(b"1/1 1\n").ok()
 }
 
+/// Writes the id of the node's boot, which is a UUID of version 4.
+fn write_boot_id(_: c_int, text: &mut ProcText) -> Option<()> {
+    Clock::current()?;
+    let mut bits = boot::id();
+    let [a, b, c, d, e] = [32, 16, 12, 12, 48].map(|count| bits.next_u64() >> (64 - count));
+    writeln!(text, "{a:08x}-{b:04x}-4{c:03x}-8{d:03x}-{e:012x}").ok()
+}
+
 /// Makes `fd` refer to a new file in memory that contains `text`, and keeps its close-on-exec flag.
 fn replace(fd: c_int, text: &ProcText) {
     // SAFETY: the name is a NUL-terminated string, and `size` is the length of the text within its
@@ -132,9 +142,10 @@ macro_rules! interpose_opens {
                     return Some(refused);
                 }
                 before_opening(directory, path, flags);
+                let original = $name::original()?;
                 // SAFETY: the program's arguments are valid for the original, so `path` is a string
                 // if the call succeeds.
-                let fd = unsafe { replace_proc_file(path, $name::original()?($($dir,)? path, flags $(, $mode)?)) };
+                let fd = unsafe { replace_proc_file(path, times::opening(directory, path, flags, || original($($dir,)? path, flags $(, $mode)?))) };
                 Some(after_opening(fd, flags))
             })*
         }
@@ -159,15 +170,16 @@ macro_rules! interpose_creations {
             }
 
             fn $mkostemp(pattern: *mut c_char, flags: c_int) -> c_int {
-                // SAFETY: the program's arguments are valid for `mkostemp`, and are passed on
-                // unchanged.
-                Some(after_opening(unsafe { $mkostemp::original()?(pattern, flags) }, flags))
+                // SAFETY: the program's arguments are valid for `mkostemp`, which has no suffix.
+                Some(unsafe { $mkostemps(pattern, 0, flags) })
             }
 
             fn $mkostemps(pattern: *mut c_char, suffix: c_int, flags: c_int) -> c_int {
+                let (original, new) = ($mkostemps::original()?, libc::O_CREAT | libc::O_EXCL);
                 // SAFETY: the program's arguments are valid for `mkostemps`, and are passed on
                 // unchanged.
-                Some(after_opening(unsafe { $mkostemps::original()?(pattern, suffix, flags) }, flags))
+                let fd = unsafe { times::opening(libc::AT_FDCWD, pattern, new, || original(pattern, suffix, flags)) };
+                Some(after_opening(fd, flags))
             }
         }
     )*};
@@ -198,12 +210,16 @@ interpose! {
         unsafe {
             // Of the flags that the mode implies, only these matter to the simulator.
             let flags = match *mode as u8 {
-                b'w' => libc::O_TRUNC,
+                b'w' => libc::O_CREAT | libc::O_TRUNC,
                 b'a' => libc::O_CREAT,
                 _ => 0,
             };
             before_opening(libc::AT_FDCWD, path, flags);
-            let stream = fopen::original()?(path, mode);
+            let (original, mut stream) = (fopen::original()?, std::ptr::null_mut());
+            times::opening(libc::AT_FDCWD, path, flags, || {
+                stream = original(path, mode);
+                if stream.is_null() { -1 } else { libc::fileno(stream) }
+            });
             if !stream.is_null() {
                 random::after_fopen(replace_proc_file(path, libc::fileno(stream)), stream);
                 after_opening(libc::fileno(stream), flags);

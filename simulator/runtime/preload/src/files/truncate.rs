@@ -6,6 +6,7 @@ use quorate_preload_protocol::disks::{Change, FileUse};
 
 use crate::files::disk::StoredFile;
 use crate::files::syncs::is_synchronous;
+use crate::files::times::{CONTENT, Place};
 use crate::support::errno::{error_of, fail, result_of};
 use crate::support::interpose::interpose;
 
@@ -77,19 +78,22 @@ macro_rules! interpose_lengths {
                 let original = $truncate::original()?;
                 // SAFETY: the program's arguments are valid for `truncate`, and are passed on
                 // unchanged.
-                resize(StoredFile::at(libc::AT_FDCWD, path)?, -1, len, || unsafe { original(path, len) })
+                let plain = || Place(libc::AT_FDCWD, path, 0).after(unsafe { original(path, len) }, CONTENT);
+                StoredFile::at(libc::AT_FDCWD, path).and_then(|file| resize(file, -1, len, plain)).or_else(|| Some(plain()))
             }
 
             fn $ftruncate(fd: c_int, len: off_t) -> c_int {
                 let original = $ftruncate::original()?;
                 // SAFETY: `ftruncate` takes no pointers.
-                resize(StoredFile::of(fd)?, fd, len, || unsafe { original(fd, len) })
+                let plain = || Place::of(fd).after(unsafe { original(fd, len) }, CONTENT);
+                StoredFile::of(fd).and_then(|file| resize(file, fd, len, plain)).or_else(|| Some(plain()))
             }
 
             fn $fallocate(fd: c_int, mode: c_int, offset: off_t, size: off_t) -> c_int {
                 let original = $fallocate::original()?;
                 // SAFETY: `fallocate` takes no pointers.
-                allocate(fd, mode, offset, size, || error_of(unsafe { original(fd, mode, offset, size) })).map(result_of)
+                let plain = || Place::of(fd).after(unsafe { original(fd, mode, offset, size) }, CONTENT);
+                allocate(fd, mode, offset, size, || error_of(plain())).map(result_of).or_else(|| Some(plain()))
             }
         }
     )*};

@@ -10,10 +10,12 @@ use quorate_preload_protocol::disks::{Change, DiskAction, FileUse};
 use crate::descriptors::close::before_closing;
 use crate::files::disk::{Disk, StoredFile};
 use crate::files::syncs::flags_of;
+use crate::files::times::written;
 use crate::sockets::socket_timeouts::{Direction, part_of, transfer_parts};
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::interpose::interpose;
 use crate::support::kernel::kernel;
+use crate::time::clock::Clock;
 use crate::waits::unannounced;
 
 /// The flag in the first field of a `FILE` that `ferror` tests. The macros of old headers have made
@@ -91,9 +93,15 @@ impl Write {
         Self { offset, ..self }
     }
 
+    /// Makes the write by calling `original`, whether or not the simulator tracks the file.
+    fn make(self, original: impl Fn() -> ssize_t) -> Option<ssize_t> {
+        let plain = || written(self.fd, original());
+        Some(self.make_stored(plain).unwrap_or_else(plain))
+    }
+
     /// Makes the write by calling `original`, unless the failing disk refuses it, and reports what
     /// was written. Returns `None`, without writing, if the simulator does not track the file.
-    pub(crate) fn make(self, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
+    fn make_stored(self, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
         let file = StoredFile::of(self.fd)?;
         let flags = flags_of(self.fd);
         // Find out where in the file the write will begin.
@@ -116,7 +124,7 @@ impl Write {
         let result = match of_first.into_iter().chain(of_all).find_map(refusal) {
             None => original(),
             Some(refusal) if refusal.part == 0 => fail(refusal.error) as ssize_t,
-            Some(refusal) => self.write_short(refusal.part),
+            Some(refusal) => written(self.fd, self.write_short(refusal.part)),
         };
         // Report the bytes that were really written, which a power cut may lose until a sync.
         if result > 0 && file.disk.loses_writes() {
@@ -179,8 +187,8 @@ unsafe fn flush(stream: *mut FILE, original: impl FnOnce() -> c_int) -> Option<c
         let fd = keeping_errno(|| libc::fileno(stream));
         let write = Write::copying(fd, std::ptr::null(), size);
         // A flush that succeeds has written all pending bytes.
-        let written = write.make(|| if original() == 0 { size as ssize_t } else { -1 })?;
-        if written < 0 {
+        let result = write.make_stored(|| if original() == 0 { size as ssize_t } else { -1 })?;
+        if result < 0 {
             __fpurge(stream);
             *stream.cast::<c_int>() |= ERROR_SEEN;
             return Some(libc::EOF);
@@ -205,14 +213,14 @@ macro_rules! interpose_writes {
             }
 
             fn $pwritev(fd: c_int, parts: *const iovec, count: c_int, offset: off_t) -> ssize_t {
-                let original = Disk::current().and($pwritev::original())?;
+                let original = Clock::current().and($pwritev::original())?;
                 // SAFETY: the program's arguments are valid for `pwritev`, and are passed on
                 // unchanged.
                 unsafe { Write::of_parts(fd, parts, count).at(offset).make(|| original(fd, parts, count, offset)) }
             }
 
             fn $pwritev2(fd: c_int, parts: *const iovec, count: c_int, offset: off_t, flags: c_int) -> ssize_t {
-                let original = Disk::current().and($pwritev2::original())?;
+                let original = Clock::current().and($pwritev2::original())?;
                 // SAFETY: the program's arguments are valid for `pwritev2`, and are passed on
                 // unchanged.
                 unsafe {
@@ -245,8 +253,8 @@ interpose! {
         unsafe {
             // There are three cases: a file that the simulator tracks, a socket with a timeout, and
             // any other descriptor, which gets the original call.
-            let plain = || unannounced::call(|| original(fd, buffer, size));
-            let to_file = if size > 0 { Write::new(fd, buffer, size).make(plain) } else { None };
+            let plain = || written(fd, unannounced::call(|| original(fd, buffer, size)));
+            let to_file = if size > 0 { Write::new(fd, buffer, size).make_stored(plain) } else { None };
             let to_socket = || transfer_parts(Direction::Send, fd, &part_of(buffer, size), 1);
             Some(to_file.or_else(to_socket).unwrap_or_else(plain))
         }
@@ -257,8 +265,8 @@ interpose! {
         // SAFETY: the program passes `count` valid parts, as writev(2) requires.
         unsafe {
             // The three cases are those of `write`.
-            let plain = || unannounced::call(|| original(fd, parts, count));
-            let write_file = |_| Write::of_parts(fd, parts, count).make(plain);
+            let plain = || written(fd, unannounced::call(|| original(fd, parts, count)));
+            let write_file = |_| Write::of_parts(fd, parts, count).make_stored(plain);
             let to_file = Disk::current().and_then(write_file);
             let to_socket = || transfer_parts(Direction::Send, fd, parts, count);
             Some(to_file.or_else(to_socket).unwrap_or_else(plain))
@@ -266,14 +274,14 @@ interpose! {
     }
 
     fn copy_file_range(from: c_int, start: *mut off_t, fd: c_int, offset: *mut off_t, size: size_t, flags: c_uint) -> ssize_t {
-        let original = Disk::current().and(copy_file_range::original())?;
+        let original = Clock::current().and(copy_file_range::original())?;
         // SAFETY: the program's arguments are valid for `copy_file_range`, and are passed on
         // unchanged.
         unsafe { Write::copying(fd, offset, size).make(|| original(from, start, fd, offset, size, flags)) }
     }
 
     fn splice(from: c_int, start: *mut off_t, fd: c_int, offset: *mut off_t, size: size_t, flags: c_uint) -> ssize_t {
-        let original = Disk::current().and(splice::original())?;
+        let original = Clock::current().and(splice::original())?;
         // SAFETY: the program's arguments are valid for `splice`, and are passed on unchanged.
         unsafe { Write::copying(fd, offset, size).make(|| original(from, start, fd, offset, size, flags)) }
     }

@@ -10,7 +10,7 @@ use libc::{c_int, c_ulong};
 use quorate_preload_protocol::{programs, reports};
 
 use crate::descriptors::private::PrivateFd;
-use crate::processes::environment::{any_run_dir, run_dir};
+use crate::processes::environment::{self, any_run_dir, run_dir};
 use crate::sockets::node_socket::open_in_cluster;
 use crate::support::errno::{errno, keeping_errno};
 use crate::support::fd::{close, status};
@@ -109,6 +109,11 @@ impl ClusterFile {
                 .iter()
                 .any(|it| line.eq_ignore_ascii_case(it.as_str().as_bytes()))
         };
+        Ok(self.find(|line| is_wanted(line).then_some(()))?.is_some())
+    }
+
+    /// Returns the first result of `parse` for a line of the file, or an error number.
+    pub(crate) fn find<R>(&self, parse: impl Fn(&[u8]) -> Option<R>) -> Result<Option<R>, c_int> {
         self.with(|file| {
             let mut buffer = [0_u8; 1024];
             let mut offset = 0_usize;
@@ -119,15 +124,15 @@ impl ClusterFile {
                 };
                 let part = &buffer[..usize::try_from(count).map_err(|_| libc::EIO)?];
                 if part.is_empty() {
-                    return Ok(false);
+                    return Ok(None);
                 }
                 // Compare only whole lines. The next read begins with the incomplete last line.
                 let end = part
                     .iter()
                     .rposition(|byte| *byte == b'\n')
                     .unwrap_or(part.len());
-                if part[..end].split(|byte| *byte == b'\n').any(is_wanted) {
-                    return Ok(true);
+                if let Some(found) = part[..end].split(|byte| *byte == b'\n').find_map(&parse) {
+                    return Ok(Some(found));
                 }
                 offset += end + 1;
             }
@@ -150,6 +155,7 @@ pub(crate) fn keep_all() -> Option<c_int> {
 /// the status. Returns `None`, so that the original is called.
 pub(crate) fn before_filter() -> Option<c_int> {
     super::exits::omit_exit();
+    environment::note_filter();
     keep_all()
 }
 

@@ -1,22 +1,24 @@
 //! Reports the programs' own TCP and UDP traffic, and keeps them from the addresses in
 //! corosync.conf.
 //!
-//! A simulated node has no address. The address that cmap shows is either made up, or belongs to a
+//! A simulated node lacks the address that cmap shows, which is either made up, or belongs to a
 //! live node. So a program may use such an address only if it leads to another program of this
 //! cluster, or if the run has its own network.
 
-use std::ffi::{CStr, c_char, c_int};
+use std::ffi::c_int;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use libc::{addrinfo, hostent, sockaddr, socklen_t};
-use quorate_preload_protocol::reports::{Fact, Protocol, Server, Socket, is_group};
+use libc::{sockaddr, socklen_t};
+use quorate_preload_protocol::reports::{Fact, NodeName, Protocol, Server, Socket, is_group};
 
 use super::addresses;
 use super::report::{period, report, report_refusal};
 use crate::processes::environment::{is_check, run_dir};
-use crate::sockets::inet::{address_of, is_local, is_unmapped, parse, protocol_of, raw_address_of};
+use crate::sockets::inet::{
+    address_of, is_local, is_taken, is_unmapped, parse, protocol_of, raw_address_of,
+};
 use crate::sockets::socket_timeouts::option;
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::fd::inode;
@@ -43,10 +45,13 @@ pub(crate) unsafe fn refuse_or_report(
     let peer = unsafe { parse(address, len) }?;
     let protocol = protocol_of(fd);
     let host = peer.ip();
-    let listed = if host.is_loopback() {
-        Ok(false)
-    } else {
-        addresses::has_host(host)
+    let listed = match (host, protocol) {
+        // A node's name must not lead to a server of this machine that listens at all addresses.
+        (IpAddr::V4(host), Some(protocol)) if host.octets().starts_with(&NodeName::SHARED) => {
+            Ok(!addresses::has_port(protocol, peer) && is_taken(protocol, host, peer.port()))
+        }
+        _ if host.is_loopback() => Ok(false),
+        _ => addresses::has_host(host),
     };
     if let Err(error @ (libc::EMFILE | libc::ENFILE | libc::EIO)) = listed {
         // Without the list, the address might be that of a live node, so fail the call.
@@ -149,26 +154,6 @@ fn report_failed_bind(fd: c_int, address: SocketAddr) -> Option<()> {
     Some(())
 }
 
-/// Adds the addresses `hosts`, to which `name` has resolved, to those that programs must not reach,
-/// if corosync.conf lists `name` as a host. If such a name has no address, reports it as
-/// unreachable.
-///
-/// # Safety
-///
-/// `name` must be null or a NUL-terminated string.
-unsafe fn resolved(name: *const c_char, hosts: impl Iterator<Item = IpAddr>) -> Option<()> {
-    // SAFETY: the caller passes null, which is checked, or a NUL-terminated string.
-    let name = unsafe { CStr::from_ptr(name.as_ref()?) }.to_str().ok()?;
-    if name.parse::<IpAddr>().is_err() && addresses::has_host(name) == Ok(true) {
-        let mut hosts = hosts.peekable();
-        if hosts.peek().is_none() && !is_check() {
-            report(Fact::Unreachable(name));
-        }
-        hosts.for_each(addresses::add_host);
-    }
-    Some(())
-}
-
 interpose! {
     missing fail(libc::ENOSYS);
 
@@ -196,37 +181,5 @@ interpose! {
             address_of(fd).and_then(|own| report_failed_bind(fd, own));
         }
         Some(result)
-    }
-
-    fn getaddrinfo(name: *const c_char, service: *const c_char, hints: *const addrinfo, list: *mut *mut addrinfo) -> c_int {
-        run_dir()?;
-        // SAFETY: the program's arguments are valid for `getaddrinfo`, and the list is read only if
-        // the original has succeeded in making it.
-        unsafe {
-            if hints.as_ref().is_some_and(|hints| hints.ai_flags & libc::AI_NUMERICHOST != 0) {
-                return None;
-            }
-            let result = getaddrinfo::original()?(name, service, hints, list);
-            let first = if result == 0 { (*list).as_ref() } else { None };
-            let entries = std::iter::successors(first, |entry| entry.ai_next.as_ref());
-            resolved(name, entries.filter_map(|entry| Some(parse(entry.ai_addr, entry.ai_addrlen)?.ip())));
-            Some(result)
-        }
-    }
-}
-
-interpose! {
-    missing std::ptr::null_mut::<hostent>();
-
-    fn gethostbyname(name: *const c_char) -> *mut hostent {
-        run_dir()?;
-        // SAFETY: the program passes a valid name. The result is null, or has a null-terminated
-        // list of IPv4 addresses.
-        unsafe {
-            let host = gethostbyname::original()?(name);
-            let entry = |at| (*host.as_ref()?.h_addr_list.add(at)).cast::<[u8; 4]>().as_ref();
-            resolved(name, (0..).map_while(entry).map(|bytes| IpAddr::from(*bytes)));
-            Some(host)
-        }
     }
 }

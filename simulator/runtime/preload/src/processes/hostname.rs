@@ -1,25 +1,31 @@
-//! Interposes `uname` and `gethostname`, so that they return the node's name from
-//! `QUORATE_HOSTNAME`.
+//! Interposes `uname` and `gethostname`, so that they return the node's name. That is
+//! `QUORATE_HOSTNAME`, unless a test has set nothing but the node's directory.
 
 use libc::{c_char, c_int, size_t, utsname};
 
-use crate::processes::environment::HOSTNAME;
+use crate::limits::host_names::Host;
+use crate::processes::environment::{self, HOSTNAME};
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;
+use crate::support::text::Text;
 
 /// The length of the longest host name, `HOST_NAME_MAX` of Linux.
 const LONGEST: usize = 64;
 
-fn name() -> Option<&'static [u8]> {
-    let name = HOSTNAME.get()?.to_bytes();
-    Some(name.get(..LONGEST).unwrap_or(name))
+fn name() -> Option<Text> {
+    let cut = |name: &str| Text::new(format_args!("{name:.LONGEST$}"));
+    match HOSTNAME.get() {
+        Some(name) => name.to_str().ok().map(cut),
+        None => Host::find(|it| it.node == environment::node()).map(|own| cut(own.name.as_str())),
+    }
 }
 
 interpose! {
     missing fail(libc::ENOSYS);
 
     fn uname(names: *mut utsname) -> c_int {
-        let name = name()?;
+        let text = name()?;
+        let name = text.as_c_str().to_bytes();
         // SAFETY: the program's arguments are valid for `uname`, and are passed on unchanged.
         let result = unsafe { uname::original()?(names) };
         if result == 0 {
@@ -31,7 +37,8 @@ interpose! {
     }
 
     fn gethostname(buffer: *mut c_char, size: size_t) -> c_int {
-        let name = name()?;
+        let text = name()?;
+        let name = text.as_c_str().to_bytes();
         for (at, byte) in name.iter().chain(&[0]).take(size).enumerate() {
             // SAFETY: `at` is less than `size`, the length of the program's buffer.
             unsafe { buffer.add(at).write(*byte as c_char) };

@@ -11,7 +11,7 @@ use crate::randomness::random_stream;
 use crate::scheduling::{connection, turns};
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;
-use crate::time::cpu_time;
+use crate::time::{cpu_time, ledger};
 use crate::tools::debugger;
 
 /// The start function of a thread. The function of `thrd_create` returns an `int`, but in the same
@@ -72,6 +72,7 @@ extern "C" fn in_child() {
     random_stream::in_child();
     connection::forget_all();
     cpu_time::restart();
+    ledger::in_child();
     debugger::allow_tracing();
     turns::ask(WaitKind::Turn, "fork");
 }

@@ -142,6 +142,16 @@ unsafe extern "C-unwind" fn arc4random_buf(buffer: *mut c_void, size: size_t) {
     crate::support::cleanup::without_cancellation(|| unsafe { fill_anyway(buffer, size) });
 }
 
+interpose! {
+    // The original is out of reach if a program has opened libstdc++ with `RTLD_LOCAL`.
+    missing number_anyway();
+
+    /// Replaces `std::random_device::_M_getval` of libstdc++, which asks the processor.
+    fn _ZNSt13random_device9_M_getvalEv(device: *mut c_void) -> c_uint {
+        number().map(|number| number as c_uint)
+    }
+}
+
 /// Remembers a newly opened stream if it is a device of random numbers, so that `fread` can replace
 /// its bytes.
 pub(crate) fn after_fopen(fd: c_int, stream: *mut FILE) {

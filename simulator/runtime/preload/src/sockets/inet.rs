@@ -1,7 +1,7 @@
 //! Parses IPv4 and IPv6 addresses, and asks the kernel about the sockets that use them. All
 //! functions leave `errno` unchanged.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use libc::{c_int, sockaddr, sockaddr_in, sockaddr_in6, socklen_t};
 use quorate_preload_protocol::reports::Protocol;
@@ -72,6 +72,37 @@ pub(crate) fn raw_address_of(fd: c_int) -> (sockaddr_in6, socklen_t) {
         let mut len = SIZE;
         direct!(SYS_getsockname(fd, &raw mut address, &raw mut len));
         (address, len.min(SIZE))
+    })
+}
+
+/// Returns whether some socket may receive at a local address, because no other can be bound there.
+pub(crate) fn is_taken(protocol: Protocol, host: Ipv4Addr, port: u16) -> bool {
+    let address = sockaddr_in {
+        sin_family: libc::AF_INET as u16,
+        sin_port: port.to_be(),
+        sin_addr: libc::in_addr {
+            s_addr: host.to_bits().to_be(),
+        },
+        sin_zero: [0; 8],
+    };
+    // With `SO_REUSEADDR`, a probe for TCP does not get in the way of a server that is starting.
+    let (kind, reuses) = match protocol {
+        Protocol::Tcp => (libc::SOCK_STREAM, 1),
+        Protocol::Udp => (libc::SOCK_DGRAM, 0),
+    };
+    // SAFETY: each pointer is to a local variable of the given size.
+    keeping_errno(|| unsafe {
+        let probe = direct!(SYS_socket(libc::AF_INET, kind | libc::SOCK_CLOEXEC));
+        direct!(SYS_setsockopt(
+            probe,
+            libc::SOL_SOCKET,
+            libc::SO_REUSEADDR,
+            &raw const reuses,
+            size_of::<c_int>()
+        ));
+        let is_taken = direct!(SYS_bind(probe, &raw const address, size_of_val(&address))) < 0;
+        close(probe);
+        is_taken
     })
 }
 

@@ -4,6 +4,7 @@
 //! * `connect` redirects connections to the node's sockets, which `node_socket` finds.
 //!   `got_redirect` applies that to a process that has started without this library.
 //! * `socket_timeouts` interposes sending, receiving and accepting.
+//! * `packet_times` gives the timestamps of packets the node's date.
 //! * `tcp_nodelay` keeps the kernel from holding back data while virtual time passes.
 //! * `syslog` sends log messages to the run's output.
 //! * `libqb` watches the multicasts of corosync's own libcpg, and `sparse_rings` keeps libqb's ring
@@ -15,6 +16,7 @@ mod got_redirect;
 pub(crate) mod inet;
 pub(crate) mod libqb;
 pub(crate) mod node_socket;
+mod packet_times;
 pub(crate) mod socket_timeouts;
 pub(crate) mod sparse_rings;
 mod syslog;

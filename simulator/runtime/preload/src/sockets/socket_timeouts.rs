@@ -24,6 +24,7 @@ use crate::files::read;
 use crate::limits::network::refuse_or_report;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, kernel_poll, poll_result};
+use crate::sockets::packet_times::after_receiving;
 use crate::support::errno::{errno, fail, keeping_errno, set_errno};
 use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, nanoseconds_at, timespec_of, timeval_of};
@@ -406,7 +407,10 @@ interpose! {
     fn recvmsg(fd: c_int, message: *mut msghdr, flags: c_int) -> ssize_t {
         let original = recvmsg::original()?;
         // SAFETY: the program's arguments are valid for `recvmsg`, and are passed on unchanged.
-        unsafe { transfer(Receive, fd, message, flags).or_else(|| receive("recvmsg", fd, flags, |fd, flags| original(fd, message, flags))) }
+        unsafe {
+            let result = transfer(Receive, fd, message, flags).or_else(|| receive("recvmsg", fd, flags, |fd, flags| original(fd, message, flags)));
+            Some(after_receiving(result.unwrap_or_else(|| original(fd, message, flags)), message))
+        }
     }
 
     fn recvmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int, timeout: *mut timespec) -> c_int {

@@ -14,11 +14,13 @@ pub(crate) struct Text {
 }
 
 impl Text {
+    pub(crate) const EMPTY: Self = Self {
+        bytes: [0; CAPACITY],
+        len: 0,
+    };
+
     pub(crate) fn new(content: fmt::Arguments<'_>) -> Self {
-        let mut text = Self {
-            bytes: [0; CAPACITY],
-            len: 0,
-        };
+        let mut text = Self::EMPTY;
         // Writing to a `Text` never fails.
         let _ = fmt::write(&mut text, content);
         text

@@ -19,6 +19,7 @@ use crate::support::errno::keeping_errno;
 use crate::support::fd::close;
 use crate::support::kernel::kernel;
 use crate::time::clock_gettime::clock_gettime;
+use crate::time::{boot, ledger};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -128,19 +129,20 @@ impl Clock {
     /// Returns the nanoseconds that the program's clocks of this epoch show at virtual time 0. The
     /// date includes the node's clock skew.
     fn start(self, epoch: Epoch) -> i128 {
-        match epoch {
-            Epoch::Boot => self.0.monotonic.load(Ordering::Relaxed).into(),
+        let start = match epoch {
+            Epoch::Boot => boot::origin().into(),
             Epoch::Unix => {
                 let skew = self
                     .machine()
                     .map_or(0, |own| own.skew.load(Ordering::Acquire));
                 i128::from(self.0.realtime.load(Ordering::Relaxed)) + i128::from(skew)
             }
-        }
+        };
+        start + i128::from(ledger::start_costs())
     }
 
-    /// Returns the clock skew and disk error that the scenario has set for this process's node, or
-    /// `None` if it has set neither.
+    /// Returns the clocks and the disk error of this process's node, or `None` if the scenario has
+    /// changed none of them.
     pub(crate) fn machine(self) -> Option<&'static NodePage> {
         // Entries are used from the start, so an unused first entry means that there are none.
         if self.0.machines[0].node.load(Ordering::Acquire) == 0 {
@@ -224,10 +226,15 @@ pub(crate) fn forever() -> Option<u64> {
 /// runs in real time. If several threads call this at once, all use the mapping of the first
 /// thread.
 fn look_up() -> *const ClockPage {
-    let found = match environment::run_dir() {
-        Some(dir) if !environment::is_only_connecting() => map(dir),
-        _ => std::ptr::null_mut(),
-    };
+    let mut found = std::ptr::null_mut::<ClockPage>();
+    if let Some(dir) = environment::run_dir().filter(|_| !environment::is_only_connecting()) {
+        found = map(dir, PAGE, libc::O_RDONLY);
+        // SAFETY: the pointer is null or that of the new mapping.
+        if let Some(page) = unsafe { found.as_ref() } {
+            boot::adopt(page);
+            ledger::map(dir);
+        }
+    }
     let new = if found.is_null() { NO_PAGE } else { found };
     let first = std::ptr::null_mut();
     match CURRENT.compare_exchange(first, new, Ordering::AcqRel, Ordering::Acquire) {
@@ -242,19 +249,26 @@ fn look_up() -> *const ClockPage {
     }
 }
 
-/// Maps the clock page read-only. `dir` is the directory of one of the cluster's nodes. Returns
-/// null if the page's file cannot be opened or mapped.
-fn map(dir: &CStr) -> *mut ClockPage {
-    let file = node_socket::open_in_cluster(dir, PAGE, libc::O_RDONLY);
+/// Maps the cluster's file `name`, with `O_RDONLY` or `O_RDWR` as `access`. `dir` is the directory
+/// of one of the cluster's nodes. Returns null if the file cannot be opened or mapped.
+pub(super) fn map<T>(dir: &CStr, name: &str, access: c_int) -> *mut T {
+    let file = node_socket::open_in_cluster(dir, name, access);
     if file < 0 {
         return std::ptr::null_mut();
     }
     // SAFETY: a new mapping affects no existing memory. The file has its full size before it gets
-    // its name, and only the simulator can change it.
+    // its name.
     let page = unsafe {
-        let (protection, flags) = (libc::PROT_READ as usize, libc::MAP_SHARED as usize);
-        let size = size_of::<ClockPage>();
-        let all = [0, size, protection, flags, file as usize, 0];
+        let writing = if access == libc::O_RDWR {
+            libc::PROT_WRITE
+        } else {
+            0
+        };
+        let (protection, flags) = (
+            (libc::PROT_READ | writing) as usize,
+            libc::MAP_SHARED as usize,
+        );
+        let all = [0, size_of::<T>(), protection, flags, file as usize, 0];
         // s390x takes the arguments in memory.
         let indirect = [(&raw const all).expose_provenance(); 6];
         let is_indirect = cfg!(target_arch = "s390x");

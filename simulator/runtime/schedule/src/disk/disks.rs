@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use quorate_preload_protocol::disks::{DiskAction, DiskRequest, FileUse, UNAFFECTED};
 use quorate_preload_protocol::programs::{FILES, NODE_PREFIX, NOT_PRELOADED, Obstacle};
@@ -19,6 +20,7 @@ use super::failing_disk::{FailedCall, FailingDisk};
 use super::loss::{Loss, rng_for_path};
 use super::node_disk::{Disk, WRITEBACK_INTERVAL};
 use super::tree::Tree;
+use crate::file_times::FileTimes;
 
 /// The effect of a power cut or a disk error on one path below a node's directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,10 +34,11 @@ pub enum Event {
 /// The simulated disks of all nodes of a cluster.
 #[derive(Debug, Default)]
 pub struct Disks {
+    file_times: Option<Rc<FileTimes>>,
     /// The cluster's directory, below which each node has a directory for its files.
     cluster: PathBuf,
     /// The seed that decides what power cuts lose, and which failing writes are short.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// For each node, the subdirectories that are in memory on a real machine, such as `run`, and
     /// so are not part of the disk.
     pub volatile: BTreeMap<u32, Vec<PathBuf>>,
@@ -69,9 +72,9 @@ pub struct Disks {
 impl Disks {
     /// Creates the disks of the cluster that has this directory. Power cuts lose nothing until
     /// [`Self::set_lose_writes`] is called.
-    #[must_use]
-    pub fn new(cluster: &Path) -> Self {
+    pub(crate) fn new(cluster: &Path, file_times: Rc<FileTimes>) -> Self {
         Self {
+            file_times: Some(file_times),
             cluster: cluster.to_owned(),
             ..Self::default()
         }
@@ -112,6 +115,10 @@ impl Disks {
                 let inodes = mapped_inodes(process, range).unwrap_or_default();
                 return Some(self.reply_while_failing(node, None, &inodes, FileUse::Sync));
             }
+            DiskAction::WillFlush(file) => {
+                let is_durable = self.with_disk(node, |disk| disk.is_durable(file));
+                return Some(u64::from(is_durable == Some(true)));
+            }
             DiskAction::Syncs { .. }
             | DiskAction::SyncsMapping { .. }
             | DiskAction::SyncsAll { .. } => {
@@ -149,7 +156,9 @@ impl Disks {
                 },
                 DiskAction::HidesSyncs(file, syncs) => disk.hide_syncs(file, syncs)?,
                 DiskAction::FindsEmpty(file) => disk.note_empty(file),
-                DiskAction::WillUse(..) | DiskAction::WillSyncMapping(_) => {}
+                DiskAction::WillUse(..)
+                | DiskAction::WillSyncMapping(_)
+                | DiskAction::WillFlush(_) => {}
             }
             Ok(())
         });
@@ -300,12 +309,13 @@ impl Disks {
             return None;
         }
         // Take the disks out for the duration of the call, so that `self` can record a failure.
+        let file_times = self.file_times.clone()?;
         let mut tracked = self.tracked.take()?;
         let disk = match tracked.entry(node) {
             Entry::Occupied(known) => Some(known.into_mut()),
             Entry::Vacant(new) => self
                 .record_failure("lose_writes", node, self.tree(node))
-                .map(|tree| new.insert(Disk::new(tree))),
+                .map(|tree| new.insert(Disk::new(tree, file_times))),
         };
         let result = disk.and_then(|disk| self.record_failure("lose_writes", node, act(disk)));
         self.tracked = Some(tracked);

@@ -26,6 +26,7 @@ use quorate_random::Rng;
 use super::directory_entries::Paths;
 use super::file_history::FileHistory;
 use super::snapshot::{Difference, SECTOR};
+use crate::file_times::Modified;
 
 /// How a power cut has changed one path. `Display` writes the words that follow the path in a
 /// sentence, such as `is missing`.
@@ -73,6 +74,8 @@ pub(crate) fn rng_for_path(seed: u64, path: &Path) -> Rng {
 pub(crate) struct SurvivingContent {
     pub(crate) len: u64,
     pub(crate) old_sectors: Vec<Difference>,
+    /// The time of the earlier content, if no later change has survived.
+    pub(crate) modified: Option<Modified>,
 }
 
 /// The limits on the length of a torn file.
@@ -204,7 +207,15 @@ pub(crate) fn choose_content(
         Some(first) if tear.is_some() => Loss::Old(first.offset),
         _ => Loss::Old(0),
     };
-    Ok(Some((SurvivingContent { len, old_sectors }, loss)))
+    let modified = old.modified.filter(|_| tear.is_none());
+    Ok(Some((
+        SurvivingContent {
+            len,
+            old_sectors,
+            modified,
+        },
+        loss,
+    )))
 }
 
 /// Returns the paths that a power cut has removed, brought back or given to another inode. A path

@@ -36,6 +36,7 @@ use super::loss::{self, Loss};
 use super::restore::restore;
 use super::snapshot::Snapshot;
 use super::tree::{EntryChange, Tree, TreeChanges};
+use crate::file_times::FileTimes;
 
 /// The number of bytes that a disk may spend on copying whole files into snapshots (records of
 /// their synced content). Each new snapshot adds [`SMALL_FILE`] bytes to the budget. A full copy is
@@ -61,6 +62,7 @@ const MANY_FILES: usize = 256;
 #[derive(Debug)]
 pub(crate) struct Disk {
     tree: Tree,
+    file_times: Rc<FileTimes>,
     /// The creations, renames and removals that are not on the disk yet, oldest first. Each has the
     /// serial number of the flush that writes it.
     journal: Vec<(u64, EntryChange)>,
@@ -84,9 +86,10 @@ pub(crate) struct Disk {
 impl Disk {
     /// Creates the disk for a node's directory. Nothing is on the disk yet: the first scan treats
     /// every name as newly created.
-    pub(crate) fn new(tree: Tree) -> Self {
+    pub(crate) fn new(tree: Tree, file_times: Rc<FileTimes>) -> Self {
         Self {
             tree,
+            file_times,
             journal: Vec::new(),
             flushes: Vec::new(),
             committed: 0,
@@ -147,6 +150,20 @@ impl Disk {
         let mut history = file.history.borrow_mut();
         history.complete_flushes(self.now);
         history.save(&file.open_to_read()?, range)
+    }
+
+    /// Returns whether the disk has all names, and the present content of this file or directory.
+    pub(crate) fn is_durable(&mut self, id: FileId) -> io::Result<bool> {
+        self.scan(Tree::read_changes)?;
+        match self.tree.inode(id).filter(|_| self.journal.is_empty()) {
+            Some(inode) if inode.kind == InodeKind::File => {
+                let mut history = inode.history.borrow_mut();
+                history.complete_flushes(self.now);
+                let modified = self.file_times.modified(&inode.metadata()?)?;
+                history.is_durable(&inode.open_to_read()?, modified)
+            }
+            other => Ok(other.is_some()),
+        }
     }
 
     /// Handles a program's sync of a file or directory: begins a flush of its present content and
@@ -243,7 +260,7 @@ impl Disk {
         inodes.sort_by_cached_key(|inode| self.tree.names.path_of(inode.id));
         for inode in inodes {
             let file = inode.open_to_read()?;
-            let mut snapshot = Snapshot::of(&file)?;
+            let mut snapshot = Snapshot::of(&file, &self.file_times)?;
             // Each snapshot adds to the budget, so that a small file can always be copied.
             self.copied = self.copied.saturating_sub(SMALL_FILE);
             if self.copied + snapshot.len <= COPYING_BUDGET {
@@ -360,7 +377,13 @@ impl Disk {
             }
         }
         losses.extend(loss::changed_paths(&before, &after));
-        restore(&self.tree.root, &before, &after, &contents)?;
+        restore(
+            &self.tree.root,
+            &before,
+            &after,
+            &contents,
+            &self.file_times,
+        )?;
         let has_files = all().any(|(_, inode)| inode.kind == InodeKind::File);
         Ok(has_files.then(|| losses.into_iter().collect()))
     }

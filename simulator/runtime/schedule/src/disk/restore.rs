@@ -19,6 +19,7 @@ use super::extents;
 use super::inode::{Inode, InodeKind};
 use super::loss::SurvivingContent;
 use super::tree::error_with_path;
+use crate::file_times::{FileTimes, Modified};
 
 /// Rewrites the directory `root`, which has the paths `before`, so that it has the paths `after`.
 /// The files in `contents` get the content that has survived the power cut.
@@ -27,9 +28,19 @@ pub(crate) fn restore(
     before: &Paths,
     after: &Paths,
     contents: &BTreeMap<FileId, SurvivingContent>,
+    times: &FileTimes,
 ) -> io::Result<()> {
     let mut present = before.clone();
     present.insert(PathBuf::new(), Rc::clone(root));
+    // The copies get the times of the originals, and the directories must not show this rewriting.
+    let mut modified = BTreeMap::new();
+    for (path, inode) in present.iter().chain(after) {
+        let earlier = contents.get(&inode.id).and_then(|content| content.modified);
+        modified.insert(
+            path.clone(),
+            earlier.unwrap_or(times.modified(&inode.metadata()?)?),
+        );
+    }
     // First remove each path that disappears or changes, the contents of a directory before the
     // directory.
     for (path, inode) in before.iter().rev() {
@@ -56,11 +67,18 @@ pub(crate) fn restore(
                 Some(other_name) => in_directory(&present, other_name, |other_name| {
                     fs::hard_link(other_name, name)
                 })?,
-                None => create(name, inode, contents.get(&inode.id))?,
+                None => create(name, inode, contents.get(&inode.id), modified[path])?,
             }
             Inode::open(name)
         })?;
         present.extend(new.map(|new| (path.clone(), Rc::new(new))));
+    }
+    for (path, inode) in &present {
+        let is_untouched =
+            inode.kind == InodeKind::File && before.get(path).is_some_and(|old| old.id == inode.id);
+        if !is_untouched {
+            times.restore(&inode.metadata()?, modified[path])?;
+        }
     }
     Ok(())
 }
@@ -107,7 +125,12 @@ fn remove_special(name: &Path) -> io::Result<()> {
 
 /// Creates a copy of an inode at the path `name`. The inode itself may have been removed already.
 /// With `surviving`, a regular file gets that content in place of its present content.
-fn create(name: &Path, inode: &Inode, surviving: Option<&SurvivingContent>) -> io::Result<()> {
+fn create(
+    name: &Path,
+    inode: &Inode,
+    surviving: Option<&SurvivingContent>,
+    modified: Modified,
+) -> io::Result<()> {
     let metadata = inode.metadata()?;
     match &inode.kind {
         InodeKind::Link(target) => return symlink(target, name),
@@ -115,7 +138,7 @@ fn create(name: &Path, inode: &Inode, surviving: Option<&SurvivingContent>) -> i
         InodeKind::File => {
             let file = File::create_new(name)?;
             copy_content(&inode.open_to_read()?, &file, surviving)?;
-            file.set_modified(metadata.modified()?)?;
+            file.set_modified(modified.kernel)?;
         }
     }
     let new = Inode::open(name)?.filter(|new| new.kind == inode.kind);

@@ -20,6 +20,7 @@ use std::os::unix::fs::FileExt as _;
 use std::rc::Rc;
 
 use super::extents;
+use crate::file_times::{FileTimes, Modified};
 
 /// The unit in which a snapshot saves a file's content, in bytes.
 const PAGE: u64 = 4096;
@@ -31,6 +32,8 @@ pub(crate) const SECTOR: u64 = 512;
 pub(crate) struct Snapshot {
     /// The length that the file had when the snapshot was taken.
     pub(crate) len: u64,
+    /// The file's time at that moment, or `None` for a file that was just created.
+    pub(crate) modified: Option<Modified>,
     /// The saved pages, by page number. Equal snapshots share this map.
     pages: Rc<BTreeMap<u64, Vec<u8>>>,
     /// The page number at which the completely saved tail begins. Each page from there on has been
@@ -57,10 +60,12 @@ impl Difference {
 impl Snapshot {
     /// Begins a snapshot of a file's present content. Only the length is stored now; `save` copies
     /// pages before a program overwrites them.
-    pub(crate) fn of(file: &File) -> io::Result<Self> {
-        let len = file.metadata()?.len();
+    pub(crate) fn of(file: &File, times: &FileTimes) -> io::Result<Self> {
+        let metadata = file.metadata()?;
+        let len = metadata.len();
         Ok(Self {
             len,
+            modified: Some(times.modified(&metadata)?),
             pages: Rc::default(),
             complete_from: len.div_ceil(PAGE),
         })

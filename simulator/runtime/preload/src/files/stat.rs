@@ -1,0 +1,130 @@
+//! Interposes `stat` and its variants, so that they show the times from the
+//! [ledger](quorate_preload_protocol::ledger).
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use libc::{c_char, c_int, c_uint};
+use quorate_preload_protocol::disks::FileId;
+use quorate_preload_protocol::ledger::FileTime::{self, Access, Birth, Change, Modification};
+
+use crate::descriptors::close::refusal;
+use crate::support::errno::fail;
+use crate::support::interpose::interpose;
+use crate::time::ledger::{self, date_of, timespec_at};
+
+/// Returns the time to show for the kernel's time `kernel`, or `None` if that stays.
+fn shown(file: FileId, time: FileTime, kernel: i64) -> Option<libc::timespec> {
+    let (_, ledger) = ledger::readable()?;
+    let estimate = || {
+        let date = ledger::estimate(kernel)?;
+        // A second call must give the same result.
+        ledger::writable().inspect(|(_, ledger)| ledger.record(file, time, kernel, date));
+        Some(date)
+    };
+    ledger
+        .recorded(file, time, kernel)
+        .or_else(estimate)
+        .map(timespec_at)
+}
+
+/// Returns whether a file with this ctime may have changed during the run. For all others, a lookup
+/// would only cost a page fault.
+fn is_young(seconds: i64) -> bool {
+    ledger::readable()
+        .is_some_and(|(_, ledger)| date_of(seconds, ledger::SECOND) > ledger.began.load(Relaxed))
+}
+
+/// Replaces the times that a call has written to `status`. Returns `result`, that call's result.
+///
+/// # Safety
+///
+/// `status` must be valid if `result` is 0.
+pub(crate) unsafe fn after_stat(result: c_int, status: *mut libc::stat) -> c_int {
+    // SAFETY: the caller guarantees that `status` is valid after a success.
+    let status = (result == 0).then(|| unsafe { &mut *status });
+    if let Some(status) = status.filter(|it| is_young(it.st_ctime)) {
+        let file = (status.st_dev, status.st_ino);
+        for (time, seconds, rest) in [
+            (Change, &mut status.st_ctime, &mut status.st_ctime_nsec),
+            (
+                Modification,
+                &mut status.st_mtime,
+                &mut status.st_mtime_nsec,
+            ),
+            (Access, &mut status.st_atime, &mut status.st_atime_nsec),
+        ] {
+            if let Some(date) = shown(file, time, date_of(*seconds, *rest)) {
+                (*seconds, *rest) = (date.tv_sec, date.tv_nsec);
+            }
+        }
+    }
+    result
+}
+
+/// Does for `statx` what [`after_stat`] does.
+///
+/// # Safety
+///
+/// `status` must be valid if `result` is 0.
+pub(crate) unsafe fn after_statx(result: c_int, status: *mut libc::statx) -> c_int {
+    // SAFETY: the caller guarantees that `status` is valid after a success.
+    let status = (result == 0).then(|| unsafe { &mut *status });
+    if let Some(status) = status.filter(|it| is_young(it.stx_ctime.tv_sec)) {
+        let device = libc::makedev(status.stx_dev_major, status.stx_dev_minor);
+        let file = (device, status.stx_ino);
+        for (time, stamp) in [
+            (Change, &mut status.stx_ctime),
+            (Modification, &mut status.stx_mtime),
+            (Access, &mut status.stx_atime),
+            (Birth, &mut status.stx_btime),
+        ] {
+            if let Some(date) = shown(file, time, date_of(stamp.tv_sec, stamp.tv_nsec.into())) {
+                (stamp.tv_sec, stamp.tv_nsec) = (date.tv_sec, date.tv_nsec as u32);
+            }
+        }
+    }
+    result
+}
+
+/// Defines replacements for functions that fill a `struct stat`. Each has a second name for large
+/// files. The arguments are those before and after the `struct stat`.
+macro_rules! interpose_stats {
+    ($($name:ident $large:ident $arguments:tt $(if $refusal:expr)?;)*) => {$(
+        interpose_stats!($name $arguments $($refusal)?);
+        interpose_stats!($large $arguments $($refusal)?);
+    )*};
+    ($name:ident ($($argument:ident: $type:ty),* $(; $flags:ident)?) $($refusal:expr)?) => {
+        interpose! {
+            missing fail(libc::ENOSYS);
+
+            fn $name($($argument: $type,)* status: *mut libc::stat $(, $flags: c_int)?) -> c_int {
+                let original = $name::original()?;
+                // SAFETY: the program's arguments are valid for the original, and are passed on
+                // unchanged.
+                None$(.or($refusal))?.or_else(|| Some(unsafe { after_stat(original($($argument,)* status $(, $flags)?), status) }))
+            }
+        }
+    };
+}
+
+// Programs use `fstat` to find out which descriptors are open. Those that were built before glibc
+// 2.33 call the functions with a version.
+interpose_stats! {
+    stat stat64 (path: *const c_char);
+    lstat lstat64 (path: *const c_char);
+    fstat fstat64 (fd: c_int) if refusal(fd);
+    fstatat fstatat64 (dir: c_int, path: *const c_char; flags);
+    __xstat __xstat64 (version: c_int, path: *const c_char);
+    __lxstat __lxstat64 (version: c_int, path: *const c_char);
+    __fxstat __fxstat64 (version: c_int, fd: c_int);
+    __fxstatat __fxstatat64 (version: c_int, dir: c_int, path: *const c_char; flags);
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn statx(dir: c_int, path: *const c_char, flags: c_int, mask: c_uint, status: *mut libc::statx) -> c_int {
+        // SAFETY: the program's arguments are valid for `statx`, and are passed on unchanged.
+        Some(unsafe { after_statx(statx::original()?(dir, path, flags, mask, status), status) })
+    }
+}

@@ -1,0 +1,214 @@
+//! Resolves the host names of the simulated nodes, and their addresses back to those names.
+//!
+//! A name server might answer with a live node, or not at all. So the original gets the node's
+//! address as a number, which it converts without a lookup, and the result then gets the name.
+
+use std::cell::Cell;
+use std::ffi::CStr;
+use std::net::IpAddr;
+
+use libc::{addrinfo, c_char, c_int, c_void, hostent, size_t, sockaddr, socklen_t};
+use quorate_preload_protocol::reports::{Fact, NodeName};
+
+use super::addresses;
+use super::cluster_file::ADDRESSES;
+use super::report::report;
+use crate::processes::environment::{self, is_check, run_dir};
+use crate::sockets::inet::parse;
+use crate::support::interpose::interpose;
+use crate::support::text::Text;
+
+pub(crate) struct Host {
+    pub(crate) name: Text,
+    address: Text,
+}
+
+impl Host {
+    pub(crate) fn find(is_wanted: impl Fn(&NodeName<'_>) -> bool) -> Option<Self> {
+        run_dir()?;
+        let found = ADDRESSES.find(|line| {
+            let node = NodeName::parse(std::str::from_utf8(line).ok()?).filter(&is_wanted)?;
+            Some(Self {
+                name: Text::new(format_args!("{}", node.name)),
+                address: Text::new(format_args!("{}", node.address)),
+            })
+        });
+        found.ok()?
+    }
+
+    /// Like `find`, but leaves out the nodes that this node cannot reach.
+    fn reachable(is_wanted: impl Fn(&NodeName<'_>) -> bool) -> Option<Self> {
+        let own = environment::node();
+        let is_private = |node: &NodeName<'_>| node.address == NodeName::PRIVATE;
+        let is_alone = || Self::find(|it| it.node == own && is_private(it)).is_some();
+        Self::find(|it| is_wanted(it) && (it.node == own || !(is_private(it) || is_alone())))
+    }
+
+    /// # Safety
+    ///
+    /// `name` must be null or a NUL-terminated string.
+    unsafe fn named(name: *const c_char) -> Option<Self> {
+        // SAFETY: the caller passes null, which is checked, or a string.
+        let name = unsafe { CStr::from_ptr(name.as_ref()?) }.to_str().ok()?;
+        Self::reachable(|node| node.name.eq_ignore_ascii_case(name) && name != "localhost")
+    }
+
+    /// # Safety
+    ///
+    /// `address` must have `len` readable bytes.
+    unsafe fn at(address: *const c_void, len: socklen_t) -> Option<Self> {
+        // SAFETY: the caller passes `len` bytes.
+        let bytes = unsafe { std::slice::from_raw_parts(address.cast::<u8>(), len as usize) };
+        let address = IpAddr::from(<[u8; 4]>::try_from(bytes).ok()?);
+        Self::reachable(|node| node.address == address)
+    }
+
+    fn number(&self) -> *const c_char {
+        self.address.as_c_str().as_ptr()
+    }
+
+    /// Puts the name into an entry, where it lasts until this thread's next lookup. Returns `entry`.
+    ///
+    /// # Safety
+    ///
+    /// `entry` must be null or valid.
+    unsafe fn label(self, entry: *mut hostent) -> *mut hostent {
+        thread_local! {
+            static NAME: Cell<Text> = const { Cell::new(Text::EMPTY) };
+        }
+        NAME.set(self.name);
+        // SAFETY: the caller passes null or a valid entry, and only this thread uses `NAME`.
+        unsafe {
+            let name = NAME.with(|name| (*name.as_ptr()).as_c_str().as_ptr());
+            entry.as_mut().map(|entry| entry.h_name = name.cast_mut());
+        }
+        entry
+    }
+}
+
+/// Adds the addresses `hosts`, to which `name` has resolved, to those that programs must not reach,
+/// if corosync.conf lists `name` as a host. If such a name has no address, reports it as
+/// unreachable.
+///
+/// # Safety
+///
+/// `name` must be null or a NUL-terminated string.
+unsafe fn resolved(name: *const c_char, hosts: impl Iterator<Item = IpAddr>) -> Option<()> {
+    // SAFETY: the caller passes null, which is checked, or a NUL-terminated string.
+    let name = unsafe { CStr::from_ptr(name.as_ref()?) }.to_str().ok()?;
+    if name.parse::<IpAddr>().is_err() && addresses::has_host(name) == Ok(true) {
+        let mut hosts = hosts.peekable();
+        if hosts.peek().is_none() && !is_check() {
+            report(Fact::Unreachable(name));
+        }
+        hosts.for_each(addresses::add_host);
+    }
+    Some(())
+}
+
+/// Calls the original `gethostbyname` for a name that is not a node's.
+///
+/// # Safety
+///
+/// `name` must be a NUL-terminated string.
+unsafe fn look_up_other(name: *const c_char) -> Option<*mut hostent> {
+    run_dir()?;
+    // SAFETY: the caller passes a valid name. The result is null, or has a null-terminated list of
+    // IPv4 addresses.
+    unsafe {
+        let host = gethostbyname::original()?(name);
+        let entry = |at| {
+            (*host.as_ref()?.h_addr_list.add(at))
+                .cast::<[u8; 4]>()
+                .as_ref()
+        };
+        resolved(
+            name,
+            (0..).map_while(entry).map(|bytes| IpAddr::from(*bytes)),
+        );
+        Some(host)
+    }
+}
+
+interpose! {
+    missing libc::EAI_FAIL;
+
+    fn getaddrinfo(name: *const c_char, service: *const c_char, hints: *const addrinfo, list: *mut *mut addrinfo) -> c_int {
+        run_dir()?;
+        // SAFETY: the program's arguments are valid for `getaddrinfo`, and the list is read only if
+        // the original has succeeded in making it. `freeaddrinfo` frees the canonical name.
+        unsafe {
+            if hints.as_ref().is_some_and(|hints| hints.ai_flags & libc::AI_NUMERICHOST != 0) {
+                return None;
+            }
+            let host = Host::named(name);
+            let result = getaddrinfo::original()?(host.as_ref().map_or(name, Host::number), service, hints, list);
+            let first = if result == 0 { (*list).as_mut() } else { None };
+            match (host, first) {
+                (Some(host), Some(first)) if !first.ai_canonname.is_null() => {
+                    libc::free(first.ai_canonname.cast());
+                    first.ai_canonname = libc::strdup(host.name.as_c_str().as_ptr());
+                }
+                (Some(_), _) => {}
+                (None, first) => {
+                    let entries = std::iter::successors(first.as_deref(), |entry| entry.ai_next.as_ref());
+                    resolved(name, entries.filter_map(|entry| Some(parse(entry.ai_addr, entry.ai_addrlen)?.ip())));
+                }
+            }
+            Some(result)
+        }
+    }
+
+    fn getnameinfo(
+        address: *const sockaddr, len: socklen_t, name: *mut c_char, size: socklen_t, service: *mut c_char, service_size: socklen_t, flags: c_int
+    ) -> c_int {
+        // SAFETY: the program's arguments are valid for `getnameinfo`, so `name` has `size` bytes
+        // unless it is null.
+        unsafe {
+            let ip = parse(address, len).filter(|_| flags & libc::NI_NUMERICHOST == 0 && !name.is_null())?.ip();
+            let host = Host::reachable(|node| node.address == ip).filter(|host| host.name.as_str().len() < size as usize)?;
+            libc::strcpy(name, host.name.as_c_str().as_ptr());
+            Some(if service.is_null() { 0 } else { getnameinfo::original()?(address, len, std::ptr::null_mut(), 0, service, service_size, flags & !libc::NI_NAMEREQD) })
+        }
+    }
+}
+
+/// Defines replacements for the functions that return a `hostent`, and for their reentrant forms.
+/// Each finds a [`Host`], and has an address family. The expression after `else` serves other hosts.
+macro_rules! interpose_lookups {
+    ($($name:ident $reentrant:ident($($argument:ident: $type:ty),*) => $host:expr, $family:expr $(, else $other:expr)?;)*) => {$(
+        interpose! {
+            missing libc::ENOSYS;
+
+            fn $reentrant(
+                $($argument: $type,)* entry: *mut hostent, buffer: *mut c_char, size: size_t, found: *mut *mut hostent, error: *mut c_int
+            ) -> c_int {
+                // SAFETY: the program's arguments are valid, and the original sets `found`.
+                unsafe {
+                    let host = $host?;
+                    let result = gethostbyname2_r::original()?(host.number(), $family, entry, buffer, size, found, error);
+                    host.label(*found);
+                    Some(result)
+                }
+            }
+        }
+        interpose! {
+            missing std::ptr::null_mut::<hostent>();
+
+            fn $name($($argument: $type),*) -> *mut hostent {
+                // SAFETY: the program's arguments are valid, and the result is null or an entry.
+                unsafe {
+                    let Some(host) = $host else { return None$(.or($other))? };
+                    let entry = gethostbyname2::original()?(host.number(), $family);
+                    Some(host.label(entry))
+                }
+            }
+        }
+    )*};
+}
+
+interpose_lookups! {
+    gethostbyname gethostbyname_r(name: *const c_char) => Host::named(name), libc::AF_INET, else look_up_other(name);
+    gethostbyname2 gethostbyname2_r(name: *const c_char, family: c_int) => Host::named(name), family;
+    gethostbyaddr gethostbyaddr_r(address: *const c_void, len: socklen_t, family: c_int) => Host::at(address, len), family;
+}
