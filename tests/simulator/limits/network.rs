@@ -1,6 +1,6 @@
 //! The programs' own TCP and UDP.
 
-use indoc::{formatdoc, indoc};
+use indoc::formatdoc;
 use quorate_testkit::{Shell, source_root};
 
 use super::{inputs, isolated};
@@ -28,9 +28,9 @@ fn write_scenario(shell: &Shell, step: &str) {
 }
 
 #[quorate_testkit::test("user-namespaces cc ip")]
-fn only_traffic_across_fault_causes_one_warning() {
+fn only_traffic_across_fault_takes_verdict() {
     let shell = peers(PARTITION);
-    for (step, arguments, warnings) in [
+    for (step, arguments, messages) in [
         (PARTITION, "tcp 127.0.0.1 7002", 1),
         (PARTITION, "tcp ::ffff:127.0.0.1 7002", 1),
         (PARTITION, "brief 127.0.0.2 7002", 1),
@@ -53,13 +53,14 @@ fn only_traffic_across_fault_causes_one_warning() {
     ] {
         write_scenario(&shell, step);
         let script = format!("{RUN} -- ./peer {arguments}");
-        let output = isolated(&shell, &script, 0, &["arrived"]);
+        let status = if messages == 0 { 0 } else { 125 };
+        let output = isolated(&shell, &script, status, &["arrived"]);
         assert_eq!(
             output.matches(ESCAPED).count(),
-            warnings,
+            messages,
             "{step}, {arguments}: {output}"
         );
-        assert_eq!(output.matches("quorate:").count(), warnings, "{output}");
+        assert!(!output.contains("warning"), "{output}");
     }
 }
 
@@ -83,7 +84,7 @@ fn outside_server_causes_warning_in_virtual_time() {
 }
 
 #[quorate_testkit::test("user-namespaces cc ip")]
-fn connection_of_static_program_causes_warning() {
+fn connection_of_static_program_takes_verdict() {
     let shell = peers(&format!("{PARTITION} }}, {{ after = '1ms', heal = true"));
     let script = format!(
         "cc -static peer.c -o peer; sed -i '1i settle = \"1ms\"' s.toml; {RUN} -- ./peer tcp 127.0.0.1 7002"
@@ -91,44 +92,52 @@ fn connection_of_static_program_causes_warning() {
     isolated(
         &shell,
         &script,
-        0,
+        125,
         &["node 1 stayed connected to node 2 at port 7002/tcp"],
     );
 }
 
 #[quorate_testkit::test("user-namespaces cc ip")]
-fn warning_reaches_reports_search_and_detached_server() {
+fn escaped_traffic_takes_verdict_in_each_front_end_unless_it_is_allowed() {
     let shell = peers(PARTITION);
-    shell.write(
-        "s.toml",
-        shell.read("s.toml")
-            + indoc! {"
-                [[program]]
-                command = './peer tcp 127.0.0.1 7002'
-            "},
-    );
-    for (script, status) in [
-        ("quorate run -q --scenario s.toml --junit run.xml", 0),
-        (
-            "quorate run -q --scenario s.toml --eventually false --within 1s",
-            123,
-        ),
-        (
-            "quorate search --scenario s.toml --runs 3 --jobs 1 --finds finds --junit search.xml",
-            0,
-        ),
-        (
-            "quorate serve --detach --pace manual --scenario s.toml
-            quorate ctl advance 5s; quorate ctl stop",
-            0,
-        ),
-    ] {
-        let output = isolated(&shell, script, status, &[]);
-        assert_eq!(output.matches(ESCAPED).count(), 1, "{script}: {output}");
+    let scenario = shell.read("s.toml") + "program = [{ command = './peer tcp 127.0.0.1 7002' }]";
+    for word in ["uncut-traffic", "untested"] {
+        let allowed = format!("['no-connection', '{word}']");
+        shell.write("s.toml", scenario.replace("['no-connection']", &allowed));
+        for (script, status) in [
+            ("quorate run -q --scenario s.toml --junit run.xml", 0),
+            (
+                "quorate run -q --scenario s.toml --eventually false --within 1s",
+                123,
+            ),
+            (
+                "quorate search --scenario s.toml --runs 3 --jobs 1 --junit search.xml",
+                0,
+            ),
+            (
+                "quorate serve --detach --pace manual --scenario s.toml
+                quorate ctl advance 5s; quorate ctl stop",
+                0,
+            ),
+        ] {
+            if word == "uncut-traffic" {
+                let output = isolated(&shell, script, status, &[]);
+                assert!(!output.contains(ESCAPED), "{script}: {output}");
+            } else {
+                isolated(&shell, script, 125, &[ESCAPED, "[\"uncut-traffic\"]"]);
+            }
+        }
     }
-    for file in ["run.xml", "search.xml", "finds/.report/index.html"] {
+    for file in ["run.xml", "search.xml"] {
         assert!(shell.read(file).contains(ESCAPED), "{file}");
     }
+}
+
+#[quorate_testkit::test("user-namespaces cc ip")]
+fn crash_stays_failure_although_traffic_has_escaped() {
+    let shell = peers(PARTITION);
+    let script = format!("{RUN} -- sh -c './peer tcp 127.0.0.1 7002 & sleep 4; kill -SEGV $$'");
+    isolated(&shell, &script, 139, &[ESCAPED]);
 }
 
 #[quorate_testkit::test("user-namespaces cc ip")]

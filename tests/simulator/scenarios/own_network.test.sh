@@ -21,8 +21,9 @@ as_nobody() { setpriv --reuid 65534 --regid 65534 --clear-groups env HOME=/nonex
 case_one_scenario_serves_run_jobs_and_real_daemons() {
     passes as_nobody quorate run -q --scenario s.toml
     lacks warning
-    passes as_nobody quorate search --scenario s.toml --jobs 3 --runs 6 --operations partition
+    breaks as_nobody quorate search --scenario s.toml --jobs 3 --runs 6 --operations partition
     has 'has escaped the fault'
+    passes as_nobody quorate search --scenario s.toml --jobs 3 --runs 6 --operations pause
     passes as_nobody quorate run -q --scenario s.toml --real
 }
 

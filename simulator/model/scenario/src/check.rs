@@ -51,6 +51,8 @@ pub enum Voids {
     PassOfOwnFault,
     /// A limit of the simulation can make a correct program fail.
     Failure,
+    /// The programs' traffic has escaped a fault, which can also make a broken program pass.
+    PassAndFailure,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -165,6 +165,8 @@ pub enum Allowed {
     Abort,
     /// The run has left something untested, or may have failed for a limit of the simulation.
     Untested,
+    /// The programs' own TCP or UDP crosses a fault, as it does if corosync has a separate network.
+    UncutTraffic,
 }
 
 impl Allowed {
@@ -188,7 +190,7 @@ impl Allowed {
         format!("add `allow = [\"{}\"]` to `[expect]`", self.name())
     }
 
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::NoConnection,
         Self::LostConnection,
         Self::UnreadEvents,
@@ -198,6 +200,7 @@ impl Allowed {
         Self::BriefSplit,
         Self::Abort,
         Self::Untested,
+        Self::UncutTraffic,
     ];
 
     #[must_use]
@@ -212,6 +215,7 @@ impl Allowed {
             Self::BriefSplit => "brief-split",
             Self::Abort => "abort",
             Self::Untested => "untested",
+            Self::UncutTraffic => "uncut-traffic",
         }
     }
 }

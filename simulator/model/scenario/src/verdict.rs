@@ -198,6 +198,7 @@ impl Verdict {
             Voids::Nothing => false,
             Voids::Pass | Voids::PassOfOwnFault => is_success,
             Voids::Failure => !is_success && !is_certain,
+            Voids::PassAndFailure => !is_certain,
         })
     }
 
@@ -207,9 +208,15 @@ impl Verdict {
     }
 
     pub fn doubt_messages(&self) -> impl Iterator<Item = String> {
-        let advice = Allowed::Untested.advice();
-        self.doubts()
-            .map(move |check| format!("no verdict: {check}; to accept that, {advice}"))
+        self.doubts().map(|check| {
+            let (condition, word) = match check.voids {
+                Voids::PassAndFailure => {
+                    ("if corosync has a separate network", Allowed::UncutTraffic)
+                }
+                _ => ("to accept that", Allowed::Untested),
+            };
+            format!("no verdict: {check}; {condition}, {}", word.advice())
+        })
     }
 
     /// Returns the skipped checks that the user should know of, although they void nothing. In a

@@ -117,7 +117,7 @@ pub(crate) fn publish_warnings(testbed: &mut Testbed<'_>) -> Result<()> {
 pub(crate) fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
     let now = testbed.now();
     let error = testbed.read_reports().err();
-    let mut checks = testbed.state.limits.checks();
+    let mut checks = testbed.state.limits.checks(testbed.state.scenario);
     checks.extend(
         error.map(|error| Check::untested("the limits of the simulation", now, error.to_string())),
     );

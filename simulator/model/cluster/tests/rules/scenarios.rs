@@ -513,7 +513,7 @@ fn parse_errors_name_place_and_key() {
         ),
         (
             "[cluster]\nnodes = 3\n[expect]\nallow = [\"crash\"]\n".to_owned(),
-            "4:10: allow: expected one of \"no-connection\", \"lost-connection\", \"unread-events\", \"restart\", \"device-overlap\", \"worker-crash\", \"brief-split\", \"abort\", \"untested\"",
+            "4:10: allow: expected one of \"no-connection\", \"lost-connection\", \"unread-events\", \"restart\", \"device-overlap\", \"worker-crash\", \"brief-split\", \"abort\", \"untested\", \"uncut-traffic\"",
         ),
         (
             step("pace = \"idle\"\nheal = false\n"),

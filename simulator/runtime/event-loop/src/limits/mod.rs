@@ -34,7 +34,7 @@ use quorate_preload_protocol::reports::{Fact, PORTS, Protocol, Server, Socket};
 use quorate_proto::CsError;
 use quorate_scenario::fault::{Function, service_named};
 use quorate_scenario::log::{LogEvent, Record};
-use quorate_scenario::{Check, NodeId, Nodes, Scenario, Voids};
+use quorate_scenario::{Allowed, Check, NodeId, Nodes, Scenario, Voids};
 use quorate_schedule::{Pace, Scheduler};
 
 use addresses::Addresses;
@@ -295,12 +295,16 @@ impl Limits {
         self.met.entry(limit).or_insert((at, occasion));
     }
 
-    /// Returns a skipped check for each limit that was met.
-    pub(crate) fn checks(&self) -> Vec<Check> {
-        Vec::from_iter(self.met.iter().map(|(limit, (at, occasion))| {
+    /// Returns a skipped check for each limit that was met, except for traffic that the scenario
+    /// wants to escape its faults.
+    pub(crate) fn checks(&self, scenario: &Scenario) -> Vec<Check> {
+        let is_intended =
+            |limit| limit == Limit::UncutTraffic && scenario.allow.contains(&Allowed::UncutTraffic);
+        let met = self.met.iter().filter(|(limit, _)| !is_intended(**limit));
+        Vec::from_iter(met.map(|(limit, (at, occasion))| {
             let [name, reason] = limit.words();
             let voids = match limit {
-                Limit::UncutTraffic => Voids::Nothing,
+                Limit::UncutTraffic => Voids::PassAndFailure,
                 _ => Voids::Failure,
             };
             Check::limit(name, *at, occasion, reason).voiding(voids)

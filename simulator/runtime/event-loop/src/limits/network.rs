@@ -1,7 +1,7 @@
 //! Detects the programs' own TCP and UDP traffic between two nodes that a simulated fault has
 //! separated.
 //!
-//! The simulation cannot cut such traffic, so the run has to warn of it. All nodes share the
+//! The simulation cannot cut such traffic, so the run then has no verdict. All nodes share the
 //! machine's network, so a port identifies the node that listens there. Traffic escapes a fault if
 //! it begins during the fault, or if its connection is open when the fault begins. A private node
 //! has a network namespace of its own, and is ignored here.

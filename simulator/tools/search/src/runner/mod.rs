@@ -22,7 +22,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use parking_lot::{Mutex, RwLock};
 use quorate_programs::{Tail, launch, sweep};
-use quorate_scenario::{Timeliness, Verdict};
+use quorate_scenario::{Timeliness, Verdict, Voids};
 
 pub use interrupt::Interrupt;
 use places::Places;
@@ -188,7 +188,9 @@ impl HistoryRunner {
                 last_lines(&printed)
             )));
         };
-        if !verdict.is_success() && verdict.is_void() {
+        // Other histories cannot make up for one in which a fault has not cut the programs' traffic.
+        let has_escaped = verdict.doubts().any(|it| it.voids == Voids::PassAndFailure);
+        if has_escaped || (!verdict.is_success() && verdict.is_void()) {
             let messages = Vec::from_iter(verdict.failure_messages());
             return Err(SearchError::Broken(anyhow!(messages.join("\n"))));
         }
