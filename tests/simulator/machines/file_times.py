@@ -44,7 +44,8 @@ def store():
         memory[0] = 1
 
 
-check("mkdir", lambda: os.mkdir("d"), "amc", "d")
+# With lose_writes the simulator reads each directory and symbolic link, which moves its atime.
+check("mkdir", lambda: os.mkdir("d"), "mc", "d")
 check("create", lambda: os.close(os.open("d/file", os.O_CREAT)), "amc")
 check("open", lambda: os.close(os.open("d/file", os.O_CREAT)), "")
 check("open", lambda: os.close(os.open("d/file", os.O_CREAT)), "", "d")
@@ -79,7 +80,7 @@ check("fclose", lambda: libc.fclose(stream), "mc")
 check("fopen", lambda: libc.fopen(b"d/stream", b"w"), "amc", "d/stream")
 
 check("link", lambda: os.link("d/file", "link"), "c")
-check("symlink", lambda: os.symlink("file", "d/symlink"), "amc", "d/symlink")
+check("symlink", lambda: os.symlink("file", "d/symlink"), "mc", "d/symlink")
 check("entry by open", pathlib.Path("d/new").touch, "mc", "d")
 check("entry by mkdir", lambda: os.mkdir("d/directory/"), "mc", "d")
 check("entry by mkstemp", lambda: tempfile.mkstemp(dir="d"), "mc", "d")

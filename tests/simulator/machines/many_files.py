@@ -8,7 +8,7 @@ os.chdir(os.environ["QUORATE_NODE_DIR"])
 for _ in range(10_000):
     time.sleep(1)
 
-began = time.time()
+began = time.time_ns()
 pathlib.Path("first").touch()
 pathlib.Path("set").touch()
 os.utime("set", (2**32, 2**32))
@@ -16,5 +16,5 @@ time.sleep(0.05)
 for number in range(30_000):
     pathlib.Path(str(number)).touch()
 time.sleep(100)
-assert 0 <= os.path.getmtime("first") - began < 0.1
+assert 0 <= os.stat("first").st_mtime_ns - began < 10**8
 assert os.path.getmtime("set") == 2**32

@@ -15,7 +15,7 @@ case_each_way_to_start_program_gives_name_of_its_node() {
     passes quorate run -q --scenario s.toml --node 2 -- python3 names.py
     has 'n2 127.1.0.2'
     passes quorate run -q --scenario s.toml --pace real -- sh -c 'env -i uname -n; quorate exec --node 3 -- uname -n
-        QUORATE_HOSTNAME= QUORATE_RUN_DIR=${QUORATE_RUN_DIR%1}2 uname -n'
+        QUORATE_RUN_DIR=${QUORATE_RUN_DIR%1}2 uname -n'
     test "$(xargs < out)" = 'n1 n3 n2'
 
     quorate serve --detach --name "names-$$" --owner $$ --config corosync.conf --other-machine > /dev/null

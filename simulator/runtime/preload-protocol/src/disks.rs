@@ -81,7 +81,7 @@ pub enum DiskAction {
         end: u64,
     },
     /// The program is about to sync a file or a directory. The reply is 1 if the disk has all of it
-    /// already, so that the sync takes no time.
+    /// already, and the sync is then complete.
     WillFlush(FileId),
     /// The program syncs a file or a directory, which takes until the virtual time `until`.
     Syncs {

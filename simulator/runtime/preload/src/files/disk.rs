@@ -175,10 +175,9 @@ impl StoredFile {
     /// takes, which is none if the file has not changed.
     pub(crate) fn sync(self, call: &'static str) {
         let file = self.id;
-        if self.disk.loses_writes() && self.disk.ask(DiskAction::WillFlush(file)) == Some(1) {
-            return self.disk.tell(DiskAction::Syncs { file, until: 0 });
+        if !self.disk.loses_writes() || self.disk.ask(DiskAction::WillFlush(file)) != Some(1) {
+            self.disk
+                .sync(call, |until| DiskAction::Syncs { file, until });
         }
-        let action = |until| DiskAction::Syncs { file, until };
-        self.disk.sync(call, action);
     }
 }

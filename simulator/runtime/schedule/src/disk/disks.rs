@@ -116,8 +116,9 @@ impl Disks {
                 return Some(self.reply_while_failing(node, None, &inodes, FileUse::Sync));
             }
             DiskAction::WillFlush(file) => {
-                let is_durable = self.with_disk(node, |disk| disk.is_durable(file));
-                return Some(u64::from(is_durable == Some(true)));
+                let is_durable = self.with_disk(node, |disk| disk.is_durable(file)) == Some(true);
+                self.syncs.extend(is_durable.then_some(node));
+                return Some(is_durable.into());
             }
             DiskAction::Syncs { .. }
             | DiskAction::SyncsMapping { .. }

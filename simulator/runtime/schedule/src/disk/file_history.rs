@@ -54,13 +54,16 @@ impl FileHistory {
     /// Returns whether `file`, whose time is `modified`, is on the disk as it is. The reports of the
     /// last writes may not have arrived yet, and a write through `mmap` may leave the time unchanged.
     pub(crate) fn is_durable(&self, file: &File, modified: Modified) -> io::Result<bool> {
-        let Some(old) = self.durable().filter(|old| old.modified == Some(modified)) else {
-            return Ok(false);
-        };
-        Ok(
-            file.metadata()?.len() == old.len
-                && old.differences(old.len, file, old.len)?.is_empty(),
-        )
+        let len = file.metadata()?.len();
+        // A flush that is under way must not bring other content either.
+        for (_, old) in &self.snapshots {
+            if (old.modified, old.len) != (Some(modified), len)
+                || !old.differences(len, file, len)?.is_empty()
+            {
+                return Ok(false);
+            }
+        }
+        Ok(self.durable().is_some())
     }
 
     pub(crate) fn changes(&self) -> &[(u64, Change)] {

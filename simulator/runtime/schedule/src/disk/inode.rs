@@ -79,7 +79,12 @@ impl Inode {
     }
 
     pub(crate) fn open_to_read(&self) -> io::Result<File> {
-        self.with_access(|path| File::open(path))
+        // Only a file's owner can read it without moving its atime.
+        let unnoticed = File::options()
+            .read(true)
+            .custom_flags(libc::O_NOATIME)
+            .open(self.path());
+        unnoticed.or_else(|_| self.with_access(|path| File::open(path)))
     }
 
     /// Returns the id of the mount through which the inode was opened. If the kernel does not show

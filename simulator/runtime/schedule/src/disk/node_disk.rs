@@ -260,7 +260,8 @@ impl Disk {
         inodes.sort_by_cached_key(|inode| self.tree.names.path_of(inode.id));
         for inode in inodes {
             let file = inode.open_to_read()?;
-            let mut snapshot = Snapshot::of(&file, &self.file_times)?;
+            let mut snapshot = Snapshot::of(&file)?;
+            snapshot.modified = Some(self.file_times.modified(&file.metadata()?)?);
             // Each snapshot adds to the budget, so that a small file can always be copied.
             self.copied = self.copied.saturating_sub(SMALL_FILE);
             if self.copied + snapshot.len <= COPYING_BUDGET {

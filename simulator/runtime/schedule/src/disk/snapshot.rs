@@ -20,7 +20,7 @@ use std::os::unix::fs::FileExt as _;
 use std::rc::Rc;
 
 use super::extents;
-use crate::file_times::{FileTimes, Modified};
+use crate::file_times::Modified;
 
 /// The unit in which a snapshot saves a file's content, in bytes.
 const PAGE: u64 = 4096;
@@ -60,12 +60,11 @@ impl Difference {
 impl Snapshot {
     /// Begins a snapshot of a file's present content. Only the length is stored now; `save` copies
     /// pages before a program overwrites them.
-    pub(crate) fn of(file: &File, times: &FileTimes) -> io::Result<Self> {
-        let metadata = file.metadata()?;
-        let len = metadata.len();
+    pub(crate) fn of(file: &File) -> io::Result<Self> {
+        let len = file.metadata()?.len();
         Ok(Self {
             len,
-            modified: Some(times.modified(&metadata)?),
+            modified: None,
             pages: Rc::default(),
             complete_from: len.div_ceil(PAGE),
         })
