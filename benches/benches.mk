@@ -1,8 +1,8 @@
 # Runs the benchmarks; benches/README.md describes them. The Makefile includes this file.
 
-.PHONY: bench bench-client bench-ncssdk bench-sim bench-search
+.PHONY: bench bench-client bench-ncssdk bench-sim bench-search bench-files
 
-bench: bench-client bench-ncssdk bench-sim bench-search ## run all benchmarks and update the page on performance
+bench: bench-client bench-ncssdk bench-sim bench-search bench-files ## run all benchmarks and update the page on performance
 
 # Compare the client libraries with the originals on a real daemon.
 bench-client: dropin
@@ -17,7 +17,7 @@ bench-ncssdk: dropin
 bench-sim: libraries command
 	@ulimit -n $$(ulimit -H -n) && $(CARGO) bench --quiet --package quorate --bench simulation
 
-# The command with which bench-search compares this one.
+# The command with which bench-search and bench-files compare this one.
 EARLIER ?= $(if $(wildcard .git),$(LAST_RELEASE)/target/release/quorate)
 WITH_EARLIER = QUORATE_EARLIER=$(abspath $(or $(EARLIER),$(warning without git's history the column "last release" \
 	repeats this build; set EARLIER to another quorate)$(QUORATE)))
@@ -25,3 +25,7 @@ WITH_EARLIER = QUORATE_EARLIER=$(abspath $(or $(EARLIER),$(warning without git's
 # Measure the time to the shrunk find of each planted bug, beside the last release.
 bench-search: command $(EARLIER)
 	@$(WITH_EARLIER) $(CARGO) bench --quiet --package quorate --bench simulation -- finds
+
+# Measure a program that writes many small records, beside the last release.
+bench-files: command $(EARLIER)
+	@$(WITH_EARLIER) $(CARGO) bench --quiet --package quorate --bench simulation -- records

@@ -164,6 +164,6 @@ fn search(mut command: Command, directory: &Path, seed: usize, sums: &mut Effort
     until_shrunk
 }
 
-fn earlier() -> Command {
+pub(crate) fn earlier() -> Command {
     Command::new(env::var_os(EARLIER).expect("the variable names the earlier command"))
 }

@@ -7,6 +7,7 @@
 mod clients;
 mod cpg;
 mod finds;
+mod records;
 mod startup;
 
 use std::env;
@@ -22,6 +23,10 @@ fn main() {
             return clients::run(count.parse().expect("a number of clients"));
         }
         [mode, ..] if mode == finds::MODE => return finds::run(),
+        [mode, style] if mode == records::MODE && style != "--bench" => {
+            return records::write(style);
+        }
+        [mode, ..] if mode == records::MODE => return records::run(),
         _ => {}
     }
     if let Err(why) = Requirements::of("cluster cc corosync/cpg.h").check() {
