@@ -64,6 +64,19 @@ fn only_traffic_across_fault_takes_verdict() {
     }
 }
 
+#[quorate_testkit::test("user-namespaces cc ip")]
+fn standby_that_probes_its_own_port_before_it_listens_keeps_verdict() {
+    let shell = peers(PARTITION);
+    let program = "if [ $QUORATE_NODE = 1 ]; then sleep 3; : > /dev/tcp/127.0.0.1/7002; fi
+        QUORATE_NODE=2 exec timeout 2 ./peer tcp";
+    shell.write("service", program);
+    for step in [PARTITION, "power_off = 2"] {
+        write_scenario(&shell, step);
+        let script = "quorate run -q --scenario s.toml --node 1,2 -- sh -c 'bash service; :'";
+        isolated(&shell, script, 0, &["Connection refused"]);
+    }
+}
+
 /// Starts servers outside the cluster at port 7009. They end with the test's PID namespace.
 const SERVER_OF_TEST: &str = "for protocol in tcp udp; do
         QUORATE_NODE=9 ./peer $protocol &

@@ -83,7 +83,60 @@ case_timestamp_of_packet_has_date_of_node() {
     run -- python3 packet_time.py
 }
 
-case_many_files_keep_their_times_nearly_and_set_time_exactly() {
+case_many_files_keep_their_times() {
     scenario
     run -- python3 many_files.py
+}
+
+case_change_after_look_gets_later_time_which_is_not_in_future() {
+    scenario
+    run -- python3 -c 'import os, pathlib, time
+os.chdir(os.environ["QUORATE_NODE_DIR"])
+times = []
+for number in range(20):
+    pathlib.Path(str(number)).touch()
+    times.append(os.path.getmtime("."))
+assert times == sorted(set(times)) and times[-1] < time.time(), times'
+}
+
+case_each_change_by_test_shows_while_time_stands_still() {
+    quorate serve --detach --name "still-$$" --owner $$ --pace manual > /dev/null
+    mkfifo written read
+    quorate exec --name "still-$$" -- python3 -c 'import os
+for _ in range(3):
+    open("written").read()
+    print(os.path.getmtime("config"), flush=True)
+    open("read", "w").close()' > seen &
+    for round in 1 2 3; do
+        # Before Linux 6.13, the kernel's time of files needs a moment to advance.
+        sleep 0.05; echo $round > config; echo > written; cat read
+    done
+    wait $!
+    test "$(sort -u seen | wc -l)" = 3
+}
+
+case_walk_shows_times_of_stat() {
+    cc -o walk walk.c
+    scenario
+    run -- sh -c 'sleep 100; mkdir tree; echo > tree/file; ./walk tree'
+}
+
+case_sync_keeps_store_to_mapping_that_has_left_time_unchanged() {
+    cat > service.py <<'END'
+import mmap, os, time
+os.chdir(os.environ["QUORATE_NODE_DIR"])
+file = os.open("file", os.O_CREAT | os.O_RDWR)
+print("found", os.read(file, 3), flush=True)
+os.pwrite(file, b"...", 0)
+memory = mmap.mmap(file, 3)
+for letter in b"ab":
+    memory.write_byte(letter)
+    os.fsync(file)
+memory.write_byte(ord("c"))
+time.sleep(600)
+END
+    scenario 'lose_writes = true' 'program = [{ command = "exec python3 service.py", nodes = 1 }]' \
+        'step = [{ at = "2s", power_off = 1 }, { at = "20s", power_on = 1 }]'
+    for seed in 1 2 3 4 5 6 7 8; do run --seed $seed; grep -o "b'[a-c.]\+'" out >> seen; done
+    test "$(sort -u seen | xargs)" = 'bab. babc'
 }

@@ -1,20 +1,25 @@
-"""Changes more files than the ledger holds, and lets more time pass than its marks cover."""
+"""Changes more files than the ledger holds without its overflow, after more time than its marks cover."""
 
+import mmap
 import os
 import pathlib
 import time
 
 os.chdir(os.environ["QUORATE_NODE_DIR"])
-for _ in range(10_000):
-    time.sleep(1)
+with open("mapped", "w+b", buffering=0) as file:
+    file.write(b"x")
+    for _ in range(10_000):
+        time.sleep(1)
+    began = time.time_ns()
+    mmap.mmap(file.fileno(), 1)[0] = 1
 
-began = time.time_ns()
-pathlib.Path("first").touch()
-pathlib.Path("set").touch()
-os.utime("set", (2**32, 2**32))
-time.sleep(0.05)
-for number in range(30_000):
-    pathlib.Path(str(number)).touch()
+times = {}
+for number in range(20_000):
+    path = pathlib.Path(str(number))
+    path.touch()
+    if number % 2:
+        os.utime(path, (2**32, 2**32 + number))
+    times[path] = path.stat().st_mtime_ns
 time.sleep(100)
-assert 0 <= os.stat("first").st_mtime_ns - began < 10**8
-assert os.path.getmtime("set") == 2**32
+assert all(path.stat().st_mtime_ns == shown for path, shown in times.items())
+assert 0 <= os.stat("mapped").st_mtime_ns - began < 10**8

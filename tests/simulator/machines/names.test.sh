@@ -26,7 +26,7 @@ case_each_way_to_start_program_gives_name_of_its_node() {
 }
 
 case_all_nodes_can_listen_at_one_port_and_find_each_other() {
-    scenario 'program = [{ command = "getent hosts n3 && STAY=1 python3 names.py" }]'
+    scenario 'program = [{ command = "getent hosts n3 && STAY=1 PEERS=\"n1 n2 n3\" python3 names.py" }]'
     passes quorate run -q --scenario s.toml
     test "$(grep -c '127.1.0.3 *n3' out)" = 3
     has 'n1 127.1.0.1'
@@ -59,4 +59,11 @@ case_node_without_name_is_not_named_after_live_address() {
     scenario
     passes quorate run -q --scenario s.toml --node 2 -- python3 names.py
     has 'node2 127.1.0.2'
+}
+
+case_reentrant_lookups_keep_their_names_apart() {
+    cc -o lookups lookups.c
+    scenario
+    passes quorate run -q --scenario s.toml -- ./lookups
+    has 'n1 n2 ERANGE'
 }

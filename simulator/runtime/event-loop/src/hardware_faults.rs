@@ -84,10 +84,10 @@ impl HardwareFaults {
         for record in records {
             match (&record.event, record.node, scheduler.hardware()) {
                 (LogEvent::PoweredOff, Some(node), _) => _ = self.unpowered.insert(node),
-                (LogEvent::PoweredOn | LogEvent::Started, Some(node), Some(mut hardware)) => {
-                    if self.unpowered.remove(&node) {
-                        self.error = hardware.boot(node.0).err().or(self.error.take());
-                    }
+                (LogEvent::PoweredOn | LogEvent::Started, Some(node), Some(mut hardware))
+                    if self.unpowered.remove(&node) =>
+                {
+                    self.error = hardware.boot(node.0).err().or(self.error.take());
                 }
                 _ => {}
             }

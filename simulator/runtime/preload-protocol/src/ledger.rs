@@ -21,12 +21,18 @@ use crate::disks::FileId;
 /// The file in the cluster's directory that contains the [`Ledger`].
 pub const LEDGER: &str = "ledger";
 
+/// The file that contains the [`Overflow`]. It is empty until a program needs it.
+pub const OVERFLOW: &str = "ledger-overflow";
+
 /// The virtual nanoseconds by which an estimated time can be late.
 pub const MARK_INTERVAL: i64 = 100_000_000;
 
 const MARKS: usize = 1 << 13;
-const BUCKETS: usize = 1 << 10;
-const FILES_IN_BUCKET: usize = 8;
+
+type Bucket = [Entry; 8];
+
+/// Room for the files that do not fit into the [`Ledger`], which is small because all programs map it.
+pub type Overflow = [Bucket; 1 << 15];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileTime {
@@ -39,15 +45,15 @@ pub enum FileTime {
 #[derive(Debug)]
 #[repr(C)]
 pub struct Ledger {
-    /// The nanoseconds that the starts of processes have added to all programs' clocks.
-    pub start_costs: AtomicU64,
+    /// The nanoseconds that programs have added to all their clocks, so that readings differ.
+    pub costs: AtomicI64,
     /// The kernel's time when the cluster was created.
     pub began: AtomicI64,
     /// The number of marks so far, of which the ring `marks` has the latest.
     marked: AtomicU64,
-    /// Each has a kernel's time, and the virtual time up to which all earlier changes were made.
+    /// Each has a kernel's time, and the virtual time, with the costs, by which all earlier changes were made.
     marks: [Pair; MARKS],
-    files: [[Entry; FILES_IN_BUCKET]; BUCKETS],
+    files: [Bucket; 1 << 10],
 }
 
 #[derive(Debug)]
@@ -66,63 +72,102 @@ impl Pair {
 
 #[derive(Debug)]
 #[repr(C)]
-struct Entry {
+pub struct Entry {
     /// A hash of the file's id, or 0 if the entry is unused.
     key: AtomicU64,
+    /// The virtual time, with the costs, of the last recorded change, or 0 if all times are estimates.
+    pub changed_at: AtomicI64,
     times: [Pair; 4],
 }
 
 impl Entry {
-    /// Orders entries by age, except that those come last whose mtime a program may have set.
-    fn worth(&self) -> (bool, i64) {
-        let [_, modified, changed, _] = &self.times;
-        let may_be_set = modified.shown.load(Acquire) != changed.shown.load(Acquire);
-        (may_be_set, changed.kernel.load(Acquire))
+    /// Records that a time is to be shown as `shown`, until the kernel's time is later than `kernel`.
+    pub fn record(&self, time: FileTime, kernel: i64, shown: i64) {
+        self.times[time as usize].set(kernel, shown);
+    }
+
+    /// Returns the last record of a time, which may be outdated.
+    #[must_use]
+    pub fn last(&self, time: FileTime) -> i64 {
+        self.times[time as usize].shown.load(Acquire)
+    }
+}
+
+/// The place of one file in the ledger or its overflow.
+#[derive(Clone, Copy, Debug)]
+pub struct Slot<'a> {
+    key: u64,
+    bucket: &'a Bucket,
+    began: i64,
+}
+
+impl<'a> Slot<'a> {
+    #[must_use]
+    pub fn known(self) -> Option<&'a Entry> {
+        self.bucket
+            .iter()
+            .find(|entry| entry.key.load(Acquire) == self.key)
+    }
+
+    /// Returns the file's entry. A new one replaces the one with the oldest change.
+    #[must_use]
+    pub fn claim(self) -> &'a Entry {
+        self.known().unwrap_or_else(|| {
+            let age = |it: &&Entry| (it.changed_at.load(Acquire), it.last(FileTime::Change));
+            let spare = self
+                .bucket
+                .iter()
+                .min_by_key(age)
+                .unwrap_or(&self.bucket[0]);
+            spare.times.iter().for_each(|pair| pair.set(0, 0));
+            spare.changed_at.store(0, Release);
+            spare.key.store(self.key, Release);
+            spare
+        })
+    }
+
+    /// Returns what was recorded for a time, unless `kernel`, the kernel's present value, shows that
+    /// the time has changed since.
+    #[must_use]
+    pub fn recorded(self, time: FileTime, kernel: i64) -> Option<i64> {
+        let pair = &self.known()?.times[time as usize];
+        let latest = pair.kernel.load(Acquire);
+        let is_current = kernel == latest || (self.began..latest).contains(&kernel);
+        is_current.then(|| pair.shown.load(Acquire))
     }
 }
 
 impl Ledger {
-    /// Records that a time of a file is to be shown as `shown`, until the kernel's time is later
-    /// than `kernel`. In a full bucket, the file replaces the one that is easiest to estimate.
-    pub fn record(&self, file: FileId, time: FileTime, kernel: i64, shown: i64) {
-        let (key, bucket) = self.bucket(file);
-        let known = bucket.iter().find(|entry| entry.key.load(Acquire) == key);
-        let entry = known.unwrap_or_else(|| {
-            let spare = bucket.iter().min_by_key(|entry| entry.worth());
-            let spare = spare.unwrap_or(&bucket[0]);
-            spare.times.iter().for_each(|pair| pair.set(0, 0));
-            spare.key.store(key, Release);
-            spare
-        });
-        entry.times[time as usize].set(kernel, shown);
-    }
-
-    /// Returns what was recorded for a time of a file, unless `kernel`, the kernel's present value,
-    /// shows that the time has changed since.
-    #[must_use]
-    pub fn recorded(&self, file: FileId, time: FileTime, kernel: i64) -> Option<i64> {
-        let (key, bucket) = self.bucket(file);
-        let entry = bucket.iter().find(|entry| entry.key.load(Acquire) == key)?;
-        let pair = &entry.times[time as usize];
-        let latest = pair.kernel.load(Acquire);
-        let is_current = kernel == latest || (self.began.load(Acquire)..latest).contains(&kernel);
-        is_current.then(|| pair.shown.load(Acquire))
-    }
-
-    fn bucket(&self, (device, inode): FileId) -> (u64, &[Entry; FILES_IN_BUCKET]) {
+    /// Returns the place of a file. `overflow` is called only if it would replace a recorded change.
+    pub fn slot<'a>(
+        &'a self,
+        (device, inode): FileId,
+        overflow: impl FnOnce() -> Option<&'a Overflow>,
+    ) -> Slot<'a> {
         const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
         let key = (inode ^ device.reverse_bits()).wrapping_mul(GOLDEN_RATIO);
-        (key, &self.files[(key >> (64 - BUCKETS.ilog2())) as usize])
+        let among = |all: &'a [Bucket]| Slot {
+            key,
+            bucket: &all[(key >> (64 - all.len().ilog2())) as usize],
+            began: self.began.load(Acquire),
+        };
+        let own = among(&self.files);
+        let is_usable =
+            |it: &Entry| it.key.load(Acquire) == key || it.changed_at.load(Acquire) == 0;
+        if own.bucket.iter().any(is_usable) {
+            return own;
+        }
+        overflow().map_or(own, |all| among(all))
     }
 
     /// Notes that all changes before the kernel's time `kernel` were made by the virtual time `now`.
     pub fn mark(&self, kernel: i64, now: i64) {
         let count = self.marked.load(Acquire);
-        self.marks[count as usize % MARKS].set(kernel, now);
+        self.marks[count as usize % MARKS].set(kernel, now + self.costs.load(Acquire));
         self.marked.store(count.wrapping_add(1), Release);
     }
 
-    /// Returns the virtual time of the first mark after the kernel's time `kernel`, if there is one.
+    /// Returns the time of the first mark after the kernel's time `kernel`, if there is one.
     #[must_use]
     pub fn estimate(&self, kernel: i64) -> Option<i64> {
         let count = self.marked.load(Acquire) as usize;

@@ -45,6 +45,11 @@ impl<'a> NodeName<'a> {
     /// The address of each private node, which no other node can reach.
     pub const PRIVATE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 1, 1));
 
+    #[must_use]
+    pub fn is_shared(address: IpAddr) -> bool {
+        matches!(address, IpAddr::V4(it) if it.octets().starts_with(&Self::SHARED))
+    }
+
     /// Parses a line of [`ADDRESSES`].
     #[must_use]
     pub fn parse(line: &'a str) -> Option<Self> {

@@ -154,7 +154,7 @@ fn library_exports_only_functions_of_the_c_library() -> Outcome {
     };
     let libc = symbols(Path::new(libc)).unwrap();
     assert!(exported.iter().any(|name| name == "connect"));
-    // Of glibc 2.33 to 2.39, of the sanitizers' runtimes, of libqb, and the one that libquorate looks for.
+    // Of glibc 2.33 to 2.39, of the sanitizers' runtimes, of libstdc++ and libqb, and the one that libquorate looks for.
     let known = [
         "_Fork",
         "arc4random",
@@ -170,6 +170,7 @@ fn library_exports_only_functions_of_the_c_library() -> Outcome {
         "__asan_on_error",
         "__sanitizer_report_error_summary",
         "__ubsan_on_report",
+        "_ZNSt13random_device9_M_getvalEv",
         "qb_ipcc_sendv",
         "quorate_is_preloaded",
         "quorate_redirect_connect",

@@ -1,7 +1,7 @@
 //! The simulator's side of the [ledger](quorate_preload_protocol::ledger): it leaves the marks, and
 //! carries the times of files across a power cut.
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::fs::{File, Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _};
@@ -10,7 +10,9 @@ use std::sync::atomic::Ordering::Release;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use quorate_ipc::server::Shortage;
-use quorate_preload_protocol::ledger::{FileTime, LEDGER, Ledger, MARK_INTERVAL};
+use quorate_preload_protocol::ledger::{
+    FileTime, LEDGER, Ledger, MARK_INTERVAL, OVERFLOW, Overflow, Slot,
+};
 use rustix::fs::{FallocateFlags, MemfdFlags, fallocate, memfd_create};
 use rustix::io::Errno;
 
@@ -19,6 +21,8 @@ use crate::sys::Mapped;
 #[derive(Debug)]
 pub(crate) struct FileTimes {
     ledger: Mapped<Ledger>,
+    overflow_file: File,
+    overflow: OnceCell<Option<Mapped<Overflow>>>,
     /// A file that is changed to learn the kernel's time. From Linux 6.13 on, that also makes the
     /// kernel's time advance, so that it separates earlier changes of all files from later ones.
     probe: File,
@@ -49,9 +53,14 @@ impl FileTimes {
             }
             result => result?,
         }
-        file.set_permissions(Permissions::from_mode(0o666))?;
+        let overflow_file = File::create_new(cluster.join(OVERFLOW))?;
+        for file in [&file, &overflow_file] {
+            file.set_permissions(Permissions::from_mode(0o666))?;
+        }
         let times = Self {
             ledger: Mapped::new(&file)?,
+            overflow_file,
+            overflow: OnceCell::new(),
             probe: memfd_create("probe", MemfdFlags::CLOEXEC)?.into(),
             marked_at: Cell::new(0),
         };
@@ -77,25 +86,31 @@ impl FileTimes {
         }
     }
 
+    fn slot(&self, file: &Metadata) -> Slot<'_> {
+        self.ledger.slot((file.dev(), file.ino()), || {
+            let size = self.overflow_file.metadata().ok()?.len();
+            let map = || Mapped::new(&self.overflow_file).ok();
+            (size == size_of::<Overflow>() as u64)
+                .then(|| self.overflow.get_or_init(map))?
+                .as_deref()
+        })
+    }
+
     pub(crate) fn modified(&self, file: &Metadata) -> io::Result<Modified> {
-        let (id, kernel) = ((file.dev(), file.ino()), file.modified()?);
+        let kernel = file.modified()?;
         let shown = self
-            .ledger
-            .recorded(id, FileTime::Modification, nanoseconds(kernel));
+            .slot(file)
+            .recorded(FileTime::Modification, nanoseconds(kernel));
         Ok(Modified { kernel, shown })
     }
 
     /// Makes programs see `modified` as the mtime and the ctime of a file.
     pub(crate) fn restore(&self, file: &Metadata, modified: Modified) -> io::Result<()> {
         if let Some(shown) = modified.shown {
-            let (id, now) = ((file.dev(), file.ino()), nanoseconds(SystemTime::now()));
-            self.ledger.record(id, FileTime::Change, now, shown);
-            self.ledger.record(
-                id,
-                FileTime::Modification,
-                nanoseconds(file.modified()?),
-                shown,
-            );
+            let entry = self.slot(file).claim();
+            entry.changed_at.store(self.marked_at.get(), Release);
+            entry.record(FileTime::Change, nanoseconds(SystemTime::now()), shown);
+            entry.record(FileTime::Modification, nanoseconds(file.modified()?), shown);
         }
         Ok(())
     }

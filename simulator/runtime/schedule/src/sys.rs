@@ -5,7 +5,7 @@ use std::os::fd::{AsRawFd as _, BorrowedFd};
 
 use libc::{c_int, c_long};
 use quorate_preload_protocol::ClockPage;
-use quorate_preload_protocol::ledger::Ledger;
+use quorate_preload_protocol::ledger::{Ledger, Overflow};
 use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
@@ -13,6 +13,7 @@ use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open}
 pub(crate) trait Shared {}
 impl Shared for ClockPage {}
 impl Shared for Ledger {}
+impl Shared for Overflow {}
 
 /// A writable shared mapping of a file that holds a `T`.
 #[derive(Debug)]

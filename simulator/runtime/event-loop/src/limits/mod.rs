@@ -216,8 +216,10 @@ impl Limits {
     /// the run.
     fn note_traffic(&mut self, node: NodeId, socket: Socket, nodes: &dyn Nodes) {
         let now = nodes.now();
-        if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
-            self.meet(Limit::UncutTraffic, now, occasion);
+        if !self.met.contains_key(&Limit::UncutTraffic) {
+            if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
+                self.meet(Limit::UncutTraffic, now, occasion);
+            }
         }
         if socket.protocol == Protocol::Udp && self.outruns_servers && !self.has_own_network {
             let outside = self
@@ -298,10 +300,13 @@ impl Limits {
     /// Returns a skipped check for each limit that was met, except for traffic that the scenario
     /// wants to escape its faults.
     pub(crate) fn checks(&self, scenario: &Scenario) -> Vec<Check> {
-        let is_intended =
-            |limit| limit == Limit::UncutTraffic && scenario.allow.contains(&Allowed::UncutTraffic);
-        let met = self.met.iter().filter(|(limit, _)| !is_intended(**limit));
-        Vec::from_iter(met.map(|(limit, (at, occasion))| {
+        let mut met = self.met.clone();
+        if scenario.allow.contains(&Allowed::UncutTraffic) {
+            met.remove(&Limit::UncutTraffic);
+        } else if let Some(call) = self.network.unanswered_call() {
+            met.entry(Limit::UncutTraffic).or_insert(call);
+        }
+        Vec::from_iter(met.iter().map(|(limit, (at, occasion))| {
             let [name, reason] = limit.words();
             let voids = match limit {
                 Limit::UncutTraffic => Voids::PassAndFailure,

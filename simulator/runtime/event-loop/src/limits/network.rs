@@ -9,10 +9,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use quorate_daemon::run_dir;
 use quorate_preload_protocol::programs::{NAMESPACES, NOT_PRELOADED};
-use quorate_preload_protocol::reports::{Protocol, Socket, is_group};
+use quorate_preload_protocol::reports::{NodeName, Protocol, Socket, is_group};
 use quorate_scenario::{NodeId, Nodes};
 use quorate_schedule::process::{ancestors, parent_of};
 
@@ -29,6 +30,10 @@ pub(super) struct ProgramNetwork {
     /// For each port, the addresses and nodes that have listened there, with the latest listener
     /// last.
     listeners: BTreeMap<(Protocol, u16), Vec<(IpAddr, NodeId)>>,
+    /// The inode of the latest listener at each port, until it is found closed.
+    open_listeners: BTreeMap<(Protocol, u16), u32>,
+    /// The first call to each port of localhost at which a separated node had stopped listening.
+    unanswered: BTreeMap<(Protocol, u16), (Duration, String)>,
     /// The node of each socket that has connected or sent a datagram, by the socket's inode.
     senders: BTreeMap<u32, NodeId>,
     powered_off: BTreeSet<NodeId>,
@@ -56,10 +61,9 @@ impl ProgramNetwork {
     pub(super) fn add_listener(&mut self, node: NodeId, socket: Socket) {
         if !self.is_private(node) {
             let listener = (socket.address.ip(), node);
-            let all = self
-                .listeners
-                .entry((socket.protocol, socket.address.port()))
-                .or_default();
+            let port = (socket.protocol, socket.address.port());
+            self.open_listeners.insert(port, socket.inode);
+            let all = self.listeners.entry(port).or_default();
             all.retain(|other| *other != listener);
             all.push(listener);
         }
@@ -85,11 +89,47 @@ impl ProgramNetwork {
             socket.protocol == Protocol::Tcp && *to != from && self.powered_off.contains(to)
         };
         let to = receivers.find(|to| nodes.are_cut_apart(from, *to) || is_dead(to))?;
-        Some(format!(
+        let (host, port) = (
+            socket.address.ip(),
+            (socket.protocol, socket.address.port()),
+        );
+        let occasion = format!(
             "node {from} called node {to} at port {}/{}",
-            socket.address.port(),
-            socket.protocol.name()
-        ))
+            port.1,
+            port.0.name()
+        );
+        if !host.is_loopback() || NodeName::is_shared(host) || self.is_open(port) {
+            return Some(occasion);
+        }
+        self.unanswered
+            .entry(port)
+            .or_insert((nodes.now(), occasion));
+        None
+    }
+
+    fn is_open(&mut self, port: (Protocol, u16)) -> bool {
+        let exists = |inode| kernel_sockets::all().iter().any(|it| it.own.inode == inode);
+        let open = self
+            .open_listeners
+            .remove(&port)
+            .filter(|inode| exists(*inode));
+        self.open_listeners.extend(open.map(|inode| (port, inode)));
+        open.is_some()
+    }
+
+    /// Returns a call that a separated node has refused, where a real one would not have answered.
+    /// If several nodes have had the port in turn, the caller has only asked its own node.
+    pub(super) fn unanswered_call(&self) -> Option<(Duration, String)> {
+        let names_one_node = |port| {
+            self.listeners[port]
+                .windows(2)
+                .all(|two| two[0].1 == two[1].1)
+        };
+        let calls = self
+            .unanswered
+            .iter()
+            .filter(|(port, _)| names_one_node(*port));
+        calls.map(|(_, call)| call).min().cloned()
     }
 
     /// Returns a description for a warning if a program connects to another machine by TCP, or

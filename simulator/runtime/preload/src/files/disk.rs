@@ -13,6 +13,7 @@ use quorate_preload_protocol::disks::{
 };
 use quorate_preload_protocol::waits::WaitKind;
 
+use crate::limits::polling::charge_idle_sync;
 use crate::processes::environment;
 use crate::scheduling::connection::{self, Connection};
 use crate::scheduling::turns;
@@ -175,7 +176,9 @@ impl StoredFile {
     /// takes, which is none if the file has not changed.
     pub(crate) fn sync(self, call: &'static str) {
         let file = self.id;
-        if !self.disk.loses_writes() || self.disk.ask(DiskAction::WillFlush(file)) != Some(1) {
+        if self.disk.loses_writes() && self.disk.ask(DiskAction::WillFlush(file)) == Some(1) {
+            keeping_errno(charge_idle_sync);
+        } else {
             self.disk
                 .sync(call, |until| DiskAction::Syncs { file, until });
         }

@@ -1,28 +1,44 @@
 //! Interposes `stat` and its variants, so that they show the times from the
 //! [ledger](quorate_preload_protocol::ledger).
 
+use std::cell::Cell;
 use std::sync::atomic::Ordering::Relaxed;
 
-use libc::{c_char, c_int, c_uint};
+use libc::{c_char, c_int, c_uint, c_void};
 use quorate_preload_protocol::disks::FileId;
 use quorate_preload_protocol::ledger::FileTime::{self, Access, Birth, Change, Modification};
 
 use crate::descriptors::close::refusal;
 use crate::support::errno::fail;
 use crate::support::interpose::interpose;
-use crate::time::ledger::{self, date_of, timespec_at};
+use crate::time::ledger::{self, TICK, date_of, timespec_at};
+
+/// The nanoseconds by which a test's changes can move a file's time while virtual time stands still.
+const SAME_MOMENT: u64 = 10_000_000;
 
 /// Returns the time to show for the kernel's time `kernel`, or `None` if that stays.
 fn shown(file: FileId, time: FileTime, kernel: i64) -> Option<libc::timespec> {
-    let (_, ledger) = ledger::readable()?;
+    let (clock, ledger) = ledger::readable()?;
+    let slot = ledger::slot(ledger, file);
+    // The next change must get a later time than the one that this program sees.
+    if slot
+        .known()
+        .is_some_and(|it| ledger::now(clock) - it.changed_at.load(Relaxed) < TICK)
+    {
+        ledger::tick();
+    }
     let estimate = || {
-        let date = ledger::estimate(kernel)?;
-        // A second call must give the same result.
-        ledger::writable().inspect(|(_, ledger)| ledger.record(file, time, kernel, date));
+        let mut date = ledger::estimate(kernel)?;
+        if let Some(entry) = ledger::writable().map(|_| slot.claim()) {
+            if entry.last(time).abs_diff(date) < SAME_MOMENT {
+                date = date.max(entry.last(time) + TICK);
+            }
+            // A second call must give the same result.
+            entry.record(time, kernel, date);
+        }
         Some(date)
     };
-    ledger
-        .recorded(file, time, kernel)
+    slot.recorded(time, kernel)
         .or_else(estimate)
         .map(timespec_at)
 }
@@ -120,8 +136,44 @@ interpose_stats! {
     __fxstatat __fxstatat64 (version: c_int, dir: c_int, path: *const c_char; flags);
 }
 
+type Visitor =
+    unsafe extern "C-unwind" fn(*const c_char, *mut libc::stat, c_int, *mut c_void) -> c_int;
+
+thread_local! {
+    /// The program's function for this thread's innermost `nftw`.
+    static VISITOR: Cell<Option<Visitor>> = const { Cell::new(None) };
+}
+
+unsafe extern "C-unwind" fn visit(
+    path: *const c_char,
+    status: *mut libc::stat,
+    kind: c_int,
+    place: *mut c_void,
+) -> c_int {
+    const FTW_NS: c_int = 3;
+    let visitor = VISITOR.get();
+    // SAFETY: the arguments are those of `nftw`, which has filled in `status` unless it says `FTW_NS`.
+    let result = visitor.map_or(0, |visitor| unsafe {
+        after_stat((kind == FTW_NS).into(), status);
+        visitor(path, status, kind, place)
+    });
+    VISITOR.set(visitor);
+    result
+}
+
 interpose! {
     missing fail(libc::ENOSYS);
+
+    fn nftw(path: *const c_char, visitor: Option<Visitor>, descriptors: c_int, flags: c_int) -> c_int {
+        VISITOR.set(visitor);
+        // SAFETY: the program's arguments are valid for `nftw`, and `visit` calls its function.
+        Some(unsafe { nftw::original()?(path, Some(visit), descriptors, flags) })
+    }
+
+    fn nftw64(path: *const c_char, visitor: Option<Visitor>, descriptors: c_int, flags: c_int) -> c_int {
+        // SAFETY: on a 64-bit system, the two functions are the same.
+        Some(unsafe { nftw(path, visitor, descriptors, flags) })
+    }
 
     fn statx(dir: c_int, path: *const c_char, flags: c_int, mask: c_uint, status: *mut libc::statx) -> c_int {
         // SAFETY: the program's arguments are valid for `statx`, and are passed on unchanged.

@@ -65,8 +65,10 @@ impl Place {
 fn stamp(file: FileId, times: &[FileTime]) {
     if let Some((clock, ledger)) = ledger::writable() {
         let (kernel, shown) = (real_date(), clock.read(Epoch::Unix) as i64);
+        let entry = ledger::slot(ledger, file).claim();
+        entry.changed_at.store(ledger::now(clock), Relaxed);
         for time in times {
-            ledger.record(file, *time, kernel, shown);
+            entry.record(*time, kernel, shown);
         }
     }
 }
@@ -188,7 +190,9 @@ fn setting(place: Place, set: impl FnOnce() -> c_int) -> Option<c_int> {
                     direct!(SYS_utimensat(place.0, place.1, times.as_ptr(), place.2))
                 });
             }
-            ledger.record(file, time, kernel, after[at]);
+            ledger::slot(ledger, file)
+                .claim()
+                .record(time, kernel, after[at]);
         }
     }
     stamp(file, &[Change]);

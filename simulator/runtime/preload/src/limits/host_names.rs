@@ -67,23 +67,25 @@ impl Host {
         self.address.as_c_str().as_ptr()
     }
 
-    /// Puts the name into an entry, where it lasts until this thread's next lookup. Returns `entry`.
+    /// Copies the name to `room`, and puts it into an entry. Returns `entry`.
     ///
     /// # Safety
     ///
-    /// `entry` must be null or valid.
-    unsafe fn label(self, entry: *mut hostent) -> *mut hostent {
-        thread_local! {
-            static NAME: Cell<Text> = const { Cell::new(Text::EMPTY) };
-        }
-        NAME.set(self.name);
-        // SAFETY: the caller passes null or a valid entry, and only this thread uses `NAME`.
+    /// `entry` must be null or valid, and `room` must have space for the name and a NUL.
+    unsafe fn label(self, entry: *mut hostent, room: *mut c_char) -> *mut hostent {
+        // SAFETY: the caller guarantees both.
         unsafe {
-            let name = NAME.with(|name| (*name.as_ptr()).as_c_str().as_ptr());
-            entry.as_mut().map(|entry| entry.h_name = name.cast_mut());
-        }
+            entry
+                .as_mut()
+                .map(|entry| entry.h_name = libc::strcpy(room, self.name.as_c_str().as_ptr()))
+        };
         entry
     }
+}
+
+thread_local! {
+    /// The name in the result of this thread's last lookup that is not reentrant.
+    static NAME: Cell<[c_char; size_of::<Text>()]> = const { Cell::new([0; size_of::<Text>()]) };
 }
 
 /// Adds the addresses `hosts`, to which `name` has resolved, to those that programs must not reach,
@@ -176,7 +178,7 @@ interpose! {
 /// Defines replacements for the functions that return a `hostent`, and for their reentrant forms.
 /// Each finds a [`Host`], and has an address family. The expression after `else` serves other hosts.
 macro_rules! interpose_lookups {
-    ($($name:ident $reentrant:ident($($argument:ident: $type:ty),*) => $host:expr, $family:expr $(, else $other:expr)?;)*) => {$(
+    ($($name:ident $reentrant:ident($($argument:ident: $type:ty),*) => $host:expr, $family:expr, else $other:expr;)*) => {$(
         interpose! {
             missing libc::ENOSYS;
 
@@ -186,8 +188,10 @@ macro_rules! interpose_lookups {
                 // SAFETY: the program's arguments are valid, and the original sets `found`.
                 unsafe {
                     let host = $host?;
-                    let result = gethostbyname2_r::original()?(host.number(), $family, entry, buffer, size, found, error);
-                    host.label(*found);
+                    // The name goes to the end of the buffer. The original refuses a rest that is too small.
+                    let rest = size.saturating_sub(host.name.as_str().len() + 1);
+                    let result = gethostbyname2_r::original()?(host.number(), $family, entry, buffer, rest, found, error);
+                    host.label(*found, buffer.add(rest));
                     Some(result)
                 }
             }
@@ -198,9 +202,10 @@ macro_rules! interpose_lookups {
             fn $name($($argument: $type),*) -> *mut hostent {
                 // SAFETY: the program's arguments are valid, and the result is null or an entry.
                 unsafe {
-                    let Some(host) = $host else { return None$(.or($other))? };
-                    let entry = gethostbyname2::original()?(host.number(), $family);
-                    Some(host.label(entry))
+                    $host.map_or_else(|| $other, |host| {
+                        let entry = gethostbyname2::original()?(host.number(), $family);
+                        Some(host.label(entry, NAME.with(Cell::as_ptr).cast()))
+                    })
                 }
             }
         }
@@ -209,6 +214,6 @@ macro_rules! interpose_lookups {
 
 interpose_lookups! {
     gethostbyname gethostbyname_r(name: *const c_char) => Host::named(name), libc::AF_INET, else look_up_other(name);
-    gethostbyname2 gethostbyname2_r(name: *const c_char, family: c_int) => Host::named(name), family;
-    gethostbyaddr gethostbyaddr_r(address: *const c_void, len: socklen_t, family: c_int) => Host::at(address, len), family;
+    gethostbyname2 gethostbyname2_r(name: *const c_char, family: c_int) => Host::named(name), family, else None;
+    gethostbyaddr gethostbyaddr_r(address: *const c_void, len: socklen_t, family: c_int) => Host::at(address, len), family, else None;
 }

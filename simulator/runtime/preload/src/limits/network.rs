@@ -15,7 +15,7 @@ use quorate_preload_protocol::reports::{Fact, NodeName, Protocol, Server, Socket
 
 use super::addresses;
 use super::report::{period, report, report_refusal};
-use crate::processes::environment::{is_check, run_dir};
+use crate::processes::environment::{has_filter, is_check, run_dir};
 use crate::sockets::inet::{
     address_of, is_local, is_taken, is_unmapped, parse, protocol_of, raw_address_of,
 };
@@ -47,8 +47,10 @@ pub(crate) unsafe fn refuse_or_report(
     let host = peer.ip();
     let listed = match (host, protocol) {
         // A node's name must not lead to a server of this machine that listens at all addresses.
-        (IpAddr::V4(host), Some(protocol)) if host.octets().starts_with(&NodeName::SHARED) => {
-            Ok(!addresses::has_port(protocol, peer) && is_taken(protocol, host, peer.port()))
+        // A seccomp filter could kill the program for the probe.
+        (IpAddr::V4(host), Some(protocol)) if NodeName::is_shared(host.into()) => {
+            let may_be_taken = || has_filter() || is_taken(protocol, host, peer.port());
+            Ok(!addresses::has_port(protocol, peer) && may_be_taken())
         }
         _ if host.is_loopback() => Ok(false),
         _ => addresses::has_host(host),
@@ -125,7 +127,7 @@ fn bind_if_unbound(fd: c_int) {
 /// that port.
 fn report_listener(fd: c_int, protocol: Protocol) -> Option<()> {
     let address = address_of(fd)?;
-    if !address.ip().is_loopback() {
+    if !address.ip().is_loopback() || NodeName::is_shared(address.ip()) {
         addresses::add_port(protocol, address);
     }
     if !is_check() {

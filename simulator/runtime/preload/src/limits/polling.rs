@@ -61,6 +61,11 @@ const SDK_QUERY: Price = Price {
     cost: MILLISECOND / 2,
     allowance: 5000 * MILLISECOND,
 };
+/// The allowance covers a database that syncs all its files when it starts.
+const IDLE_SYNC: Price = Price {
+    cost: 5 * MILLISECOND,
+    allowance: 15_000 * MILLISECOND,
+};
 
 /// The number of `u64` entries in the file `DEBTS`. A node uses the entry at its id modulo this
 /// number, so nodes may share a debt.
@@ -102,6 +107,12 @@ pub(super) fn charge_refused_multicast() {
 pub(crate) fn charge_sdk_query() {
     static PAID_OFF: AtomicU64 = AtomicU64::new(0);
     charge_process(SDK_QUERY, &PAID_OFF);
+}
+
+/// Charges for a sync that had nothing to write.
+pub(crate) fn charge_idle_sync() {
+    static PAID_OFF: AtomicU64 = AtomicU64::new(0);
+    charge_process(IDLE_SYNC, &PAID_OFF);
 }
 
 /// Charges a debt of this process alone, which is stored in `paid_off`.

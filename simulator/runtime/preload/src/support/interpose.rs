@@ -27,7 +27,8 @@ use crate::processes::environment::object_of;
 /// The name prefixes of the functions that have an obsolete symbol version with other data
 /// structures or behaviour, each with the current version. Before glibc 2.36, `dlsym` with
 /// `RTLD_NEXT` returns the obsolete version (bug 14932). Newer architectures have neither version.
-const VERSIONS: [(&[u8], &CStr); 3] = [
+const VERSIONS: [(&[u8], &CStr); 4] = [
+    (b"nftw", c"GLIBC_2.3.3"),
     (b"posix_spawn", c"GLIBC_2.15"),
     (b"pthread_cond_", c"GLIBC_2.3.2"),
     (b"timer_", c"GLIBC_2.3.3"),

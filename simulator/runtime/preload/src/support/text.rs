@@ -14,13 +14,11 @@ pub(crate) struct Text {
 }
 
 impl Text {
-    pub(crate) const EMPTY: Self = Self {
-        bytes: [0; CAPACITY],
-        len: 0,
-    };
-
     pub(crate) fn new(content: fmt::Arguments<'_>) -> Self {
-        let mut text = Self::EMPTY;
+        let mut text = Self {
+            bytes: [0; CAPACITY],
+            len: 0,
+        };
         // Writing to a `Text` never fails.
         let _ = fmt::write(&mut text, content);
         text

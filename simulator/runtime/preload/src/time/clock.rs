@@ -138,7 +138,7 @@ impl Clock {
                 i128::from(self.0.realtime.load(Ordering::Relaxed)) + i128::from(skew)
             }
         };
-        start + i128::from(ledger::start_costs())
+        start + i128::from(ledger::costs())
     }
 
     /// Returns the clocks and the disk error of this process's node, or `None` if the scenario has

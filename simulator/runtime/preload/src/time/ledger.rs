@@ -5,16 +5,21 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicPtr};
 
 use libc::timespec;
-use quorate_preload_protocol::ledger::{LEDGER, Ledger};
+use quorate_preload_protocol::disks::FileId;
+use quorate_preload_protocol::ledger::{LEDGER, Ledger, OVERFLOW, Overflow, Slot};
 
 use super::clock::{self, Clock, Epoch, kernel_now};
 use crate::processes::environment;
+use crate::sockets::node_socket::open_in_cluster;
+use crate::support::errno::keeping_errno;
+use crate::support::fd::close;
+use crate::support::kernel::direct;
 
 pub(crate) const SECOND: i64 = 1_000_000_000;
 
-/// What the start of a process adds to the clocks. The cluster's own time does not advance, so that
-/// the start need not wait for a test that has stopped time.
-const START_COST_NS: u64 = 1000;
+/// The nanoseconds that keep two readings of a clock apart, even as floating-point seconds. The
+/// cluster's own time does not advance by them, so that nothing waits for a test that has stopped it.
+pub(crate) const TICK: i64 = 1000;
 
 static CURRENT: AtomicPtr<Ledger> = AtomicPtr::new(std::ptr::null_mut());
 static IS_WRITABLE: AtomicBool = AtomicBool::new(false);
@@ -46,14 +51,51 @@ pub(crate) fn writable() -> Option<(Clock, &'static Ledger)> {
     readable().filter(|_| IS_WRITABLE.load(Relaxed) && !environment::has_filter())
 }
 
-/// Returns the costs of all starts so far. A process pays when it first needs the time, because it
-/// has its turn then.
-pub(super) fn start_costs() -> u64 {
+pub(crate) fn slot(ledger: &'static Ledger, file: FileId) -> Slot<'static> {
+    static MAPPED: AtomicPtr<Overflow> = AtomicPtr::new(std::ptr::null_mut());
+    ledger.slot(file, || {
+        if MAPPED.load(Acquire).is_null() {
+            MAPPED.store(keeping_errno(map_overflow)?, Release);
+        }
+        // SAFETY: the pointer is null or that of a mapping that is never removed.
+        unsafe { MAPPED.load(Acquire).as_ref() }
+    })
+}
+
+/// Allocates the overflow, because on a full file system a store to a hole would raise SIGBUS.
+fn map_overflow() -> Option<*mut Overflow> {
+    let (dir, size) = (
+        writable().and(environment::run_dir())?,
+        size_of::<Overflow>(),
+    );
+    let (file, mut limit) = (open_in_cluster(dir, OVERFLOW, libc::O_RDWR), [0_usize; 2]);
+    // SAFETY: the only pointer is to `limit`, which has the size of an `rlimit`. A file beyond that
+    // limit would raise SIGXFSZ.
+    let is_allocated = unsafe {
+        direct!(SYS_prlimit64(0, libc::RLIMIT_FSIZE, 0, &raw mut limit));
+        limit[0] >= size && direct!(SYS_fallocate(file, 0, 0, size)) == 0
+    };
+    close(file);
+    is_allocated.then(|| clock::map(dir, OVERFLOW, libc::O_RDWR))
+}
+
+pub(crate) fn tick() {
+    writable().map(|(_, ledger)| ledger.costs.fetch_add(TICK, Relaxed));
+}
+
+/// Returns the sum of all ticks. The start of a process costs one, which the process pays when it
+/// first needs the time, because it has its turn then.
+pub(super) fn costs() -> i64 {
     if !HAS_PAID.load(Relaxed) {
         HAS_PAID.store(true, Relaxed);
-        writable().map(|(_, ledger)| ledger.start_costs.fetch_add(START_COST_NS, Relaxed));
+        tick();
     }
-    readable().map_or(0, |(_, ledger)| ledger.start_costs.load(Relaxed))
+    readable().map_or(0, |(_, ledger)| ledger.costs.load(Relaxed))
+}
+
+/// Returns the virtual time with the costs.
+pub(crate) fn now(clock: Clock) -> i64 {
+    clock.now() as i64 + costs()
 }
 
 pub(crate) fn in_child() {
@@ -67,9 +109,7 @@ pub(crate) fn estimate(kernel: i64) -> Option<i64> {
     if kernel < ledger.began.load(Relaxed) || kernel > real_date() || kernel % SECOND == 0 {
         return None;
     }
-    let age = ledger
-        .estimate(kernel)
-        .map_or(0, |at| clock.now() as i64 - at);
+    let age = ledger.estimate(kernel).map_or(0, |at| now(clock) - at);
     Some((clock.read(Epoch::Unix) as i64).saturating_sub(age))
 }
 

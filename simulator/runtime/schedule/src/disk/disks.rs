@@ -116,7 +116,8 @@ impl Disks {
                 return Some(self.reply_while_failing(node, None, &inodes, FileUse::Sync));
             }
             DiskAction::WillFlush(file) => {
-                let is_durable = self.with_disk(node, |disk| disk.is_durable(file)) == Some(true);
+                let is_durable =
+                    self.with_disk(node, |disk| disk.sync_if_unchanged(file)) == Some(true);
                 self.syncs.extend(is_durable.then_some(node));
                 return Some(is_durable.into());
             }

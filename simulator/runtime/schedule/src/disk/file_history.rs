@@ -19,7 +19,6 @@ use std::ops::Range;
 use quorate_preload_protocol::disks::{Change, HiddenSyncs, SMALL_FILE};
 
 use super::snapshot::Snapshot;
-use crate::file_times::Modified;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Flush {
@@ -49,21 +48,6 @@ impl FileHistory {
     /// Returns the content of the file that is on the disk, or `None` if that content is unknown.
     pub(crate) fn durable(&self) -> Option<&Snapshot> {
         self.snapshots.first().map(|(_, snapshot)| snapshot)
-    }
-
-    /// Returns whether `file`, whose time is `modified`, is on the disk as it is. The reports of the
-    /// last writes may not have arrived yet, and a write through `mmap` may leave the time unchanged.
-    pub(crate) fn is_durable(&self, file: &File, modified: Modified) -> io::Result<bool> {
-        let len = file.metadata()?.len();
-        // A flush that is under way must not bring other content either.
-        for (_, old) in &self.snapshots {
-            if (old.modified, old.len) != (Some(modified), len)
-                || !old.differences(len, file, len)?.is_empty()
-            {
-                return Ok(false);
-            }
-        }
-        Ok(self.durable().is_some())
     }
 
     pub(crate) fn changes(&self) -> &[(u64, Change)] {

@@ -152,18 +152,26 @@ impl Disk {
         history.save(&file.open_to_read()?, range)
     }
 
-    /// Returns whether the disk has all names, and the present content of this file or directory.
-    pub(crate) fn is_durable(&mut self, id: FileId) -> io::Result<bool> {
+    /// Syncs a file or directory at once if the disk has all names, and the file's time and length.
+    /// Returns whether that was so. The content is still saved, because of writes through `mmap`.
+    pub(crate) fn sync_if_unchanged(&mut self, id: FileId) -> io::Result<bool> {
         self.scan(Tree::read_changes)?;
-        match self.tree.inode(id).filter(|_| self.journal.is_empty()) {
-            Some(inode) if inode.kind == InodeKind::File => {
-                let mut history = inode.history.borrow_mut();
-                history.complete_flushes(self.now);
-                let modified = self.file_times.modified(&inode.metadata()?)?;
-                history.is_durable(&inode.open_to_read()?, modified)
-            }
-            other => Ok(other.is_some()),
+        let Some(inode) = self.tree.inode(id).filter(|_| self.journal.is_empty()) else {
+            return Ok(false);
+        };
+        inode.history.borrow_mut().complete_flushes(self.now);
+        let metadata = inode.metadata()?;
+        let present = (Some(self.file_times.modified(&metadata)?), metadata.len());
+        let durable = inode
+            .history
+            .borrow()
+            .durable()
+            .map(|old| (old.modified, old.len));
+        let is_unchanged = inode.kind != InodeKind::File || durable == Some(present);
+        if is_unchanged {
+            self.take_snapshots(vec![inode], Flush::default())?;
         }
+        Ok(is_unchanged)
     }
 
     /// Handles a program's sync of a file or directory: begins a flush of its present content and
