@@ -34,7 +34,7 @@ pub(crate) fn write(style: &str) {
 fn seconds(mut quorate: Command, style: &str) -> f64 {
     let scratch = Scratch::new("records");
     quorate.current_dir(scratch.path());
-    quorate.args(["run", "--quiet", "--"]);
+    quorate.args(["run", "--quiet", "--pace", "idle", "--"]);
     quorate.arg(env::current_exe().expect("this program has a path"));
     let start = Instant::now();
     let output = quorate.args([MODE, style]).output();

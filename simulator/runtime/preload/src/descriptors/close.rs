@@ -31,7 +31,7 @@ use crate::waits::unannounced;
 /// Gives a duplicate to each other thread that waits for one of the descriptors `first..=last`.
 /// Call this before the program closes them. Leaves `errno` unchanged.
 pub(crate) fn before_closing(first: c_int, last: c_int) {
-    times::forget_descriptors();
+    times::forget_descriptors(first, last);
     for slot in slots() {
         // Only other threads get a duplicate: a signal handler that closes a descriptor ends the
         // call of its own thread.

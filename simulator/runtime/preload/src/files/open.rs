@@ -12,7 +12,7 @@ use quorate_preload_protocol::disks::{Change, DiskAction, HiddenSyncs};
 
 use crate::files::disk::StoredFile;
 use crate::files::times;
-use crate::limits::host_guard::refuse_opening;
+use crate::limits::host_guard::{examine_opening, refuse_opening};
 use crate::randomness::random;
 use crate::scheduling::turns;
 use crate::support::cleanup::without_cancellation;
@@ -137,15 +137,15 @@ macro_rules! interpose_opens {
             missing fail(libc::ENOSYS);
             $(fn $name($($dir: c_int,)? path: *const c_char, flags: c_int $(; ... $mode: mode_t)?) -> c_int {
                 // This is `dir` if the function has that argument, and otherwise `AT_FDCWD`.
-                let directory = [$($dir,)? libc::AT_FDCWD][0];
-                if let Some(refused) = refuse_opening(directory, path, flags) {
+                let (directory, mut old) = ([$($dir,)? libc::AT_FDCWD][0], None);
+                if let Some(refused) = examine_opening(directory, path, flags, &mut old) {
                     return Some(refused);
                 }
                 before_opening(directory, path, flags);
                 let original = $name::original()?;
                 // SAFETY: the program's arguments are valid for the original, so `path` is a string
                 // if the call succeeds.
-                let fd = unsafe { replace_proc_file(path, times::opening(directory, path, flags, || original($($dir,)? path, flags $(, $mode)?))) };
+                let fd = unsafe { replace_proc_file(path, times::opening(directory, path, flags, old, || original($($dir,)? path, flags $(, $mode)?))) };
                 Some(after_opening(fd, flags))
             })*
         }
@@ -178,7 +178,7 @@ macro_rules! interpose_creations {
                 let (original, new) = ($mkostemps::original()?, libc::O_CREAT | libc::O_EXCL);
                 // SAFETY: the program's arguments are valid for `mkostemps`, and are passed on
                 // unchanged.
-                let fd = unsafe { times::opening(libc::AT_FDCWD, pattern, new, || original(pattern, suffix, flags)) };
+                let fd = unsafe { times::opening(libc::AT_FDCWD, pattern, new, None, || original(pattern, suffix, flags)) };
                 Some(after_opening(fd, flags))
             }
         }
@@ -202,7 +202,8 @@ interpose! {
     }
 
     fn fopen(path: *const c_char, mode: *const c_char) -> *mut FILE {
-        if refuse_opening(libc::AT_FDCWD, path, 0).is_some() {
+        let mut old = None;
+        if examine_opening(libc::AT_FDCWD, path, 0, &mut old).is_some() {
             return Some(std::ptr::null_mut());
         }
         // SAFETY: the program passes two strings, as fopen(3) requires, and `fileno` gets only a
@@ -216,7 +217,7 @@ interpose! {
             };
             before_opening(libc::AT_FDCWD, path, flags);
             let (original, mut stream) = (fopen::original()?, std::ptr::null_mut());
-            times::opening(libc::AT_FDCWD, path, flags, || {
+            times::opening(libc::AT_FDCWD, path, flags, old, || {
                 stream = original(path, mode);
                 if stream.is_null() { -1 } else { libc::fileno(stream) }
             });

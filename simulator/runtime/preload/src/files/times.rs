@@ -97,6 +97,7 @@ unsafe fn renamed(dir: c_int, path: Path, times: &[FileTime]) {
 }
 
 /// Calls `open`, which returns a descriptor, and records whether it has created or emptied a file.
+/// `old` is the status of the file at `path`, if the caller happens to know it.
 ///
 /// # Safety
 ///
@@ -105,24 +106,35 @@ pub(crate) unsafe fn opening(
     dir: c_int,
     path: Path,
     flags: c_int,
+    mut old: Option<libc::stat>,
     open: impl FnOnce() -> c_int,
 ) -> c_int {
     let may_create = flags & libc::O_CREAT != 0;
-    let is_new =
-        may_create && (flags & libc::O_EXCL != 0 || Place(dir, path, 0).status().is_none());
+    if may_create && flags & libc::O_EXCL == 0 {
+        old = old.or_else(|| Place(dir, path, 0).status());
+    }
     let fd = open();
-    if fd >= 0 && is_new {
+    if fd < 0 {
+        return fd;
+    }
+    if old.is_some() {
+        // That spares the first write a lookup.
+        regular_file(fd, || old);
+    }
+    if may_create && old.is_none() {
         Place::of(fd).stamp(ALL);
         // SAFETY: `open` has succeeded, so the caller guarantees that `path` is a string.
         unsafe { renamed(dir, path, &[]) };
-    } else if fd >= 0 && flags & libc::O_TRUNC != 0 {
+    } else if flags & libc::O_TRUNC != 0 {
         written(fd, 1);
     }
     fd
 }
 
-/// Counts the calls that have closed a descriptor.
-static CLOSED: AtomicU64 = AtomicU64::new(0);
+const SLOTS: usize = 16;
+
+/// Counts how often each descriptor, modulo [`SLOTS`], has been closed.
+static CLOSED: [AtomicU64; SLOTS] = [const { AtomicU64::new(0) }; SLOTS];
 
 /// A descriptor, the virtual time and the value of [`CLOSED`] at a write.
 type Occasion = (c_int, u64, u64);
@@ -130,28 +142,34 @@ type Occasion = (c_int, u64, u64);
 thread_local! {
     /// The regular files behind the descriptors to which this thread has last written. A lookup at
     /// each write would double the time of a small one.
-    static WRITTEN: [Cell<(Occasion, Option<FileId>)>; 16] = const { [const { Cell::new(((-1, 0, 0), None)) }; 16] };
+    static WRITTEN: [Cell<(Occasion, Option<FileId>)>; SLOTS] = const { [const { Cell::new(((-1, 0, 0), None)) }; SLOTS] };
 }
 
-pub(crate) fn forget_descriptors() {
-    CLOSED.fetch_add(1, Relaxed);
+pub(crate) fn forget_descriptors(first: c_int, last: c_int) {
+    for fd in (first..=last).take(SLOTS) {
+        CLOSED[fd as usize % SLOTS].fetch_add(1, Relaxed);
+    }
+}
+
+/// Returns the regular file behind `fd`, from [`WRITTEN`] or else from `status`.
+fn regular_file(fd: c_int, status: impl FnOnce() -> Option<libc::stat>) -> Option<FileId> {
+    let (clock, slot) = (ledger::writable()?.0, fd as usize % SLOTS);
+    let now = (fd, clock.now(), CLOSED[slot].load(Relaxed));
+    WRITTEN.with(|all| {
+        let known = &all[slot];
+        if known.get().0 != now {
+            let regular = status().filter(|it| it.st_mode & libc::S_IFMT == libc::S_IFREG);
+            known.set((now, regular.map(|it| (it.st_dev, it.st_ino))));
+        }
+        known.get().1
+    })
 }
 
 /// Records a write to `fd` if its `result` is positive, and returns `result`.
 pub(crate) fn written(fd: c_int, result: ssize_t) -> ssize_t {
-    let Some((clock, _)) = ledger::writable().filter(|_| result > 0) else {
-        return result;
-    };
-    let now = (fd, clock.now(), CLOSED.load(Relaxed));
-    WRITTEN.with(|all| {
-        let known = &all[fd as usize % all.len()];
-        if known.get().0 != now {
-            let status = Place::of(fd).status();
-            let regular = status.filter(|it| it.st_mode & libc::S_IFMT == libc::S_IFREG);
-            known.set((now, regular.map(|it| (it.st_dev, it.st_ino))));
-        }
-        known.get().1.inspect(|file| stamp(*file, CONTENT));
-    });
+    if result > 0 {
+        regular_file(fd, || Place::of(fd).status()).inspect(|file| stamp(*file, CONTENT));
+    }
     result
 }
 

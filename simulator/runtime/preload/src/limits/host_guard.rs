@@ -90,16 +90,30 @@ pub(crate) unsafe fn refuse_system_call(
 /// Refuses to open a file that can reset the machine, because merely opening a watchdog starts its
 /// timer. Returns `None` if the call may proceed.
 pub(crate) fn refuse_opening(directory: c_int, path: *const c_char, flags: c_int) -> Option<c_int> {
+    examine_opening(directory, path, flags, &mut None)
+}
+
+/// Like [`refuse_opening`], but stores the status in `regular` if the path names a regular file.
+pub(crate) fn examine_opening(
+    directory: c_int,
+    path: *const c_char,
+    flags: c_int,
+    regular: &mut Option<libc::stat>,
+) -> Option<c_int> {
     if path.is_null() || flags & (libc::O_PATH | libc::O_DIRECTORY) != 0 {
         return None;
     }
     run_dir()?;
-    refuse_unless_private(keeping_errno(|| resetting_file(directory, path))?)
+    refuse_unless_private(keeping_errno(|| resetting_file(directory, path, regular))?)
 }
 
 /// Returns [`WATCHDOG`] or [`SYSRQ`] if `path`, relative to `directory`, leads to a file that can
 /// reset the machine. Most paths cost one system call.
-fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str> {
+fn resetting_file(
+    directory: c_int,
+    path: *const c_char,
+    regular: &mut Option<libc::stat>,
+) -> Option<&'static str> {
     // SAFETY: all zeros is a valid `stat`. `path` is read here only after the kernel has read it as
     // a string.
     let (kind, name) = unsafe {
@@ -114,6 +128,7 @@ fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str>
             return None;
         }
         let kind = status.st_mode & libc::S_IFMT;
+        *regular = (kind == libc::S_IFREG).then_some(status);
         (kind, CStr::from_ptr(path).to_bytes())
     };
     let last = name.rsplit(|byte| *byte == b'/').next()?;
