@@ -140,3 +140,37 @@ END
     for seed in 1 2 3 4 5 6 7 8; do run --seed $seed; grep -o "b'[a-c.]\+'" out >> seen; done
     test "$(sort -u seen | xargs)" = 'bab. babc'
 }
+
+case_sync_keeps_copy_with_same_time_and_truncation_of_other_file() {
+    cat > service <<'END'
+cd $QUORATE_NODE_DIR
+test -e copy && { echo $(cat copy) $(wc -c < log) >> $OLDPWD/seen; exec sleep 600; }
+echo content > source; echo entry > log; sync log
+for round in 1 2; do cp -p source copy; sync copy .; done
+: > log; sync .; exec sleep 600
+END
+    scenario 'lose_writes = true' 'program = [{ command = "sh service", nodes = 1 }]' \
+        'step = [{ at = "2s", power_off = 1 }, { at = "20s", power_on = 1 }]'
+    for seed in 1 2 3 4 5 6 7 8; do run --seed $seed; done
+    test "$(sort -u seen)" = 'content 0'
+}
+
+case_clock_does_not_depend_on_where_output_goes() {
+    scenario
+    program='import os, time; print(flush=True); os.fstat(1); print(time.monotonic_ns())'
+    quorate run -q --scenario s.toml -- python3 -c "$program" > file
+    quorate run -q --scenario s.toml -- python3 -c "$program" | cmp file -
+}
+
+case_write_to_reused_descriptor_leaves_closed_stream_alone() {
+    scenario
+    run -- python3 -c 'import ctypes, os
+libc = ctypes.CDLL(None)
+libc.fopen.restype = ctypes.c_void_p
+stream = ctypes.c_void_p(libc.fopen(b"closed", b"w"))
+libc.fputs(b"x", stream)
+libc.fclose(stream)
+os.utime("closed", (2**32, 2**32))
+os.write(os.open("next", os.O_CREAT | os.O_WRONLY), b"x")
+assert os.path.getmtime("closed") == 2**32'
+}

@@ -35,6 +35,8 @@ pub(crate) struct FileTimes {
 pub(crate) struct Modified {
     pub(crate) kernel: SystemTime,
     shown: Option<i64>,
+    /// The ctime, which tells two contents apart to which a program has given one mtime.
+    changed: (i64, i64),
 }
 
 impl FileTimes {
@@ -101,7 +103,11 @@ impl FileTimes {
         let shown = self
             .slot(file)
             .recorded(FileTime::Modification, nanoseconds(kernel));
-        Ok(Modified { kernel, shown })
+        Ok(Modified {
+            kernel,
+            shown,
+            changed: (file.ctime(), file.ctime_nsec()),
+        })
     }
 
     /// Makes programs see `modified` as the mtime and the ctime of a file.

@@ -74,7 +74,8 @@ impl Limit {
             Self::NodeAddress => [
                 "connections to the addresses of corosync.conf",
                 "simulated nodes have no addresses without `own_network = true`, and connections to a \
-                 live cluster are refused; use the nodes' host names, or pass --real",
+                 live cluster are refused; use the nodes' host names (localhost for a server in Go or \
+                 outside the run), or pass --real",
             ],
             Self::SharedPorts => [
                 "a network for each node",

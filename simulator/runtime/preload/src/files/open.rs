@@ -194,11 +194,18 @@ interpose! {
     missing std::ptr::null_mut::<FILE>();
 
     fn freopen(path: *const c_char, mode: *const c_char, stream: *mut FILE) -> *mut FILE {
-        refuse_opening(libc::AT_FDCWD, path, 0).map(|_| std::ptr::null_mut())
+        if refuse_opening(libc::AT_FDCWD, path, 0).is_some() {
+            return Some(std::ptr::null_mut());
+        }
+        // SAFETY: the program's arguments are valid for `freopen`, and are passed on unchanged.
+        let stream = unsafe { freopen::original()?(path, mode, stream) };
+        times::forget_descriptors(0, c_int::MAX);
+        Some(stream)
     }
 
     fn freopen64(path: *const c_char, mode: *const c_char, stream: *mut FILE) -> *mut FILE {
-        refuse_opening(libc::AT_FDCWD, path, 0).map(|_| std::ptr::null_mut())
+        // SAFETY: on 64-bit CPUs, that is the same function as `freopen`.
+        Some(unsafe { freopen(path, mode, stream) })
     }
 
     fn fopen(path: *const c_char, mode: *const c_char) -> *mut FILE {

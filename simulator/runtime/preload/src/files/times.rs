@@ -8,13 +8,14 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use libc::{AT_FDCWD, AT_SYMLINK_NOFOLLOW as NOFOLLOW};
 use libc::{FILE, c_char, c_int, c_uint, c_void, dev_t, gid_t, mode_t, ssize_t, uid_t};
 use quorate_preload_protocol::disks::FileId;
+use quorate_preload_protocol::ledger::Entry;
 use quorate_preload_protocol::ledger::FileTime::{self, Access, Birth, Change, Modification};
 
 use crate::support::errno::{fail, keeping_errno};
 use crate::support::interpose::{declare_original, interpose};
 use crate::support::kernel::direct;
 use crate::time::clock::Epoch;
-use crate::time::ledger::{self, date_of, real_date, timespec_at};
+use crate::time::ledger::{self, TICK, date_of, real_date, timespec_at};
 
 pub(crate) const CONTENT: &[FileTime] = &[Change, Modification];
 const ALL: &[FileTime] = &[Change, Modification, Access, Birth];
@@ -62,15 +63,19 @@ impl Place {
     }
 }
 
+/// Sets these times to the node's present date. Returns the file's entry and the virtual time.
+fn record(file: FileId, times: &[FileTime]) -> Option<(&'static Entry, i64)> {
+    let (clock, ledger) = ledger::writable()?;
+    let (kernel, shown) = (real_date(), clock.read(Epoch::Unix) as i64);
+    let entry = ledger::slot(ledger, file).claim();
+    times
+        .iter()
+        .for_each(|time| entry.record(*time, kernel, shown));
+    Some((entry, ledger::now(clock)))
+}
+
 fn stamp(file: FileId, times: &[FileTime]) {
-    if let Some((clock, ledger)) = ledger::writable() {
-        let (kernel, shown) = (real_date(), clock.read(Epoch::Unix) as i64);
-        let entry = ledger::slot(ledger, file).claim();
-        entry.changed_at.store(ledger::now(clock), Relaxed);
-        for time in times {
-            entry.record(*time, kernel, shown);
-        }
-    }
+    record(file, times).inspect(|(entry, now)| entry.changed_at.store(*now, Relaxed));
 }
 
 /// Sets `times` of the file at a name that a call has just added or removed, and the times of the
@@ -167,8 +172,11 @@ fn regular_file(fd: c_int, status: impl FnOnce() -> Option<libc::stat>) -> Optio
 
 /// Records a write to `fd` if its `result` is positive, and returns `result`.
 pub(crate) fn written(fd: c_int, result: ssize_t) -> ssize_t {
-    if result > 0 {
-        regular_file(fd, || Place::of(fd).status()).inspect(|file| stamp(*file, CONTENT));
+    let file = (result > 0).then(|| regular_file(fd, || Place::of(fd).status()));
+    if let Some((entry, now)) = file.flatten().and_then(|file| record(file, CONTENT)) {
+        // A look at the output must cost no tick, or a seed's run would depend on where that goes.
+        let age = if fd <= libc::STDERR_FILENO { TICK } else { 0 };
+        entry.changed_at.fetch_max(now - age, Relaxed);
     }
     result
 }

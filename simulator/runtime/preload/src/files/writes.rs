@@ -10,7 +10,7 @@ use quorate_preload_protocol::disks::{Change, DiskAction, FileUse};
 use crate::descriptors::close::before_closing;
 use crate::files::disk::{Disk, StoredFile};
 use crate::files::syncs::flags_of;
-use crate::files::times::written;
+use crate::files::times::{forget_descriptors, written};
 use crate::sockets::socket_timeouts::{Direction, part_of, transfer_parts};
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::interpose::interpose;
@@ -305,8 +305,9 @@ interpose! {
         unsafe {
             let fd = keeping_errno(|| libc::fileno(stream));
             before_closing(fd, fd);
-            let (flushed, flush_error) = (flush(stream, || write(stream))?, errno());
+            let (flushed, flush_error) = (flush(stream, || write(stream)).unwrap_or(0), errno());
             let closed = close(stream);
+            forget_descriptors(fd, fd);
             Some(if flushed == 0 { closed } else { fail(flush_error) })
         }
     }

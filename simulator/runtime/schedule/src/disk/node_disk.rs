@@ -152,26 +152,29 @@ impl Disk {
         history.save(&file.open_to_read()?, range)
     }
 
-    /// Syncs a file or directory at once if the disk has all names, and the file's time and length.
-    /// Returns whether that was so. The content is still saved, because of writes through `mmap`.
+    /// Syncs a file or directory at once if the disk has all names, and the file as it is. Returns
+    /// whether that was so.
     pub(crate) fn sync_if_unchanged(&mut self, id: FileId) -> io::Result<bool> {
         self.scan(Tree::read_changes)?;
         let Some(inode) = self.tree.inode(id).filter(|_| self.journal.is_empty()) else {
             return Ok(false);
         };
-        inode.history.borrow_mut().complete_flushes(self.now);
-        let metadata = inode.metadata()?;
-        let present = (Some(self.file_times.modified(&metadata)?), metadata.len());
-        let durable = inode
-            .history
-            .borrow()
-            .durable()
-            .map(|old| (old.modified, old.len));
-        let is_unchanged = inode.kind != InodeKind::File || durable == Some(present);
-        if is_unchanged {
-            self.take_snapshots(vec![inode], Flush::default())?;
+        if inode.kind == InodeKind::File {
+            let mut history = inode.history.borrow_mut();
+            history.complete_flushes(self.now);
+            let modified = Some(self.file_times.modified(&inode.metadata()?)?);
+            let Some(old) = history.durable().filter(|old| old.modified == modified) else {
+                return Ok(false);
+            };
+            // A write through `mmap` may leave the times unchanged.
+            let (file, len) = (inode.open_to_read()?, inode.metadata()?.len());
+            if len != old.len || !old.differences(len, &file, len)?.is_empty() {
+                return Ok(false);
+            }
         }
-        Ok(is_unchanged)
+        self.flush(vec![inode], self.now)?;
+        self.advance(self.now);
+        Ok(true)
     }
 
     /// Handles a program's sync of a file or directory: begins a flush of its present content and

@@ -121,6 +121,9 @@ impl Snapshot {
             };
             old.truncate(size_of_page(number, own_len));
             old.resize(new.len(), 0);
+            if old == new {
+                continue;
+            }
             // In each sector, keep the old bytes from the first difference to the last.
             let sectors = old.chunks(SECTOR as usize).zip(new.chunks(SECTOR as usize));
             for (start, (old, new)) in (number * PAGE..).step_by(SECTOR as usize).zip(sectors) {
