@@ -303,6 +303,13 @@ impl MembershipReply {
             .finish()
     }
 
+    /// Encodes an error, with a count of 0. Corosync's libcpg copies that many members all the same.
+    pub fn error(error: CsError) -> Vec<u8> {
+        Encoder::reply(reply_id::MEMBERSHIP, error)
+            .field::<Word>(0)
+            .finish()
+    }
+
     /// Returns the members that a reply lists. `bytes` must be aligned to four bytes.
     pub fn decode(bytes: &[u8]) -> Result<&[Address], ReplyError> {
         let mut reply = Decoder::reply(bytes, reply_id::MEMBERSHIP, Self::LEN)?;

@@ -361,7 +361,7 @@ fn cpg_calls_return_errors() {
     let text = printed(&run_scenario(&shell, &more));
     for line in [
         "join g = CS_OK\njoin g = CS_ERR_EXIST\n",
-        "members g = CS_ERR_NO_MEMORY ",
+        "members g = CS_ERR_NO_MEMORY members=\n",
         "until never = CS_ERR_LIBRARY\n",
     ] {
         assert!(text.contains(line), "{line}: {text}");

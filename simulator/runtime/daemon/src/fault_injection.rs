@@ -17,6 +17,7 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_ipc::server::{ConnId, Sent};
+use quorate_proto::cpg::MembershipReply;
 use quorate_proto::{CsError, status};
 use quorate_scenario::fault::{Action, Call, Function, connect_errno};
 use quorate_scenario::log::LogEvent;
@@ -201,7 +202,10 @@ impl SimDaemons {
                 if error == CsError::CS_ERR_TRY_AGAIN {
                     self.retries.refused(conn, self.cluster.now());
                 }
-                self.server.reply(conn, status(0, error));
+                match function.name {
+                    "cpg_membership_get" => self.server.reply(conn, MembershipReply::error(error)),
+                    _ => self.server.reply(conn, status(0, error)),
+                }
             }
             Action::Delay(time) => {
                 let earlier = self.injector.last_due(conn).unwrap_or_default();
