@@ -53,3 +53,17 @@ case_random_device_follows_seed() {
     for seed in 1 1; do run --seed $seed -- sh -c './draw >> unseeded'; done
     test "$(sort -u unseeded | wc -l)" = 4
 }
+
+case_phase_begins_after_all_earlier_readings() {
+    cat > script <<'END'
+for i in $(seq 100); do date +%s.%N > before; done
+END
+    cat > s.toml <<'END'
+cluster.nodes = 2
+expect.allow = ["no-connection"]
+settle = "0s"
+eventually = "awk '{ getline before < \"before\"; exit $2 + 0.0000005 < before }' $QUORATE_PHASE_FILE"
+step = [{ check = "sh script" }]
+END
+    passes quorate run -q --scenario s.toml
+}

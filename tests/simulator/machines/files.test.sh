@@ -174,3 +174,21 @@ os.utime("closed", (2**32, 2**32))
 os.write(os.open("next", os.O_CREAT | os.O_WRONLY), b"x")
 assert os.path.getmtime("closed") == 2**32'
 }
+
+case_clock_does_not_depend_on_age_of_machines_file() {
+    scenario
+    for path in /etc/passwd /proc/self/stat; do
+        run -- sh -c "(test -e $path); (test -e $path); date +%N"
+        mv out "seen-${path##*/}"
+    done
+    cmp seen-passwd seen-stat
+}
+
+case_time_that_test_has_set_stays_when_real_time_passes_it() {
+    quorate serve --detach --name "set-$$" --owner $$ --pace manual > /dev/null
+    touch -d "@$(($(date +%s) + 1)).5" config
+    quorate ctl --name "set-$$" advance 1h
+    sleep 2
+    passes quorate exec --name "set-$$" -- stat -c %y config
+    has "$(stat -c %y config)"
+}

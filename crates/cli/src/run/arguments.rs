@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use anyhow::bail;
 use quorate_cluster::replay::{Deviation, Replay, replay};
@@ -15,6 +15,7 @@ use quorate_programs::launch::Leftovers;
 use quorate_programs::{Debugging, RunOptions, Spec, specs, validate_keep};
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{Allowed, NodeNames, Operation, Program, Scenario};
+use quorate_schedule::start_date;
 use quorate_search::find_text::RELEASE;
 
 use super::debug::DebugArguments;
@@ -271,7 +272,8 @@ impl Arguments {
             scenario.seed_by_default();
         }
         // Fix the date here, so that both runs of `--check-determinism` start at the same date.
-        scenario.date.get_or_insert_with(SystemTime::now);
+        let is_seeded = pace == Pace::Idle && scenario.schedule.is_seeded();
+        scenario.date.get_or_insert(start_date(is_seeded));
         self.real.adapt(&mut scenario);
         let debugging = self.debug.debugging(&names, &programs)?;
         if pace != Pace::Idle || self.in_search || debugging.is_some() {

@@ -94,7 +94,9 @@ impl<'a> Testbed<'a> {
     #[must_use]
     pub fn date(&self) -> SystemTime {
         match self.state.scenario.date {
-            Some(start) if self.scheduler().can_skip() => start + self.now(),
+            Some(start) if self.scheduler().can_skip() => {
+                start + self.now() + self.scheduler().clock_costs()
+            }
             _ => SystemTime::now(),
         }
     }

@@ -6,8 +6,8 @@ use std::fs::{File, Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
-use std::sync::atomic::Ordering::Release;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::sync::atomic::Ordering::{Acquire, Release};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use quorate_ipc::server::Shortage;
 use quorate_preload_protocol::ledger::{
@@ -68,6 +68,10 @@ impl FileTimes {
         };
         times.ledger.began.store(times.kernel_time()?, Release);
         Ok(times)
+    }
+
+    pub(crate) fn costs(&self) -> Duration {
+        Duration::from_nanos(self.ledger.costs.load(Acquire) as u64)
     }
 
     fn kernel_time(&self) -> io::Result<i64> {

@@ -58,6 +58,7 @@ pub use linux_threads::LinuxThreads;
 pub use node_hardware::NodeHardware;
 pub use notices::{Notices, WallClockNotice};
 pub use outputs::{Output, Release};
+pub use page::start_date;
 pub use scheduler::{FIRST_POLL, POLL, ProgramsState, Scheduler};
 pub use sys::tcp_packets;
 pub use threads::{Deadlines, Examined, Influence, Processes, Threads, WallClockProgram};

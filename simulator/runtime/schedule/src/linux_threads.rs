@@ -256,6 +256,12 @@ impl Threads for LinuxThreads {
         self.clock.as_mut().map(NodeHardware)
     }
 
+    fn clock_costs(&self) -> Duration {
+        self.clock
+            .as_ref()
+            .map_or(Duration::ZERO, |clock| clock.page.file_times.costs())
+    }
+
     fn accept_waits(&mut self) -> io::Result<bool> {
         let has_changed = self.clock.as_mut().map_or(Ok(false), VirtualClock::serve)?;
         if has_changed {

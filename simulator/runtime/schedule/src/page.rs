@@ -20,6 +20,17 @@ use crate::sys::Mapped;
 /// programs do not throttle themselves.
 const HIGHEST_LOAD: u64 = 50;
 
+/// Returns the date of a run that begins now. A seeded run begins at a whole second, so that seconds
+/// always roll over at one virtual time. That is the next, so that no older file is newer than its own.
+#[must_use]
+pub fn start_date(is_seeded: bool) -> SystemTime {
+    let now = SystemTime::now();
+    match now.duration_since(UNIX_EPOCH) {
+        Ok(age) if is_seeded => UNIX_EPOCH + Duration::from_secs(age.as_secs() + 1),
+        _ => now,
+    }
+}
+
 /// The clock page. Times are virtual nanoseconds.
 ///
 /// A kernel ends a wait after its deadline, never at it, and event loops rely on that. Yet a test
@@ -47,12 +58,7 @@ impl Page {
         seed: Option<u64>,
     ) -> io::Result<Self> {
         let since_1970 = |date: SystemTime| date.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let mut today = since_1970(SystemTime::now());
-        if seed.is_some() {
-            // Start at a whole second, so that seconds roll over at the same virtual time in every
-            // run. It is the next one, so that no file from before the run is newer than the run's.
-            today = Duration::from_secs(today.as_secs() + 1);
-        }
+        let date = since_1970(date.unwrap_or_else(|| start_date(seed.is_some())));
         // The ledger comes first, because a program looks for it only once, after the page.
         let file_times = Rc::new(FileTimes::create(directory)?);
         // Fill the file under a temporary name, so that programs never see it incomplete.
@@ -69,9 +75,7 @@ impl Page {
         let mapped = Mapped::<ClockPage>::new(&file)?;
         // A seeded run begins with the first turn number. Other runs keep `NO_TURNS`.
         let turn = NO_TURNS + u64::from(seed.is_some());
-        mapped
-            .realtime
-            .store(nanoseconds(date.map_or(today, since_1970)), Release);
+        mapped.realtime.store(nanoseconds(date), Release);
         mapped.turn.store(turn, Release);
         mapped.is_manual.store(pace == Pace::Manual, Release);
         mapped.load.store(

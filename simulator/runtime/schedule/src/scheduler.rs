@@ -169,6 +169,12 @@ impl Scheduler {
         self.threads.hardware()
     }
 
+    /// See [`Threads::clock_costs`].
+    #[must_use]
+    pub fn clock_costs(&self) -> Duration {
+        self.threads.clock_costs()
+    }
+
     /// Returns a descriptor that is readable when [`Self::accept_waits`] has messages about waits
     /// or timers to handle.
     #[must_use]

@@ -35,6 +35,11 @@ pub trait Threads: Findings + Debug {
         None
     }
 
+    /// Returns how far the starts of processes have put the programs' clocks ahead of virtual time.
+    fn clock_costs(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Registers the programs' new waits and timers, and removes finished ones. Returns whether
     /// anything changed.
     fn accept_waits(&mut self) -> io::Result<bool> {

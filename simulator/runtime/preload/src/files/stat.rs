@@ -16,8 +16,9 @@ use crate::time::ledger::{self, TICK, date_of, timespec_at};
 /// The nanoseconds by which a test's changes can move a file's time while virtual time stands still.
 const SAME_MOMENT: u64 = 10_000_000;
 
-/// Returns the time to show for the kernel's time `kernel`, or `None` if that stays.
-fn shown(file: FileId, time: FileTime, kernel: i64) -> Option<libc::timespec> {
+/// Returns the time to show for the kernel's time `kernel`, or `None` if that stays. `changed` is
+/// the kernel's ctime.
+fn shown(file: FileId, time: FileTime, kernel: i64, changed: i64) -> Option<libc::timespec> {
     let (clock, ledger) = ledger::readable()?;
     let slot = ledger::slot(ledger, file);
     // The next change must get a later time than the one that this program sees.
@@ -28,7 +29,9 @@ fn shown(file: FileId, time: FileTime, kernel: i64) -> Option<libc::timespec> {
         ledger::tick();
     }
     let estimate = || {
-        let mut date = ledger::estimate(kernel)?;
+        // A test has set an mtime that is later than the ctime, so it stays.
+        let is_stamp = time != Modification || kernel <= changed;
+        let mut date = is_stamp.then(|| ledger::estimate(kernel))??;
         if let Some(entry) = ledger::writable().map(|_| slot.claim()) {
             if entry.last(time).abs_diff(date) < SAME_MOMENT {
                 date = date.max(entry.last(time) + TICK);
@@ -46,6 +49,7 @@ fn shown(file: FileId, time: FileTime, kernel: i64) -> Option<libc::timespec> {
 /// Returns whether a file with this ctime may have changed during the run. For all others, a lookup
 /// would only cost a page fault.
 fn is_young(seconds: i64) -> bool {
+    ledger::pay_for_start();
     ledger::readable()
         .is_some_and(|(_, ledger)| date_of(seconds, ledger::SECOND) > ledger.began.load(Relaxed))
 }
@@ -60,6 +64,7 @@ pub(crate) unsafe fn after_stat(result: c_int, status: *mut libc::stat) -> c_int
     let status = (result == 0).then(|| unsafe { &mut *status });
     if let Some(status) = status.filter(|it| is_young(it.st_ctime)) {
         let file = (status.st_dev, status.st_ino);
+        let changed = date_of(status.st_ctime, status.st_ctime_nsec);
         for (time, seconds, rest) in [
             (Change, &mut status.st_ctime, &mut status.st_ctime_nsec),
             (
@@ -69,7 +74,7 @@ pub(crate) unsafe fn after_stat(result: c_int, status: *mut libc::stat) -> c_int
             ),
             (Access, &mut status.st_atime, &mut status.st_atime_nsec),
         ] {
-            if let Some(date) = shown(file, time, date_of(*seconds, *rest)) {
+            if let Some(date) = shown(file, time, date_of(*seconds, *rest), changed) {
                 (*seconds, *rest) = (date.tv_sec, date.tv_nsec);
             }
         }
@@ -88,13 +93,15 @@ pub(crate) unsafe fn after_statx(result: c_int, status: *mut libc::statx) -> c_i
     if let Some(status) = status.filter(|it| is_young(it.stx_ctime.tv_sec)) {
         let device = libc::makedev(status.stx_dev_major, status.stx_dev_minor);
         let file = (device, status.stx_ino);
+        let date = |stamp: &libc::statx_timestamp| date_of(stamp.tv_sec, stamp.tv_nsec.into());
+        let changed = date(&status.stx_ctime);
         for (time, stamp) in [
             (Change, &mut status.stx_ctime),
             (Modification, &mut status.stx_mtime),
             (Access, &mut status.stx_atime),
             (Birth, &mut status.stx_btime),
         ] {
-            if let Some(date) = shown(file, time, date_of(stamp.tv_sec, stamp.tv_nsec.into())) {
+            if let Some(date) = shown(file, time, date(stamp), changed) {
                 (stamp.tv_sec, stamp.tv_nsec) = (date.tv_sec, date.tv_nsec as u32);
             }
         }

@@ -172,6 +172,7 @@ fn regular_file(fd: c_int, status: impl FnOnce() -> Option<libc::stat>) -> Optio
 
 /// Records a write to `fd` if its `result` is positive, and returns `result`.
 pub(crate) fn written(fd: c_int, result: ssize_t) -> ssize_t {
+    ledger::pay_for_start();
     let file = (result > 0).then(|| regular_file(fd, || Place::of(fd).status()));
     if let Some((entry, now)) = file.flatten().and_then(|file| record(file, CONTENT)) {
         // A look at the output must cost no tick, or a seed's run would depend on where that goes.

@@ -83,13 +83,18 @@ pub(crate) fn tick() {
     writable().map(|(_, ledger)| ledger.costs.fetch_add(TICK, Relaxed));
 }
 
-/// Returns the sum of all ticks. The start of a process costs one, which the process pays when it
-/// first needs the time, because it has its turn then.
-pub(super) fn costs() -> i64 {
-    if !HAS_PAID.load(Relaxed) {
+/// Pays the tick that the start of a process costs, if that is still due. A call that may need the
+/// time must pay in any case, or the clocks would depend on the machine's files.
+pub(crate) fn pay_for_start() {
+    if !HAS_PAID.load(Relaxed) && Clock::current().is_some() {
         HAS_PAID.store(true, Relaxed);
         tick();
     }
+}
+
+/// Returns the sum of all ticks.
+pub(super) fn costs() -> i64 {
+    pay_for_start();
     readable().map_or(0, |(_, ledger)| ledger.costs.load(Relaxed))
 }
 
