@@ -127,9 +127,9 @@ def test_real_daemons_skip_tests_that_need_the_simulation(pytester):
     result.stdout.fnmatch_lines(["SKIPPED*only the simulation can do*clock_step*"])
 
 
-def test_connection_across_partition_causes_warning():
+def test_connection_across_partition_takes_verdict():
     server = "import socket; s = socket.create_server(('127.0.0.1', 0)); print(s.getsockname()[1]); s.accept()"
-    with pytest.warns(quorate.NotExaminedWarning, match="node 1 called node 2"), quorate.Cluster() as cluster:
+    with pytest.raises(quorate.Error, match=r"node 1 called node 2.*uncut-traffic"), quorate.Cluster() as cluster:
         listener = cluster.node(2).spawn([sys.executable, "-c", server])
         cluster.wait_until(lambda: listener.output.endswith("\n"))
         cluster.partition([1], [2, 3])

@@ -20,7 +20,7 @@ fn clock_step(by: &str) -> String {
 
 #[quorate_testkit::test]
 fn step_concerns_one_node_and_lasts() {
-    let script = "echo $(date -u +%H:%M) $(cut -c1-3 /proc/uptime); sleep 100";
+    let script = "echo $(date -u +%H:%M) $(cut -d. -f1 /proc/uptime); sleep 100";
     let scenario = [
         program(script).replace("nodes = 1", "nodes = 'all'"),
         formatdoc! {"
@@ -43,7 +43,7 @@ fn step_concerns_one_node_and_lasts() {
     lines.sort();
     assert_eq!(
         lines,
-        ["1 p: 11:30 100", "1 p: 13:30 100", "2 p: 12:00 100"]
+        ["1 p: 11:30 86400", "1 p: 13:30 30", "2 p: 12:00 172800"]
     );
 }
 

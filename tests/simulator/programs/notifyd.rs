@@ -48,6 +48,9 @@ fn notifyd_history(setting: &Setting) -> String {
     };
     let members = about(&[" ip:"]);
     let quorum = about(&["is now quorate", "has lost quorum"]);
+    // Only a simulated node has a host name of its own here.
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("/proc is mounted");
+    let quorum = quorum.replace(&format!(" {}[", host.trim_end()), " node1[");
     format!("{members}{quorum}{status}\n")
 }
 

@@ -153,7 +153,7 @@ fn qdevice_keeps_node_quorate() {
         [cluster]
         config = "corosync.conf"
         [expect]
-        allow = ["no-connection"]
+        allow = ["no-connection", "uncut-traffic"]
         {three}[[step]]
         partition = [[1], [2]]
         {two}[[step]]

@@ -1,7 +1,6 @@
 //! The host name, random numbers and arguments that a process gets.
 
 use std::collections::BTreeSet;
-use std::fs;
 
 use quorate_testkit::CProgram;
 use quorate_testkit::command::{printed, quorate};
@@ -28,9 +27,7 @@ fn hostname_follows_variable_also_in_cleared_environment() {
     ] {
         assert_eq!(output(before, &["hostname"]), "node2 node2 node2 Linux\n");
     }
-    let real = fs::read_to_string("/proc/sys/kernel/hostname").expect("/proc is mounted");
-    let expected = format!("{0} {0} {0} Linux\n", real.trim_end());
-    assert_eq!(output(&[], &["hostname"]), expected);
+    assert_eq!(output(&[], &["hostname"]), "node1 node1 node1 Linux\n");
 }
 
 #[quorate_testkit::test("cc")]

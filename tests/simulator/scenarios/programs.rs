@@ -50,7 +50,7 @@ fn each_node_has_variables_host_name_and_labels() {
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
-fn single_node_keeps_output_and_host_name() {
+fn single_node_keeps_bare_output_and_has_its_host_name() {
     let run = [
         "run",
         "-q",
@@ -61,8 +61,7 @@ fn single_node_keeps_output_and_host_name() {
         "-c",
         "uname -n; echo $QUORATE_NODE; ls $QUORATE_NODE_DIR",
     ];
-    let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("/proc is mounted");
-    assert_eq!(printed(&with_scenario(&[]).quorate(&run)), machine + "2\n");
+    assert_eq!(printed(&with_scenario(&[]).quorate(&run)), "node2\n2\n");
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]

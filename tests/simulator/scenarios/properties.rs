@@ -38,7 +38,9 @@ fn invariant_runs_after_each_step_and_between() {
         )
     };
     let first = moments("1");
-    assert!(first.contains(&20.0) && first.contains(&50.0), "{first:?}");
+    // Each process of the service has moved the date on by a microsecond.
+    let has = |step: f64| first.iter().any(|at| (step..step + 0.000_1).contains(at));
+    assert!(has(20.0) && has(50.0), "{first:?}");
     assert!(first.iter().any(|at| 20.0 < *at && *at < 50.0), "{first:?}");
     assert!(first.last() > Some(&50.0), "{first:?}");
     assert_eq!(moments("1"), first);

@@ -1,5 +1,5 @@
 /*
- * member MODE - a daemon on libcpg and libquorum that prints what it receives, with its node and CLOCK_MONOTONIC.
+ * member MODE - a daemon on libcpg and libquorum that prints what it receives, with its node and the date.
  *
  *   heartbeat  multicasts once a second
  *   echo       multicasts whenever it has received its own message
@@ -23,7 +23,7 @@ static long long now_us(void)
 {
 	struct timespec now;
 
-	clock_gettime(CLOCK_MONOTONIC, &now);
+	clock_gettime(CLOCK_REALTIME, &now);
 	return now.tv_sec * 1000000LL + now.tv_nsec / 1000;
 }
 

@@ -208,7 +208,8 @@ int main(int argc, char **argv)
 {
 	unsigned int seed = argc == 3 ? (unsigned int)atoi(argv[1]) : 0;
 
-	lateness = argc == 3 ? atoll(argv[2]) : 0;
+	/* Each other process moves the clock on by a microsecond, perhaps during a wait. */
+	lateness = (argc == 3 ? atoll(argv[2]) : 0) + MAX_PROCESSES * 1000;
 	for (int left = rand_r(&seed) % MAX_PROCESSES; left >= 0; left--) {
 		unsigned int own = (unsigned int)rand_r(&seed);
 

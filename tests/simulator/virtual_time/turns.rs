@@ -148,9 +148,9 @@ fn stalls_take_a_tenth_at_most() {
 }
 
 #[quorate_testkit::test("cc /usr/bin/python3")]
-fn checks_take_no_time() {
-    let check =
-        "'a=$(date +%s%N); for i in $(seq 30); do echo | cat; done; test $a = $(date +%s%N)'";
+fn checks_take_only_microsecond_of_each_process() {
+    let check = "'a=$(date +%s%N); for i in $(seq 30); do echo | cat; done; \
+        test $(($(date +%s%N) - a)) -lt 100000'";
     let head = formatdoc! {r#"
         {STALLS}invariant = {check}
         eventually = {check}

@@ -112,8 +112,7 @@ pub(crate) fn publish_warnings(testbed: &mut Testbed<'_>) -> Result<()> {
 }
 
 /// Returns a skipped check, which the user sees as a warning, for each thing that the programs have
-/// needed so far and the simulation cannot provide, such as a partition of their own TCP
-/// connections.
+/// needed so far and the simulation cannot provide, such as a reboot of their machine.
 pub(crate) fn unsimulated(testbed: &mut Testbed<'_>) -> Vec<Check> {
     let now = testbed.now();
     let error = testbed.read_reports().err();
