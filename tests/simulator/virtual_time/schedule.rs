@@ -14,6 +14,7 @@ use super::waits::keep_processors_busy;
 /// Every way to wake a program: handshakes, replies that wait for a paused node, events, closed connections, timeouts.
 const HISTORY: &str = r#"
 schedule = "seeded"
+date = "2030-01-31T12:00:00Z"
 settle = "2s"
 [cluster]
 nodes = 3

@@ -60,6 +60,8 @@ pub(crate) struct Wait<'a> {
     /// The deadline as nanoseconds of `CLOCK_REALTIME`, if the program gave it on that clock.
     /// `deadline` is recalculated from it if the node's clock is set during the call.
     pub(crate) date: Option<u64>,
+    /// The node's skew when `deadline` was calculated from `date`.
+    pub(crate) skew: i64,
     pub(crate) on_signal: OnSignal,
     /// The signal mask during the wait.
     pub(crate) mask: Option<&'a sigset_t>,
@@ -102,6 +104,7 @@ impl<'a> Wait<'a> {
             call,
             deadline,
             date: None,
+            skew: 0,
             on_signal: OnSignal::Ends,
             mask: None,
             descriptors: None,
@@ -173,6 +176,7 @@ impl<'a> Wait<'a> {
                     break Ok(result);
                 }
             }
+            self.skew = self.clock.skew();
             self.deadline = self.current_deadline();
             // There is no result, so give up after an error of `block`, or at the deadline.
             if error != 0 || self.clock.now() >= self.deadline {
@@ -256,8 +260,9 @@ impl<'a> Wait<'a> {
                 date_of: self.date.map_or(0, |_| environment::node()),
                 ..request(kind, number)
             });
-            // The date may have jumped before the simulator got the request.
-            if self.deadline != self.current_deadline() {
+            // The date may have jumped before the simulator got the request. The deadline cannot
+            // show that, because the next turn may have begun, and its ticks move the deadline too.
+            if self.date.is_some() && self.skew != self.clock.skew() {
                 return 0;
             }
             loop {

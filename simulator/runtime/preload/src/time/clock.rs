@@ -132,13 +132,16 @@ impl Clock {
         let start = match epoch {
             Epoch::Boot => boot::origin().into(),
             Epoch::Unix => {
-                let skew = self
-                    .machine()
-                    .map_or(0, |own| own.skew.load(Ordering::Acquire));
-                i128::from(self.0.realtime.load(Ordering::Relaxed)) + i128::from(skew)
+                i128::from(self.0.realtime.load(Ordering::Relaxed)) + i128::from(self.skew())
             }
         };
         start + i128::from(ledger::costs())
+    }
+
+    /// Returns the sum of the jumps of this node's date.
+    pub(crate) fn skew(self) -> i64 {
+        self.machine()
+            .map_or(0, |own| own.skew.load(Ordering::Acquire))
     }
 
     /// Returns the clocks and the disk error of this process's node, or `None` if the scenario has
