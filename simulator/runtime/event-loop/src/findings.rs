@@ -78,7 +78,7 @@ pub fn take_new_processes(testbed: &mut Testbed<'_>) -> Vec<NewProcess> {
 pub fn client_processes(testbed: &mut Testbed<'_>) -> Option<Vec<ClientProcess>> {
     // A program that will wake up by a timer may still read the events since the last change, so
     // those do not count as unread.
-    let since = if testbed.scheduler().has_deadline() {
+    let since = if testbed.scheduler().next_deadline().is_some() {
         testbed.state.settling.changed_at()
     } else {
         Duration::MAX

@@ -78,6 +78,8 @@ pub enum WaitKind {
     /// Reports that the thread has run out of turn, because the kernel has woken it from a call
     /// that the preload library does not intercept. The seed may then not repeat the run.
     RanOutOfTurn = 14,
+    /// The thread is about to wait for a child, and does not announce that wait.
+    Silent = 15,
 }
 
 /// The name of the C library function in which a thread waits, padded with NULs to a fixed size.

@@ -151,7 +151,7 @@ impl Programs for Service<'_, '_> {
 
     fn needed_time(&self) -> Option<Duration> {
         let has_time = self.cleanup.as_ref()?.has_time;
-        has_time.then(|| self.programs.next_stop_deadline())?
+        has_time.then(|| self.programs.next_stop_deadline(None))?
     }
 
     fn act(&mut self, testbed: &mut Testbed<'_>, _: bool) -> Result<Option<Duration>> {

@@ -236,14 +236,14 @@ impl Scheduler {
     }
 
     #[must_use]
-    pub fn has_deadline(&self) -> bool {
-        self.threads.next_deadline().is_some()
+    pub fn next_deadline(&self) -> Option<Duration> {
+        self.threads.next_deadline()
     }
 
     /// Returns whether the programs will stay blocked until something new happens to them.
     #[must_use]
     pub fn is_blocked_for_good(&self) -> bool {
-        self.examined == Examined::Blocked && !self.has_deadline() && !self.has_traffic()
+        self.examined == Examined::Blocked && self.next_deadline().is_none() && !self.has_traffic()
     }
 
     #[must_use]

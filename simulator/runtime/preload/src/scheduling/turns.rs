@@ -116,6 +116,16 @@ pub(crate) fn ask(kind: WaitKind, call: &'static str) {
     set_errno(reason);
 }
 
+/// Tells the simulator that this thread may block without an announcement. The simulator would
+/// otherwise wait some milliseconds for one.
+pub(crate) fn warn_of_silence() {
+    keeping_errno(|| {
+        clock()
+            .and_then(Connection::own)
+            .inspect(|own| own.tell(WaitKind::Silent, 0))
+    });
+}
+
 fn has_lost_turn(clock: Clock) -> bool {
     ![TURN.get(), ANY_TURN].contains(&clock.turn())
 }

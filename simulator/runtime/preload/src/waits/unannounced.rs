@@ -93,6 +93,9 @@ interpose! {
         // The status shows a crash, so get it even if the program does not want it.
         let mut own = 0;
         let status = if status.is_null() { &raw mut own } else { status };
+        if options & libc::WNOHANG == 0 {
+            turns::warn_of_silence();
+        }
         // SAFETY: `status` is the program's pointer or points to `own`, and the other arguments are
         // the program's.
         let child = call(|| unsafe { original(process, status, options, usage) });

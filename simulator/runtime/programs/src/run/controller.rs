@@ -388,9 +388,12 @@ impl<'a, 'b> Run<'a, 'b> {
                 part: self.phase.part(),
                 virtual_time: is_virtual.then(|| testbed.now()),
                 is_wait_bounded: self.properties.is_unmet()
-                    || self.programs.next_stop_deadline().is_some()
+                    || self
+                        .programs
+                        .next_stop_deadline(scheduler.next_deadline())
+                        .is_some()
                     || matches!(testbed.player().due(), Due::At(_) | Due::Command),
-                are_programs_blocked: is_virtual && scheduler.is_blocked_for_good(),
+                are_programs_blocked: is_virtual && testbed.is_blocked_for_good(),
             });
         }
         if deadline.has_passed() {
@@ -591,6 +594,11 @@ impl<'a, 'b> Run<'a, 'b> {
         if self.programs.wake_next(testbed)? {
             return Ok(Duration::ZERO);
         }
+        let was_running = self
+            .properties
+            .command()
+            .and_then(RunningCommand::process)
+            .is_some();
         self.properties.act(self.programs, testbed)?;
         let is_retried = self.properties.is_unmet() && !self.properties.is_busy();
         match self.phase.part() {
@@ -598,7 +606,8 @@ impl<'a, 'b> Run<'a, 'b> {
             _ => {}
         }
         let command = self.properties.command().and_then(RunningCommand::process);
-        let is_awaited = command.is_some() && testbed.scheduler().pace() == Pace::Idle;
+        let is_awaited =
+            !was_running && command.is_some() && testbed.scheduler().pace() == Pace::Idle;
         Ok(if is_awaited {
             COMMAND_TIME
         } else {

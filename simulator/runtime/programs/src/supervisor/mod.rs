@@ -235,7 +235,7 @@ impl<'a> Supervisor<'a> {
     pub(crate) fn due(&self, testbed: &Testbed<'_>) -> Option<Duration> {
         let restarts = self.all.iter().filter_map(|program| program.restart_at);
         restarts
-            .chain(self.next_stop_deadline())
+            .chain(self.next_stop_deadline(testbed.scheduler().next_deadline()))
             .chain(self.first_ready(testbed).map(|_| testbed.now()))
             .min()
     }
@@ -430,7 +430,10 @@ impl<'a> Supervisor<'a> {
     /// Starts, signals or kills one program, if that is due. Returns whether anything was due.
     pub(crate) fn wake_next(&mut self, testbed: &mut Testbed<'_>) -> io::Result<bool> {
         let now = testbed.now();
-        if self.next_stop_deadline().is_some_and(|at| at <= now) {
+        if self
+            .next_stop_deadline(Some(now))
+            .is_some_and(|at| at <= now)
+        {
             self.kill_at_stop_deadline(now);
             return Ok(true);
         }

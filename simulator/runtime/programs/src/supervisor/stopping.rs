@@ -27,14 +27,17 @@ impl Program {
 
     /// Returns the virtual time by which the program must exit: that of its SIGTERM plus its time
     /// to stop. Returns `None` if it has had no SIGTERM, or has already exited or been killed.
-    fn stop_deadline(&self) -> Option<Duration> {
+    /// Virtual time will next stop no later than `next`, if that is known.
+    fn stop_deadline(&self, next: Option<Duration>) -> Option<Duration> {
         if self.child.is_none() || self.life.has_outlasted_stop {
             return None;
         }
         let deadline = self.life.stopping_since? + self.time_to_stop();
-        // A process that the kernel keeps from running cannot use virtual time.
-        let is_frozen = with_descendants(self.process()).into_iter().any(is_held);
-        (!is_frozen || self.spec.stop_timeout.is_some()).then_some(deadline)
+        // A process that the kernel keeps from running cannot use virtual time. That is slow to
+        // find out, and matters only when the deadline is due next.
+        let is_frozen = || with_descendants(self.process()).into_iter().any(is_held);
+        let is_far = next.is_some_and(|next| next < deadline);
+        (is_far || self.spec.stop_timeout.is_some() || !is_frozen()).then_some(deadline)
     }
 
     /// Kills the program, and records that it has not exited in time after SIGTERM.
@@ -113,15 +116,18 @@ impl Supervisor<'_> {
         false
     }
 
-    pub(crate) fn next_stop_deadline(&self) -> Option<Duration> {
-        self.all.iter().filter_map(Program::stop_deadline).min()
+    pub(crate) fn next_stop_deadline(&self, next: Option<Duration>) -> Option<Duration> {
+        self.all
+            .iter()
+            .filter_map(|it| it.stop_deadline(next))
+            .min()
     }
 
     pub(super) fn kill_at_stop_deadline(&mut self, now: Duration) {
         let late = self
             .all
             .iter_mut()
-            .find(|it| it.stop_deadline().is_some_and(|at| at <= now));
+            .find(|it| it.stop_deadline(Some(now)).is_some_and(|at| at <= now));
         late.into_iter().for_each(Program::kill_as_late);
     }
 

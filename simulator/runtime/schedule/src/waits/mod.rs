@@ -299,6 +299,7 @@ impl Waits {
                 sender.or_insert_with(|| Some(process::title(process)));
             }
             WaitKind::RanOutOfTurn => self.out_of_turn = Some(process::title(process)),
+            WaitKind::Silent => waiter.was_silent = true,
             WaitKind::Signals => self.dirty.includes_all = true,
             WaitKind::Wake | WaitKind::Left | WaitKind::Watches => {}
             // All other kinds begin a wait.
