@@ -191,6 +191,16 @@ pub(crate) fn announce<R>(sends: bool) -> Option<R> {
     None
 }
 
+/// Ends the turn after a signal to another process, which may die or stop of it. The sender would
+/// otherwise race with the kernel, as in `waitpid` with `WNOHANG`. Returns the call's `result`.
+fn after_killing(process: pid_t, number: c_int, result: c_int) -> c_int {
+    if result == 0 && number != 0 && turns::are_enabled() && process != std::process::id() as pid_t
+    {
+        turns::ask(WaitKind::Turn, "kill");
+    }
+    result
+}
+
 /// Defines replacements for functions that send a signal, such as `tgkill`.
 macro_rules! interpose_senders {
     ($($name:ident($($argument:ident: $type:ty),*);)*) => {
@@ -209,12 +219,12 @@ interpose! {
     fn kill(process: pid_t, number: c_int) -> c_int {
         crashes::before_sending(process, number);
         announce(number != 0)
-    }
+    } => |result| after_killing(process, number, result);
 
     fn killpg(group: pid_t, number: c_int) -> c_int {
         crashes::before_sending(group.wrapping_neg(), number);
         announce(true)
-    }
+    } => |result| after_killing(0, number, result);
 }
 
 interpose_senders! {

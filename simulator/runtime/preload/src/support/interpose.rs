@@ -145,13 +145,13 @@ pub(crate) use declare_original;
 /// Each body returns an `Option`. If it returns `None`, the original function is called with the
 /// same arguments, so `?` means "leave this call to the C library". `missing` is the result if the
 /// C library is too old to have the original. An argument after `; ...` is variadic in the
-/// original.
+/// original. A closure after `=>` gets the result in either case, and returns the final one.
 macro_rules! interpose {
     (missing $missing:expr; $(
         $(#[$attribute:meta])*
         fn $name:ident(
             $($argument:ident: $type:ty),* $(; $dots:tt $extra:ident: $extra_type:ty)?
-        ) -> $result:ty $body:block
+        ) -> $result:ty $body:block $(=> $after:expr;)?
     )*) => {$(
         $crate::support::interpose::declare_original!($name($($type),* $(, $dots)?) -> $result);
 
@@ -162,15 +162,17 @@ macro_rules! interpose {
         #[unsafe(no_mangle)]
         pub(crate) unsafe extern "C-unwind" fn $name($($argument: $type),* $(, $extra: $extra_type)?) -> $result {
             let body = || -> Option<$result> { $body };
-            if let Some(result) = body() {
-                return result;
-            }
-            let Some(original) = $name::original() else {
-                return $missing as $result;
+            let result = match body() {
+                Some(result) => result,
+                None => match $name::original() {
+                    // SAFETY: the caller's arguments are valid for the original, and are passed on
+                    // unchanged.
+                    Some(original) => unsafe { original($($argument),* $(, $extra)?) },
+                    None => $missing as $result,
+                },
             };
-            // SAFETY: the caller's arguments are valid for the original, and are passed on
-            // unchanged.
-            unsafe { original($($argument),* $(, $extra)?) }
+            $(let result = ($after)(result);)?
+            result
         }
     )*};
 }
