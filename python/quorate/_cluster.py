@@ -51,7 +51,7 @@ class Cluster(Operations):
             words.append("--other-machine")
         if session_options.get("real") if real is None else real:
             for option in options:
-                if option.startswith(("--pace", "--compat", "--allow-users")):
+                if option.startswith(("--pace", "--compat")):
                     raise NeedsSimulationError(f"only the simulation has {option}")
             words.append("--real")
         elif not any(option.startswith("--pace") for option in options):

@@ -136,6 +136,20 @@ def test_connection_across_partition_takes_verdict():
         cluster.node(1).run(["bash", "-c", f": > /dev/tcp/127.0.0.1/{listener.output}"], check=True)
 
 
+def test_own_network_is_cut_by_partition(tmp_path):
+    scenario = tmp_path / "scenario.toml"
+    scenario.write_text("own_network = true\ncluster.nodes = 3\n")
+    call = [sys.executable, "-c", "import socket; socket.create_connection(('node2', 7000))"]
+    with quorate.Cluster(scenario=scenario) as cluster:
+        assert b"Connection refused" in cluster.node(1).run(call, capture_output=True).stderr
+        cluster.partition([1], [2, 3])
+        caller = cluster.node(1).spawn(call)
+        cluster.advance(120)
+        assert caller.poll() is None
+        assert caller.wait() == 1
+        assert "Connection timed out" in caller.output
+
+
 def test_crash_that_only_tidying_has_collected_fails():
     with pytest.raises(quorate.Error, match=r"SIGSEGV.*worker-crash"), quorate.Cluster() as cluster:  # noqa: SIM117
         with cluster.node(1).spawn(CRASH, shell=True) as program:

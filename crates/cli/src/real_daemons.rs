@@ -13,7 +13,7 @@ use crate::output::{report, warn};
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct RealArguments {
     /// Run the installed corosync on each node, in namespaces and in real time; needs no root
-    #[arg(long, conflicts_with_all = ["compat", "allow_users"], help_heading = "Cluster")]
+    #[arg(long, conflicts_with = "compat", help_heading = "Cluster")]
     pub(crate) real: bool,
     /// The corosync executable for --real [default: found in PATH]
     #[arg(

@@ -5,7 +5,7 @@ use quorate_testkit::{Shell, source_root};
 
 use super::{inputs, isolated};
 
-const ESCAPED: &str = "has escaped the fault; pass --real";
+const ESCAPED: &str = "has escaped the fault; put `own_network = true`";
 const NO_ADDRESS: &str = "simulated nodes have no addresses";
 
 const PARTITION: &str = "partition = [[1], [2, 3]]";
@@ -154,7 +154,7 @@ fn crash_stays_failure_although_traffic_has_escaped() {
 }
 
 #[quorate_testkit::test("user-namespaces cc ip")]
-fn private_node_that_calls_its_peer_causes_warning() {
+fn private_node_that_calls_node_without_network_causes_warning() {
     let shell = peers(PARTITION);
     let scenario = shell.read("s.toml");
     for (peer, warnings) in [("node2 7002", 1), ("127.0.0.1 7001", 0)] {
@@ -164,6 +164,7 @@ fn private_node_that_calls_its_peer_causes_warning() {
                 {scenario}[[program]]
                 command = './peer tcp {peer}'
                 private = ['/run']
+                nodes = [1]
             "},
         );
         let output = isolated(&shell, "quorate run -q --scenario s.toml", 0, &[]);
@@ -223,7 +224,7 @@ fn address_of_node_works_where_program_listens() {
 #[quorate_testkit::test("user-namespaces cc ip")]
 fn port_of_other_node_or_job_is_explained() {
     let shell = peers(PARTITION);
-    let explained = ["found port 7009 in use", "needs `own_network = true`"];
+    let explained = ["found port 7009 in use", "put `own_network = true`"];
     let program = "env QUORATE_NODE=9 ./peer tcp";
     isolated(
         &shell,

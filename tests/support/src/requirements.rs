@@ -72,7 +72,7 @@ impl Requirements {
     /// Requires that an ordinary user may create namespaces.
     pub fn user_namespaces(mut self) -> Self {
         self.user_namespaces = true;
-        self.programs(&["setpriv", "unshare"])
+        self.programs(&["ip", "setpriv", "unshare"])
     }
 
     /// Requires programs.

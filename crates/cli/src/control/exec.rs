@@ -9,7 +9,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow};
-use quorate_programs::exec::{NodeEntry, is_private, open_namespaces};
+use quorate_programs::exec::{NodeEntry, has_own_network, is_private, open_namespaces};
 use quorate_programs::{NotPreloaded, real};
 use quorate_scenario::{CorosyncLibraryUsers, Libraries, NodeNames};
 use quorate_spawn::{environment, libraries, preload};
@@ -95,9 +95,8 @@ pub(crate) fn exec(arguments: &Exec, ignores_interrupt: bool) -> Result<Exit, Co
     // Inside a `quorate run`, the run has already confined all its programs together, and itself
     // reports the programs that the preload library could not be loaded into.
     let not_preloaded = (!is_run(cluster)).then(|| {
-        // A private node needs no confinement: no abstract socket of the machine is reachable from
-        // its network namespace.
-        if !is_private(&run_dir) {
+        // No abstract socket of the machine is reachable from a node's own network namespace.
+        if !is_private(&run_dir) && !has_own_network(&run_dir) {
             arguments.confinement.apply();
         }
         NotPreloaded::from_now(cluster)
@@ -158,6 +157,10 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
     if !matches!(open_namespaces(&run_dir), Ok(None)) {
         output::report(
             "warning: a shell does not see the private paths of its node; 'quorate exec' does",
+        );
+    } else if has_own_network(&run_dir) {
+        output::report(
+            "warning: a shell is outside the network of its node; 'quorate exec' is not",
         );
     }
     // JSON strings must be UTF-8, whereas the shell lines below may contain any bytes.

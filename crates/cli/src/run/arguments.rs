@@ -3,8 +3,6 @@
 //! Making the plan reads all files and finds all mistakes in the arguments, before any node or
 //! program starts.
 
-use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -181,8 +179,6 @@ pub(super) struct Plan {
     pub(super) pace: quorate_schedule::Pace,
     /// The corosync executable for `--real`, or `None` if the nodes are simulated.
     pub(super) corosync: Option<quorate_real::Corosync>,
-    /// The local addresses of the run's own network, or `None` if it uses the machine's network.
-    pub(super) own_addresses: Option<BTreeSet<IpAddr>>,
     pub(super) options: RunOptions,
     /// The program to which `--debug` attaches a debugger, and when it does so.
     pub(super) debugging: Option<Debugging>,
@@ -275,12 +271,12 @@ impl Arguments {
         let is_seeded = pace == Pace::Idle && scenario.schedule.is_seeded();
         scenario.date.get_or_insert(start_date(is_seeded));
         self.real.adapt(&mut scenario);
+        scenario.validate_own_network()?;
         let debugging = self.debug.debugging(&names, &programs)?;
         if pace != Pace::Idle || self.in_search || debugging.is_some() {
             old_find = None;
         }
         Ok(Plan {
-            own_addresses: scenario.own_addresses()?,
             corosync: self.real.corosync(&scenario)?,
             options: RunOptions {
                 node: main_node,

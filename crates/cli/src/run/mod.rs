@@ -63,12 +63,6 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     {
         arguments.confinement.apply();
     }
-    // This must follow the look for the machine's corosync, whose sockets the new network hides,
-    // and precede the relay's thread.
-    if let Some(addresses) = &plan.own_addresses {
-        let entered = quorate_real::enter_own_network(addresses).context("own_network");
-        entered.map_err(CommandError::internal)?;
-    }
     output::relayed(|| run_plan(&arguments, &plan).map_err(CommandError::internal))
 }
 

@@ -58,7 +58,7 @@ pub(crate) struct Arguments {
     )]
     pub(super) shard: Shard,
     /// Run a find on real daemons, and say how often it fails there
-    #[arg(long, conflicts_with_all = ["real", "allow_users"], help_heading = "Results")]
+    #[arg(long, conflicts_with = "real", help_heading = "Results")]
     pub(super) confirm: bool,
     /// The maximum number of steps in a history
     #[arg(long, value_name = "N", default_value_t = 12,

@@ -86,7 +86,7 @@ impl Arguments {
                 self.cluster.refuse_second_cluster()?;
                 self.real.corosync(&loaded.scenario)?;
                 self.real.adapt(&mut loaded.scenario);
-                loaded.scenario.own_addresses()?;
+                loaded.scenario.validate_own_network()?;
                 self.properties
                     .add_to(&mut loaded.scenario, directory.as_deref())?;
                 let name = loaded.scenario.file.clone();

@@ -140,7 +140,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         }
         arguments.real.adapt(&mut scenario);
         scenario
-            .ensure_shared_network()
+            .validate_own_network()
             .map_err(CommandError::usage)?;
         let programs = specs(&scenario, Vec::new()).map_err(CommandError::usage)?;
         if let (Some(files), Some(_)) = (&arguments.owners_files, scenario.simulated_only()) {

@@ -102,6 +102,9 @@ impl Cluster {
             Operation::FaultOn(name) => self.switch_fault(name, true),
             Operation::FaultOff(name) => self.switch_fault(name, false),
         }
+        if let Operation::Partition(_) | Operation::Cut(_) | Operation::Heal = operation {
+            self.act_on_machines(operation.clone());
+        }
         Ok(CsError::CS_OK)
     }
 

@@ -70,9 +70,9 @@ pub trait Nodes {
     /// `power_off` queue. The cluster does not control processes, so the caller must carry them
     /// out.
     fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)>;
-    /// Takes the applied operations that affect the nodes' disks and dates, such as `disk_error`,
-    /// `clock_step` and power cuts. The cluster models neither disks nor dates, so the caller has
-    /// to carry these out.
+    /// Takes the applied operations that affect the nodes' disks, dates and own networks, such as
+    /// `disk_error`, partitions and power cuts. The cluster models none of these three, so the caller
+    /// has to carry them out.
     fn take_machine_operations(&mut self) -> Vec<Operation> {
         Vec::new()
     }

@@ -1,12 +1,11 @@
-//! Decides whether the key `own_network` can serve a scenario, and which addresses it needs.
+//! Decides which nodes have a network of their own, and whether `own_network` can serve a scenario.
 
-use std::collections::BTreeSet;
-use std::net::IpAddr;
-
-use quorate_conf::{Address, ClusterConfig};
+use quorate_conf::ClusterConfig;
+use quorate_engine::NodeId;
 
 use crate::check::Place;
 use crate::operation::Operation;
+use crate::program::Private;
 use crate::scenario::Scenario;
 
 #[derive(Debug, thiserror::Error)]
@@ -17,49 +16,42 @@ pub struct OwnNetworkError {
 }
 
 impl Scenario {
-    /// Returns every address that a node ever has, on any link, or `None` without `own_network`.
-    /// Real daemons ignore the key, so the validation of a scenario cannot make these checks.
+    #[must_use]
+    pub fn has_own_network(&self, node: NodeId) -> bool {
+        self.own_network.is_some() || Private::of_node(&self.programs, node).is_some()
+    }
+
+    /// Checks that the nodes can reach each other with `own_network`. Real daemons ignore the key,
+    /// so the validation of a scenario cannot make this check.
     ///
     /// # Errors
     ///
-    /// If a node is private, or its address is unknown.
-    pub fn own_addresses(&self) -> Result<Option<BTreeSet<IpAddr>>, OwnNetworkError> {
-        if let Some(program) = self.programs.iter().find(|it| it.private.is_some()) {
-            self.refuse_own_network(format!(
-                "the program '{}' makes its nodes private, and a private node reaches no other; \
-                 remove `private` and `users`, or pass --real",
-                program.name
-            ))?;
-        }
-        let mut addresses = BTreeSet::new();
+    /// If a node has no address, or only those of its loopback interface.
+    pub fn validate_own_network(&self) -> Result<(), OwnNetworkError> {
         for config in self.configs() {
             for node in config.nodes() {
                 if node.links().next().is_none() {
                     self.refuse_own_network(format!("node {} has no address", node.id))?;
                 }
-                for (link, address) in node.links() {
-                    if let Some(Address::Unresolved(name)) = config.address(node, link) {
-                        self.refuse_own_network(format!(
-                            "the host name {name} of node {} does not resolve; \
-                             write its address in corosync.conf, or pass --real",
-                            node.id
-                        ))?;
-                    }
-                    addresses.insert(address.to_canonical());
+                if config.nodes().len() > 1 && node.links().all(|(_, it)| it.is_loopback()) {
+                    self.refuse_own_network(format!(
+                        "no other node can reach the loopback address of node {}; give it another",
+                        node.id
+                    ))?;
                 }
             }
         }
-        Ok(self.own_network.is_some().then_some(addresses))
+        Ok(())
     }
 
-    /// Checks that a served cluster, whose programs may start anywhere, can run the scenario.
+    /// Checks that a cluster inside a test's process can run the scenario.
     ///
     /// # Errors
     ///
     /// If the scenario has `own_network`.
     pub fn ensure_shared_network(&self) -> Result<(), OwnNetworkError> {
-        let reason = "the programs that a test starts would be outside that network; \
-                      use 'quorate run' or 'quorate search', or real daemons";
+        let reason = "the programs that this test starts would be outside that network; \
+                      use 'quorate run', 'search' or 'serve', or pytest";
         self.refuse_own_network(reason.to_owned())
     }
 

@@ -98,8 +98,7 @@ pub struct Scenario {
     /// Whether the event log is also written to the directory that all nodes share, so that the
     /// shell commands of checks and properties can read it.
     pub shares_log: bool,
-    /// The place of `own_network = true`, if the run is to have a network namespace in which the
-    /// nodes' addresses are local.
+    /// The place of `own_network = true`, if each node is to have its own network.
     pub own_network: Option<Place>,
     /// The steps, in the order in which they run.
     pub steps: Vec<Step>,

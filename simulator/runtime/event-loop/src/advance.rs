@@ -18,6 +18,7 @@ pub(crate) fn agenda(testbed: &Testbed<'_>, requested: Agenda) -> Agenda {
         now: testbed.now(),
         event: pending.event,
         is_event_awaited: pending.is_event_awaited,
+        frame: testbed.next_frame(),
         awaits_settling: requested.awaits_settling || due == Due::Idle,
         has_programs: testbed
             .state
@@ -30,7 +31,8 @@ pub(crate) fn agenda(testbed: &Testbed<'_>, requested: Agenda) -> Agenda {
     };
     // Decide whether the programs have settled. That depends on the messages in flight, and on how
     // soon a program will wake up or be acted on.
-    let has_traffic = pending.has_traffic || testbed.scheduler().has_traffic();
+    let has_traffic =
+        pending.has_traffic || testbed.scheduler().has_traffic() || testbed.has_frames();
     let wake_ups = [testbed.scheduler().next_wake_up(&agenda), agenda.action];
     let wake_up = wake_ups.into_iter().flatten().min();
     agenda.is_settled = pending.is_stable

@@ -6,9 +6,10 @@
 //!
 //! 1. a reply that a node holds for a program;
 //! 2. a thread of a check, which takes no virtual time;
-//! 3. a notification that a node holds, if it is due;
-//! 4. a reply to a control client, or an action of the caller, such as the start of a program;
-//! 5. whatever is due first in virtual time. At equal times, an event of the cluster precedes a
+//! 3. the frames of the programs' own network that are due;
+//! 4. a notification that a node holds, if it is due;
+//! 5. a reply to a control client, or an action of the caller, such as the start of a program;
+//! 6. whatever is due first in virtual time. At equal times, an event of the cluster precedes a
 //!    step, and a step precedes a thread.
 //!
 //! The seed chooses among held replies and notifications. A thread is due when it was woken, plus a
@@ -178,6 +179,7 @@ impl<'a> EventLoop<'a> {
                 self.control.serve(&mut self.testbed, is_readable)?,
                 programs.follow(&mut self.testbed)?,
                 self.explain_hangs(),
+                self.testbed.frame_timeout(),
             ];
             if self.control.continue_stop(&mut self.testbed) {
                 judge::observe(&mut self.testbed)?;
@@ -249,15 +251,12 @@ impl<'a> EventLoop<'a> {
             self.testbed.observe_clients();
         }
 
+        let commands = programs.commands();
+        self.testbed.collect_frames(!commands.is_empty())?;
         let agenda = self.agenda(programs);
         // Find out whether all programs are blocked. In lockstep, requests are answered only then.
         // Time may skip only if the deadline of every thread is known too.
-        let mut state = program_state::poll(
-            &mut self.testbed,
-            &agenda,
-            &programs.commands(),
-            &self.control,
-        )?;
+        let mut state = program_state::poll(&mut self.testbed, &agenda, &commands, &self.control)?;
         if state == ProgramsState::Blocked {
             if is_in_lockstep {
                 if let Some(timeout) = lockstep::serve(&mut self.testbed)? {
@@ -290,10 +289,14 @@ impl<'a> EventLoop<'a> {
             return Ok(Some(timeout));
         }
         for _ in 0..BATCH {
+            // Programs that are not all blocked are not examined again, or time might never advance.
+            if self.testbed.deliver_frames()? && state == ProgramsState::Blocked {
+                return Ok(AT_ONCE);
+            }
             if state == ProgramsState::Blocked {
                 program_state::observe_traffic(&mut self.testbed);
             }
-            // Try items 3 to 5 of the list at the top of this file. Each call acts if it can, and
+            // Try items 4 to 6 of the list at the top of this file. Each call acts if it can, and
             // then the programs get to react.
             if lockstep::release(&mut self.testbed, Output::Event)? {
                 return Ok(AT_ONCE);

@@ -111,7 +111,7 @@ impl HangDetector {
             (false, LONGEST_REAL_STEP)
         } else {
             (
-                scheduler.is_blocked_for_good() && !is_cluster_active,
+                testbed.is_blocked_for_good() && !is_cluster_active,
                 LONGEST_STEP,
             )
         };

@@ -32,6 +32,7 @@ mod lockstep;
 mod log;
 mod node_processes;
 mod node_programs;
+mod own_network;
 mod program_state;
 mod run_state;
 mod settle;

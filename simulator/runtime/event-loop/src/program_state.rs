@@ -116,7 +116,8 @@ pub(crate) fn observe_traffic(testbed: &mut Testbed<'_>) {
     let slow_start = testbed.scheduler().slow_start();
     testbed.state.settling.excuse(slow_start);
     let pending = testbed.backend.pending_work();
-    let has_traffic = pending.has_traffic || testbed.scheduler().has_traffic();
+    let has_traffic =
+        pending.has_traffic || testbed.scheduler().has_traffic() || testbed.has_frames();
     let now = testbed.now();
     let settling = &mut testbed.state.settling;
     settling.observe(now, has_traffic, pending.delayed_until);

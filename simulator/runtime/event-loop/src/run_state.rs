@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use quorate_cluster::player::{Due, ScenarioPlayer};
+use quorate_real::SimulatedNetwork;
 use quorate_scenario::{NodeId, Nodes, Scenario};
 use quorate_schedule::Scheduler;
 
@@ -26,6 +27,7 @@ pub struct RunState<'a> {
     pub programs: NodePrograms,
     pub(crate) hardware_faults: HardwareFaults,
     pub(crate) limits: Limits,
+    pub(crate) network: Option<SimulatedNetwork>,
     pub log: Log<'a>,
     /// The virtual time at which a program was last started. A step that is due at the same instant
     /// waits until the new program has run. While such a step is waiting, further starts do not
@@ -43,6 +45,7 @@ impl<'a> RunState<'a> {
         scenario: &'a Scenario,
         mut scheduler: Scheduler,
         limits: Limits,
+        network: Option<SimulatedNetwork>,
         log: LogSink<'a>,
     ) -> Self {
         Self {
@@ -51,6 +54,7 @@ impl<'a> RunState<'a> {
             hardware_faults: HardwareFaults::new(scenario, &mut scheduler),
             scheduler,
             limits,
+            network,
             settling: Settling::new(scenario.settle),
             programs: NodePrograms::default(),
             log: Log::new(log),
@@ -93,6 +97,9 @@ impl<'a> RunState<'a> {
         scheduler.set_time(now);
         self.hardware_faults.follow_boots(&records, scheduler);
         let operations = nodes.take_machine_operations();
+        if let Some(network) = &mut self.network {
+            operations.iter().for_each(|it| network.apply(it));
+        }
         if !operations.is_empty() {
             self.log
                 .write(&self.hardware_faults.apply(now, &operations, scheduler));

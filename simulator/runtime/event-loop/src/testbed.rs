@@ -11,7 +11,9 @@ use std::time::{Duration, SystemTime};
 use quorate_cluster::player::{Due, Reaction, ScenarioPlayer};
 use quorate_daemon::DaemonError;
 use quorate_preload_protocol::reports::{Fact, Report};
+use quorate_preload_protocol::tcp::TIMEOUTS;
 use quorate_proto::CsError;
+use quorate_real::SimulatedNetwork;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::message::Refusal;
 use quorate_scenario::{
@@ -24,7 +26,7 @@ use crate::backend::{Backend, Change};
 use crate::error::Result;
 use crate::hardware_faults;
 use crate::judge::Observations;
-use crate::limits::{Limits, refusal};
+use crate::limits::{Limits, create_shared, refusal};
 use crate::log::LogSink;
 use crate::run_state::RunState;
 use crate::test_process::TestProcesses;
@@ -60,8 +62,18 @@ impl<'a> Testbed<'a> {
         scenario: &'a Scenario,
         log: LogSink<'a>,
     ) -> Result<Self> {
-        let limits = Limits::new(backend.server().runtime_dir(), scenario, scheduler.pace())?;
-        let mut state = RunState::new(scenario, scheduler, limits, log);
+        let directory = backend.server().runtime_dir();
+        let limits = Limits::new(directory, scenario, scheduler.pace())?;
+        let has_network = scheduler.can_skip()
+            && scenario
+                .nodes()
+                .into_iter()
+                .any(|it| scenario.has_own_network(it));
+        let timeouts = has_network
+            .then(|| create_shared(&directory.join(TIMEOUTS)))
+            .transpose()?;
+        let network = timeouts.map(|file| SimulatedNetwork::new(scenario.seed, file));
+        let mut state = RunState::new(scenario, scheduler, limits, network, log);
         let mut operations = scenario.operations();
         if let Some(reason) =
             operations.find_map(|it| hardware_faults::refusal(it, &mut state.scheduler))
@@ -109,6 +121,12 @@ impl<'a> Testbed<'a> {
     #[must_use]
     pub fn scheduler(&self) -> &Scheduler {
         &self.state.scheduler
+    }
+
+    /// Returns whether the programs will stay blocked until something new happens to them.
+    #[must_use]
+    pub fn is_blocked_for_good(&self) -> bool {
+        self.scheduler().is_blocked_for_good() && self.next_frame().is_none()
     }
 
     /// Returns the cluster's temporary directory, which contains the nodes' sockets and files.
@@ -189,6 +207,9 @@ impl<'a> Testbed<'a> {
             let scenario = self.state.scenario;
             if !matches!(fact, Fact::Crash { signal, .. } if scenario.allows_abort(128 + signal)) {
                 self.state.limits.note(node, fact, self.backend.nodes());
+            }
+            if let (Fact::Connection(it), Some(network)) = (fact, &mut self.state.network) {
+                network.describe(node, it);
             }
             self.observe_fact(node, fact);
             let node = Some(node);

@@ -49,6 +49,8 @@ pub struct Ledger {
     pub costs: AtomicI64,
     /// The kernel's time when the cluster was created.
     pub began: AtomicI64,
+    /// The number of source ports that programs have taken on the nodes' own networks.
+    pub ports: AtomicU64,
     /// The number of marks so far, of which the ring `marks` has the latest.
     marked: AtomicU64,
     /// Each has a kernel's time, and the virtual time, with the costs, by which all earlier changes were made.

@@ -23,6 +23,7 @@ pub mod disks;
 pub mod ledger;
 pub mod programs;
 pub mod reports;
+pub mod tcp;
 pub mod timers;
 pub mod version;
 pub mod waits;

@@ -151,6 +151,13 @@ pub const DEBTS: &str = "debts";
 /// file is empty while the node has no namespaces.
 pub const NAMESPACES: &str = "namespaces";
 
+/// The file in a node's directory that says how to enter its own network, unless the node is private.
+pub const NETWORK: &str = "network";
+
+/// The directory of a private node in which every account finds the cluster's files that the preload
+/// library needs. Only one account can enter the cluster's directory.
+pub const PUBLIC: &core::ffi::CStr = c"/dev/shm/.quorate";
+
 /// The names of corosync's sockets.
 pub const SERVICES: [&str; 5] = ["cmap", "cfg", "cpg", "quorum", "votequorum"];
 

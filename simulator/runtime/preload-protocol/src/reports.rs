@@ -16,6 +16,8 @@
 use core::fmt;
 use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+use crate::tcp::Connection;
+
 /// The file in the cluster's directory to which the preload library appends each [`Report`]. It
 /// begins with the cluster's [stamp](crate::version).
 pub const REPORTS: &str = "reports";
@@ -28,10 +30,10 @@ pub const REPORTS: &str = "reports";
 /// | `host ADDRESS` or `host NAME` | corosync.conf names this machine |
 /// | `node ID ADDRESS NAME` | a [`NodeName`] |
 /// | `machine NAMESPACE` | the cluster runs in this PID namespace |
-/// | `own network` | the cluster's network namespace reaches no other machine |
+/// | `network NAMESPACE` | this network namespace is a node's own, and reaches no other machine |
 pub const ADDRESSES: &str = "addresses";
 
-/// The host name of a simulated node, and the local address to which that name resolves.
+/// A name of a simulated node, and the address to which it resolves. The first is the host name.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeName<'a> {
     pub node: u32,
@@ -42,7 +44,7 @@ pub struct NodeName<'a> {
 impl<'a> NodeName<'a> {
     /// The first two bytes of the loopback addresses of the nodes that share the machine's network.
     pub const SHARED: [u8; 2] = [127, 1];
-    /// The address of each private node, which no other node can reach.
+    /// The address of a node whose network has no other, or is out of the process's reach.
     pub const PRIVATE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 1, 1));
 
     #[must_use]
@@ -127,6 +129,8 @@ pub enum Fact<'a> {
         inode: u32,
         server: Server,
     },
+    /// On a node's own network, the process makes or accepts this connection, or changes its options.
+    Connection(Connection),
     /// One process has sent another a signal such as SIGSEGV, so the receiver's death is no crash.
     Sent {
         /// The id of the process that receives the signal, or 0 for a group of processes.
@@ -313,7 +317,8 @@ impl<'a> Report<'a> {
                 process: first.parse().ok()?,
                 signal: second.parse().ok()?,
             },
-            // This event has more details, and may contain spaces, so it gets the rest of the line.
+            // These events have more details, so they get the rest of the line.
+            "connection" => Fact::Connection(Connection::parse(line.splitn(3, ' ').nth(2)?)?),
             "ends" => Fact::Ends(Ending::parse(line.splitn(3, ' ').nth(2)?)?),
             _ => return None,
         };
@@ -356,6 +361,7 @@ impl fmt::Display for Report<'_> {
                 Server::Process(id) => write!(f, "calls {process} {inode} {id}"),
             },
             Fact::Sent { process, signal } => write!(f, "sent {process} {signal}"),
+            Fact::Connection(connection) => write!(f, "connection {connection}"),
             Fact::Ends(ending) => write!(f, "ends {ending}"),
         }
     }
@@ -400,6 +406,12 @@ mod tests {
             Fact::NoAddress("10.0.0.1"),
             Fact::Forbidden("reboot"),
             Fact::NoDaemon("cpg"),
+            Fact::Connection(Connection {
+                inode: 9,
+                port: 40000,
+                peer: socket(Protocol::Tcp).address,
+                timeouts: crate::tcp::Timeouts::DEFAULT,
+            }),
             Fact::Calls {
                 process: 6,
                 inode: 9,

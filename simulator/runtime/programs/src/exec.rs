@@ -10,8 +10,8 @@ use anyhow::{Context as _, anyhow};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::unistd::Pid;
-use quorate_preload_protocol::programs::{ATTACHED, NAMESPACES};
-use quorate_real::OpenNamespaces;
+use quorate_preload_protocol::programs::{ATTACHED, NAMESPACES, NETWORK};
+use quorate_real::{OpenNamespaces, join_network};
 use quorate_scenario::Libraries;
 use quorate_spawn::environment::{Variable, of_program};
 
@@ -28,14 +28,19 @@ pub struct NodeEntry {
 
 impl NodeEntry {
     /// Looks up the environment of the node whose sockets are in `run_dir`. Without `libraries`,
-    /// the program gets the cluster's choice of client libraries.
+    /// the program gets the cluster's choice of client libraries. If the node has its own network
+    /// without being private, this process enters that, so it must have no other thread yet.
     pub fn new(run_dir: &Path, libraries: Option<Libraries>) -> anyhow::Result<Self> {
         let mut variables = of_program(run_dir, libraries)?;
         real::adapt(&mut variables, run_dir);
-        let namespaces = open_namespaces(run_dir).with_context(|| {
+        let name_node = || {
             let node = run_dir.file_name().unwrap_or_default().to_string_lossy();
             format!("node {}", node.trim_start_matches("node"))
-        })?;
+        };
+        let namespaces = open_namespaces(run_dir).with_context(name_node)?;
+        if has_own_network(run_dir) {
+            join_network(&fs::read_to_string(run_dir.join(NETWORK))?).with_context(name_node)?;
+        }
         Ok(Self {
             variables,
             namespaces,
@@ -75,6 +80,10 @@ impl NodeEntry {
 
 pub fn is_private(run_dir: &Path) -> bool {
     run_dir.join(NAMESPACES).exists()
+}
+
+pub fn has_own_network(run_dir: &Path) -> bool {
+    run_dir.join(NETWORK).exists()
 }
 
 /// Opens the namespaces that a program must enter to run on this node. Returns `None` unless the

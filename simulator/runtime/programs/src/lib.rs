@@ -19,6 +19,7 @@ mod debugger;
 pub mod exec;
 pub mod launch;
 mod node_environments;
+mod node_networks;
 mod not_preloaded;
 mod open_files;
 mod output;

@@ -20,11 +20,12 @@ use quorate_event_loop::Testbed;
 use quorate_ipc::server::Shortage;
 use quorate_preload_protocol::programs::{DEBUG_SOCKET, FILES, NAMESPACES, SYSLOG};
 use quorate_random::Rng;
-use quorate_real::{Child, Corosync, Machine, RealCluster};
+use quorate_real::{Child, Corosync, Kind, Machine, Namespaces, RealCluster};
 use quorate_scenario::{NodeId, Private, Scenario};
 use quorate_schedule::{Influence, Origin};
 
 use crate::launch::{self, Job, Options};
+use crate::node_networks::NodeNetworks;
 use crate::phase_files::PhaseFiles;
 use crate::syslog::Syslog;
 use crate::{open_files, private_node, real};
@@ -52,6 +53,8 @@ pub(crate) struct NodeEnvironments {
     variables: BTreeMap<NodeId, Vec<Variable>>,
     /// The disk and the namespaces of each private node. With `--real`, the daemons share them.
     private: BTreeMap<NodeId, Rc<RefCell<Machine>>>,
+    /// The networks of the other nodes, with `own_network`.
+    networks: Option<NodeNetworks>,
     pub(crate) syslogs: BTreeMap<NodeId, Syslog>,
     /// The node whose program `--debug` names.
     pub(crate) debugged: Option<NodeId>,
@@ -128,8 +131,12 @@ impl NodeEnvironments {
             std::os::unix::fs::symlink(&files, &usual_place).map_err(name_place)?;
         }
         quorate_spawn::libraries::choose(cluster, scenario.libraries).map_err(name_place)?;
+        let networks = scenario.own_network.as_ref().map(|_| NodeNetworks::new());
         let mut environments = Self {
             files,
+            networks: networks
+                .transpose()
+                .map_err(|error| io::Error::other(format!("own_network: {error}")))?,
             phases: PhaseFiles::default(),
             seed: scenario.seeded_random.then_some(scenario.seed),
             confines: false,
@@ -248,7 +255,13 @@ impl NodeEnvironments {
         start: &Start<'_>,
     ) -> io::Result<Job> {
         let variables = self.announce(testbed, start)?.into_iter();
+        let mut network = None;
+        self.with_network(testbed, start.node, |_, namespaces| {
+            network = Some(namespaces.network_address());
+            Ok(())
+        })?;
         Ok(Job {
+            network,
             variables: variables
                 .map(|(name, value)| [name.into(), value].join("=".as_ref()))
                 .collect(),
@@ -263,11 +276,12 @@ impl NodeEnvironments {
         start: Start<'_>,
     ) -> io::Result<Child> {
         let variables = self.announce(testbed, &start)?;
+        let is_private = self.is_private(start.node);
         let options = Options {
             confine: self.confines,
             repeat: start.repeat.is_some(),
             same_addresses: testbed.scheduler().is_in_lockstep(),
-            is_private: self.is_private(start.node),
+            is_private,
             ..start.options
         };
         let mut command = launch::command(options, &variables, start.words);
@@ -281,6 +295,12 @@ impl NodeEnvironments {
         if let Some([stdout, stderr]) = start.output {
             command.stdout(stdout).stderr(stderr);
         }
+        self.with_network(testbed, start.node, |_, namespaces| {
+            if !is_private {
+                namespaces.enter(&mut command, &[Kind::Network]);
+            }
+            Ok(())
+        })?;
         match self.private.get_mut(&start.node) {
             Some(node) => node
                 .borrow_mut()
@@ -290,20 +310,93 @@ impl NodeEnvironments {
         }
     }
 
+    /// Applies `action` to the namespaces of a simulated node that has its own network, and first
+    /// creates them if the node has not booted.
+    fn with_network(
+        &mut self,
+        testbed: &mut Testbed<'_>,
+        node: NodeId,
+        action: impl FnOnce(&mut Testbed<'_>, &Namespaces) -> io::Result<()>,
+    ) -> io::Result<()> {
+        if testbed.network().is_none() {
+            return Ok(());
+        }
+        let run_dir = testbed.run_dir(node);
+        let act = |namespaces: &Namespaces| {
+            testbed.add_network(namespaces)?;
+            action(testbed, namespaces)
+        };
+        let result = match (self.private.get(&node), &mut self.networks) {
+            (Some(machine), _) => machine.borrow_mut().booted().and_then(act),
+            (None, Some(networks)) => networks.of(node, &run_dir).and_then(act),
+            (None, None) => Ok(()),
+        };
+        result.map_err(name_node(node))
+    }
+
+    /// Connects each node that has power and its own network, unless it is connected. `is_on` says
+    /// which nodes have power.
+    pub(crate) fn connect(
+        &mut self,
+        testbed: &mut Testbed<'_>,
+        is_on: impl Fn(&Testbed<'_>, NodeId) -> bool,
+    ) -> io::Result<()> {
+        if testbed.network().is_none() {
+            return Ok(());
+        }
+        for node in testbed.nodes().ids() {
+            let is_missing = testbed.network().is_some_and(|it| !it.has(node));
+            if is_missing && is_on(testbed, node) {
+                self.attach(testbed, node)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets every account on the private nodes use virtual time. Only root's nodes have several.
+    pub(crate) fn share_clock(&self, testbed: &Testbed<'_>) {
+        if !self.has_real_daemons && nix::unistd::geteuid().is_root() {
+            for machine in self.private.values() {
+                private_node::share_clock(&mut machine.borrow_mut().disk, testbed.directory());
+            }
+        }
+    }
+
+    fn attach(&mut self, testbed: &mut Testbed<'_>, node: NodeId) -> io::Result<()> {
+        // This creates the directory of a node that a reload has added.
+        self.capture_syslog(testbed, node)?;
+        self.with_network(testbed, node, |testbed, it| testbed.attach(node, it))
+    }
+
     pub(crate) fn is_private(&self, node: NodeId) -> bool {
         self.private.contains_key(&node)
     }
 
     /// Cuts the power of a private node by ending its namespaces, which also kills the checks and
-    /// the programs of `quorate exec` inside. Does nothing for other nodes.
-    pub(crate) fn power_off(&mut self, testbed: &Testbed<'_>, node: NodeId) -> io::Result<()> {
+    /// the programs of `quorate exec` inside. Another node gets a new, unconnected network if it has
+    /// its own.
+    pub(crate) fn power_off(&mut self, testbed: &mut Testbed<'_>, node: NodeId) -> io::Result<()> {
+        if let Some(network) = testbed.network() {
+            network.detach(node);
+        }
+        if let (Some(networks), false) = (&mut self.networks, self.private.contains_key(&node)) {
+            networks.power_off(node);
+            self.capture_syslog(testbed, node)?;
+            self.with_network(testbed, node, |_, _| Ok(()))?;
+        }
         self.with_machine(node, |machine| testbed.backend.follow_power_off(machine))
     }
 
-    /// Replaces the corosync.conf and the hosts file that a private node sees. Does nothing for
-    /// other nodes.
-    pub(crate) fn install(&mut self, node: NodeId, config: &ClusterConfig) -> io::Result<()> {
-        self.with_machine(node, |machine| machine.install(config))
+    /// Replaces the corosync.conf and the hosts file that a private node sees, and gives a connected
+    /// network the addresses of the new file.
+    pub(crate) fn install(&mut self, testbed: &mut Testbed<'_>, node: NodeId) -> io::Result<()> {
+        self.with_machine(node, |machine| {
+            machine.install(testbed.nodes().file_of(node))
+        })?;
+        if testbed.network().is_some_and(|it| it.has(node)) {
+            self.attach(testbed, node)?;
+        }
+        Ok(())
     }
 
     /// Returns `Some` if a program has called reboot(2) in its node's own PID namespace. The value

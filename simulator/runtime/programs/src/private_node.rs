@@ -1,11 +1,13 @@
 //! Lays out the file system of a private node. A node is private if it has `private` paths or
 //! users, or real daemons.
 
+use std::ffi::OsStr;
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use quorate_preload_protocol::programs::{LIBRARY, NAMESPACES};
+use quorate_preload_protocol::programs::{DEBTS, LIBRARY, NAMESPACES, PUBLIC};
+use quorate_preload_protocol::{PAGE, SOCKET, ledger, reports, tcp};
 use quorate_real::{Disk, Machine};
 use quorate_scenario::Private;
 use quorate_spawn::{cache, preload};
@@ -53,4 +55,19 @@ pub(crate) fn machine(
     );
     kept.retain(|path| path.exists());
     Ok(Machine::new(hostname, disk, kept, run_dir.join(NAMESPACES)))
+}
+
+/// Makes the files that the preload library needs in the directory `cluster` appear in [`PUBLIC`].
+pub(crate) fn share_clock(disk: &mut Disk, cluster: &Path) {
+    let public = Path::new(OsStr::from_bytes(PUBLIC.to_bytes()));
+    let clock = [PAGE, SOCKET, DEBTS, ledger::LEDGER, ledger::OVERFLOW];
+    for name in clock
+        .into_iter()
+        .chain([reports::REPORTS, reports::ADDRESSES, tcp::TIMEOUTS])
+    {
+        // At the real pace there is no clock.
+        if cluster.join(name).exists() {
+            disk.share(cluster.join(name), &public.join(name));
+        }
+    }
 }

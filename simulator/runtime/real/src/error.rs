@@ -33,6 +33,12 @@ impl Error {
         Self::new(format_args!("cannot {action}"), reason)
     }
 
+    /// Converts the error of a command that begins with writes to `/proc/sys/net`.
+    pub(crate) fn of_settings(error: &io::Error) -> Self {
+        let errno = Errno::from_raw(error.raw_os_error().unwrap_or_default());
+        Self::refused(Stage::Proc, "configure a network", errno)
+    }
+
     /// Converts the error of a write to a file such as `/proc/PID/uid_map`.
     pub(crate) fn of_id_map(error: io::Error) -> Self {
         let errno = Errno::from_raw(error.raw_os_error().unwrap_or_default());
@@ -55,7 +61,7 @@ pub(crate) enum Stage {
     /// first mount or `chroot`. A policy of AppArmor or SELinux may allow the namespace, but deny
     /// these.
     Privileges,
-    /// Mounting a new `/proc`, which container runtimes prevent by masking parts of their own.
+    /// Mounting a new `/proc` or writing to it, which container runtimes prevent by masking parts.
     Proc,
     /// A step for which root uses its own capabilities, without a user namespace.
     AsRoot,
@@ -95,7 +101,9 @@ fn remedy(stage: Stage, errno: Errno, read: impl Fn(&str) -> Option<String>) -> 
             "the kernel requires CONFIG_USER_NS, CONFIG_PID_NS and CONFIG_NET_NS".into()
         }
         (Stage::Other, _) => return None,
-        (_, errno) if ![Errno::EPERM, Errno::EACCES, Errno::ENOSYS].contains(&errno) => {
+        (_, errno)
+            if ![Errno::EPERM, Errno::EACCES, Errno::ENOSYS, Errno::EROFS].contains(&errno) =>
+        {
             return None;
         }
         (Stage::Proc, _) => {

@@ -10,6 +10,7 @@
 //! * A [`Machine`] is a node through all its boots. Its [`Disk`] keeps the node's private paths
 //!   from one boot to the next.
 //! * A [`RealCluster`] runs corosync on each machine, and connects the machines by a [`Network`].
+//!   Simulated nodes get a [`SimulatedNetwork`] instead.
 //!
 //! In this crate, the *host* is the computer on which the tests run, as opposed to the nodes.
 //!
@@ -53,6 +54,6 @@ pub use gated_spawn::spawn_gated;
 pub use machine::Machine;
 pub use mounts::Mount;
 pub use namespaces::{Namespaces, Setup};
-pub use network::{Network, Rules};
+pub use network::{Network, Rules, SimulatedNetwork};
 pub use nsenter::{Kind, OpenNamespaces};
-pub use own_network::enter_own_network;
+pub use own_network::{OwnNetworks, join_network};

@@ -21,7 +21,7 @@ use crate::namespaces::{Namespaces, Setup};
 #[derive(Debug)]
 pub struct Machine {
     hostname: String,
-    pub(crate) disk: Disk,
+    pub disk: Disk,
     /// The paths of the host that stay visible on the node, even below a private directory.
     kept: Vec<PathBuf>,
     /// The file from which other processes learn how to enter the node's namespaces. The file is
@@ -78,7 +78,7 @@ impl Machine {
     }
 
     /// Returns the node's namespaces, and boots the node first if it has none or they have ended.
-    pub(crate) fn booted(&mut self) -> io::Result<&Namespaces> {
+    pub fn booted(&mut self) -> io::Result<&Namespaces> {
         let namespaces = match self.namespaces.take().filter(|old| !old.have_ended()) {
             Some(namespaces) => namespaces,
             None => self.boot()?,

@@ -22,13 +22,14 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
+use nix::sched::CloneFlags;
 use nix::unistd::{Pid, getegid, geteuid};
 use parking_lot::Mutex;
 
 use crate::child::Child;
 use crate::error::{Error, Stage};
 use crate::mounts::{self, Mount, NEW_ROOT};
-use crate::nsenter::{Kind, OpenNamespaces, pid_namespace, read_number};
+use crate::nsenter::{Kind, OpenNamespaces, namespace, read_number};
 use crate::sys::{self, Call};
 
 /// How long to wait for the killed processes of a node to end. They take longer only if a process
@@ -76,13 +77,23 @@ impl Namespaces {
         if let Some(name) = &setup.hostname {
             calls.push(Call::Hostname(mounts::c_string(name.as_ref())?));
         }
-        // Start the first process in new namespaces. It makes no call until it receives a byte.
         let kinds = Kind::ALL.iter();
         let kinds = kinds.filter(|(kind, ..)| !setup.privileged || *kind != Kind::User);
         let flags = kinds.map(|(.., flag)| *flag).collect();
+        Self::start(flags, flags, &calls, map_ids)
+    }
+
+    /// Starts a first process in the new namespaces `flags`, where it makes the `calls`. Other
+    /// processes will enter its namespaces `kinds`.
+    pub(crate) fn start(
+        flags: CloneFlags,
+        kinds: CloneFlags,
+        calls: &[Call],
+        map_ids: impl FnOnce(Pid) -> io::Result<()>,
+    ) -> Result<Self, Error> {
         let lost = |error| Error::new("the first process of the namespaces", error);
         let (control, other_end) = UnixStream::pair().map_err(lost)?;
-        let first = sys::start_first_process(flags, &calls, &other_end)
+        let first = sys::start_first_process(flags, calls, &other_end)
             .map_err(|errno| Error::refused(Stage::Create, "create namespaces", errno))?;
         drop(other_end);
         let mut namespaces = Self {
@@ -91,7 +102,7 @@ impl Namespaces {
             opened: OpenNamespaces::default(),
             children: Mutex::default(),
         };
-        if !setup.privileged {
+        if flags.contains(CloneFlags::CLONE_NEWUSER) {
             map_ids(first).map_err(Error::of_id_map)?;
         }
         // The first process has waited for its user id. Let it make the calls, and read which call
@@ -100,9 +111,9 @@ impl Namespaces {
         let call = read_number(&namespaces.control).map_err(lost)?;
         match read_number(&namespaces.control).map_err(lost)? {
             0 => {}
-            errno => return Err(failure(&calls, call as usize, Errno::from_raw(errno))),
+            errno => return Err(failure(calls, call as usize, Errno::from_raw(errno))),
         }
-        namespaces.opened = OpenNamespaces::of(namespaces.first.id(), flags)?;
+        namespaces.opened = OpenNamespaces::of(namespaces.first.id(), kinds)?;
         Ok(namespaces)
     }
 
@@ -118,7 +129,15 @@ impl Namespaces {
     #[must_use]
     pub fn address(&self) -> String {
         let id = self.id().to_string();
-        format!("{id} {}", pid_namespace(&id).unwrap_or_default())
+        format!("{id} {}", namespace(&id, "pid").unwrap_or_default())
+    }
+
+    /// Returns the text with which another process can [join](crate::join_network) the network,
+    /// such as `4711 net:[4026532304]`.
+    #[must_use]
+    pub fn network_address(&self) -> String {
+        let id = self.id().to_string();
+        format!("{id} {}", namespace(&id, "net").unwrap_or_default())
     }
 
     /// Makes a command enter the namespaces of the given `kinds`, as [`OpenNamespaces::enter`]
@@ -217,6 +236,11 @@ fn failure(calls: &[Call], at: usize, errno: Errno) -> Error {
         path.strip_prefix(NEW_ROOT).unwrap_or(&path).to_owned()
     };
     let (stage, action) = match &calls[at] {
+        Call::NewNetwork if at == 0 => (Stage::AsRoot, "create a network namespace".into()),
+        Call::NewNetwork => (Stage::Create, "create a network namespace".into()),
+        Call::Enter(_) | Call::DropCapabilities | Call::Set { .. } => {
+            (Stage::Privileges, "use a user namespace".into())
+        }
         // The first call is the first to need privileges, so a security policy shows here.
         _ if at == 0 => (Stage::Privileges, "mount in a namespace".into()),
         Call::Mount { kind, .. } if *kind == c"proc" => (Stage::Proc, "mount /proc".into()),

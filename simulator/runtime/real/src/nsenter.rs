@@ -44,7 +44,7 @@ impl Kind {
 }
 
 /// Open descriptors for the namespaces of a node, through which new processes can enter the node.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct OpenNamespaces(Vec<(Kind, Arc<File>)>);
 
 impl OpenNamespaces {
@@ -70,7 +70,7 @@ impl OpenNamespaces {
         let (process, identity) = address.split_once(' ').unwrap_or_default();
         // The process id alone could have been reused, so compare the identity of the PID namespace
         // too.
-        let is_member = |process| pid_namespace(process).is_some_and(|its| its == identity);
+        let is_member = |process| namespace(process, "pid").is_some_and(|its| its == identity);
         match process.parse() {
             _ if is_member("self") => Ok(None),
             Ok(id) if is_member(process) => Self::of(id, CloneFlags::all()).map(Some),
@@ -87,6 +87,10 @@ impl OpenNamespaces {
         let files = self.0.iter();
         let files = files.filter(|(kind, _)| *kind == Kind::User || kinds.contains(kind));
         sys::enter(command, files.map(|(_, file)| file.clone()).collect(), None);
+    }
+
+    pub(crate) fn join(self) -> nix::Result<()> {
+        sys::join(&Vec::from_iter(self.0.into_iter().map(|(_, file)| file)))
     }
 
     /// Opens a socket that reads and writes the Ethernet frames of the node's interface with this
@@ -132,10 +136,10 @@ impl OpenNamespaces {
     }
 }
 
-/// Returns the identity of a process's PID namespace, such as `pid:[4026531836]`. `process` is an
-/// id or `self`.
-pub(crate) fn pid_namespace(process: &str) -> Option<String> {
-    let link = fs::read_link(format!("/proc/{process}/ns/pid")).ok()?;
+/// Returns the identity of a process's namespace of this `kind`, such as `pid:[4026531836]`.
+/// `process` is an id or `self`.
+pub(crate) fn namespace(process: &str, kind: &str) -> Option<String> {
+    let link = fs::read_link(format!("/proc/{process}/ns/{kind}")).ok()?;
     link.into_os_string().into_string().ok()
 }
 

@@ -19,7 +19,9 @@ use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
 use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::SigSet;
-use nix::unistd::{Pid, chdir};
+use nix::unistd::{Pid, chdir, geteuid};
+use rustix::fs::{Mode, OFlags};
+use rustix::thread::{CapabilitySet, CapabilitySets, configure_capability_in_ambient_set};
 
 /// A system call with which the first process (the init) of new namespaces sets up the node.
 #[derive(Debug)]
@@ -48,6 +50,15 @@ pub(crate) enum Call {
     ChangeRoot(CString),
     Hostname(CString),
     LoopbackUp,
+    /// Enters the namespace with this path.
+    Enter(CString),
+    NewNetwork,
+    DropCapabilities,
+    /// A write to a setting in `/proc/sys`, unless the kernel lacks that setting.
+    Set {
+        path: CString,
+        value: &'static str,
+    },
 }
 
 impl Call {
@@ -84,6 +95,15 @@ impl Call {
                 Self::ChangeRoot(path) => libc::chroot(path.as_ptr()) | libc::chdir(c"/".as_ptr()),
                 Self::Hostname(name) => libc::sethostname(name.as_ptr(), name.count_bytes()),
                 Self::LoopbackUp => loopback_up(),
+                Self::Enter(path) => {
+                    return setns(open(path, OFlags::RDONLY)?, CloneFlags::empty());
+                }
+                Self::NewNetwork => libc::unshare(libc::CLONE_NEWNET),
+                Self::DropCapabilities => return set_capabilities(CapabilitySet::empty()),
+                Self::Set { path, value } => match open(path, OFlags::WRONLY) {
+                    Err(Errno::ENOENT) => 0,
+                    file => return nix::unistd::write(file?, value.as_bytes()).map(drop),
+                },
             }
         };
         match Errno::result(result) {
@@ -92,6 +112,23 @@ impl Call {
             Err(errno) => Err(errno),
         }
     }
+}
+
+fn open(path: &CStr, access: OFlags) -> Result<OwnedFd, Errno> {
+    rustix::fs::open(path, access, Mode::empty()).map_err(|it| Errno::from_raw(it.raw_os_error()))
+}
+
+/// Limits this process and the programs that it executes to these capabilities.
+fn set_capabilities(kept: CapabilitySet) -> Result<(), Errno> {
+    let sets = CapabilitySets {
+        effective: kept,
+        permitted: kept,
+        inheritable: kept,
+    };
+    let pass_on = |capability| configure_capability_in_ambient_set(capability, true);
+    let result = rustix::thread::set_capabilities(None, sets)
+        .and_then(|()| kept.iter().try_for_each(pass_on));
+    result.map_err(|it| Errno::from_raw(it.raw_os_error()))
 }
 
 /// Brings up the interface `lo`. Returns -1 and sets errno on failure, like a system call.
@@ -130,19 +167,19 @@ unsafe fn fork_with(flags: CloneFlags) -> Result<libc::pid_t, Errno> {
     Errno::result(id as libc::pid_t)
 }
 
-/// Starts the first process of new namespaces, which always include a PID namespace.
+/// Starts the first process of new namespaces.
 ///
 /// The process waits for a byte on `control`, and then makes the `calls`. It answers with two
 /// `u32`: the index of the call that has failed and its errno, or zeros. From then on it echoes
 /// each byte, which shows that it is alive. When the other end of `control` is shut down or closed,
-/// it ends all processes of the namespaces.
+/// it ends all processes of its PID namespace, if that is new.
 pub(crate) fn start_first_process(
     flags: CloneFlags,
     calls: &[Call],
     control: &UnixStream,
 ) -> Result<Pid, Errno> {
     // SAFETY: the child runs `first_process`, which only makes system calls and never returns.
-    match unsafe { fork_with(flags | CloneFlags::CLONE_NEWPID) }? {
+    match unsafe { fork_with(flags) }? {
         0 => first_process(calls, control.as_raw_fd()),
         id => Ok(Pid::from_raw(id)),
     }
@@ -213,13 +250,28 @@ unsafe fn close_from(first: c_int) {
     }
 }
 
+/// Moves this process into the `namespaces`. A user who is not root there keeps the right to add
+/// addresses, to announce them, and to enter the network of another node.
+pub(crate) fn join(namespaces: &[Arc<File>]) -> Result<(), Errno> {
+    for namespace in namespaces {
+        setns(namespace, CloneFlags::empty())?;
+    }
+    if geteuid().is_root() {
+        return Ok(());
+    }
+    set_capabilities(CapabilitySet::NET_ADMIN | CapabilitySet::NET_RAW | CapabilitySet::SYS_ADMIN)
+}
+
+pub(crate) fn make_before_exec(command: &mut Command, calls: Vec<Call>) {
+    // SAFETY: the closure only makes system calls, and neither allocates nor locks.
+    unsafe { command.pre_exec(move || Ok(calls.iter().try_for_each(Call::make)?)) };
+}
+
 /// Makes a command's process enter the `namespaces` before `exec`, and then change to `directory`
 /// if it can.
 pub(crate) fn enter(command: &mut Command, namespaces: Vec<Arc<File>>, directory: Option<CString>) {
     let enter = move || {
-        for namespace in &namespaces {
-            setns(namespace, CloneFlags::empty())?;
-        }
+        join(&namespaces)?;
         if let Some(directory) = &directory {
             // Ignore an error, because a process can have a working directory that it may not
             // enter.
@@ -305,9 +357,7 @@ fn open_packet_socket(
 ) -> Result<(), Errno> {
     const PACKET_VNET_HDR: c_int = 15;
     const RECEIVE_BUFFER: c_int = 4 << 20;
-    for namespace in namespaces {
-        setns(namespace, CloneFlags::empty())?;
-    }
+    join(namespaces)?;
     // SAFETY: `fd` is a descriptor that was just opened and has no other owner. All zeros are a
     // valid `sockaddr_ll`, and each pointer refers to a local variable of the given size.
     unsafe {

@@ -29,6 +29,8 @@ pub struct Agenda {
     /// Whether virtual time should skip to `event` even if nothing else is due. This is false if
     /// only periodic events are left that nobody waits for.
     pub is_event_awaited: bool,
+    /// When the next frame of the programs' own network arrives, or a timer of that network expires.
+    pub frame: Option<Duration>,
     pub step: StepDue,
     /// The time of the next action, such as starting or signalling a program. Virtual time stops
     /// there until the action has been carried out.
@@ -71,8 +73,8 @@ pub enum TimeRequest {
 pub enum Next {
     /// Run the model's next event.
     Event,
-    /// Advance to this virtual time, at which a daemon's delayed reply or event, or an action, is
-    /// due.
+    /// Advance to this virtual time, at which a daemon's delayed reply or event, a frame or an action
+    /// is due.
     Time(Duration),
     Step,
     /// Advance to this virtual time, at which a program's timeout or timer expires, and [end that

@@ -269,7 +269,11 @@ impl Scheduler {
             // A program that runs in real time has no known deadline, and may wake at any moment.
             return Some(agenda.now);
         }
-        self.threads.next_deadline()
+        self.threads
+            .next_deadline()
+            .into_iter()
+            .chain(agenda.frame)
+            .min()
     }
 
     /// Returns whether a thread was last seen retrying a refused call in a busy loop. Such a thread
@@ -559,13 +563,14 @@ impl Scheduler {
     }
 
     /// Returns what is due first, with its virtual time, whether or not time may advance that far:
-    /// an event of the cluster, a held output, an action, the next step, or a program's deadline.
+    /// an event of the cluster, a held output, an action, a frame, the next step, or a deadline.
     /// `step` is the time of that step.
     #[must_use]
     pub fn first(&self, agenda: &Agenda, step: Option<Duration>) -> Option<(Duration, Next)> {
         let others = [
             self.next_output().map(|at| (at, Next::Time(at))),
             agenda.action.map(|at| (at, Next::Time(at))),
+            agenda.frame.map(|at| (at, Next::Time(at))),
             step.map(|at| (at, Next::Step)),
             self.threads
                 .next_deadline()

@@ -151,7 +151,7 @@ impl Cluster {
     }
 
     /// Removes and returns the operations that affect a node's machine and not only its corosync:
-    /// power-offs, lost writes, disk errors and clock steps.
+    /// power-offs, changes of the network, lost writes, disk errors and clock steps.
     pub(crate) fn take_machine_operations(&mut self) -> Vec<Operation> {
         std::mem::take(&mut self.pending.machine_operations)
     }

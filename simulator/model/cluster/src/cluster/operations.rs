@@ -390,11 +390,18 @@ impl Cluster {
             return Err(OperationError::NoLink { node, link });
         }
         self.network.set_link(known, link, up, self.now());
-        let event = if up {
-            LogEvent::LinkUp { link }
+        let (event, operation) = if up {
+            (
+                LogEvent::LinkUp { link },
+                Operation::LinkUp(Link { node, link }),
+            )
         } else {
-            LogEvent::LinkDown { link }
+            (
+                LogEvent::LinkDown { link },
+                Operation::LinkDown(Link { node, link }),
+            )
         };
+        self.act_on_machines(operation);
         self.events.record(known, event);
         self.network_changed();
         Ok(())

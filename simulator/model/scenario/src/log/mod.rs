@@ -84,6 +84,15 @@ pub enum LogEvent {
         /// What has happened to the file, as in `is missing` or `has lost the last 8 of 24 bytes`.
         text: String,
     },
+    /// Something has happened to a program's connection on the nodes' own networks.
+    Tcp {
+        /// The port on this node.
+        port: u16,
+        /// The other end's address and port.
+        peer: String,
+        /// `is held`, `goes on`, `is reset`, `has timed out` or `finds no host`.
+        change: String,
+    },
     ProgramStarted {
         program: String,
     },
@@ -426,6 +435,9 @@ impl fmt::Display for LogEvent {
             LogEvent::Resumed => write!(f, "resumed"),
             LogEvent::PoweredOff => write!(f, "powered off"),
             LogEvent::PoweredOn => write!(f, "powered on"),
+            LogEvent::Tcp { port, peer, change } => {
+                write!(f, "TCP from port {port} to {peer} {change}")
+            }
             LogEvent::WritesLost { file, text } => write!(f, "lost writes: {file} {text}"),
             LogEvent::ProgramStarted { program } => write!(f, "{program} started"),
             LogEvent::ProgramSignalled { program, signal } => {

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use quorate_conf::{ClusterConfig, NodeConfig};
+use quorate_conf::{ClusterConfig, NodeConfig, literal_address};
 use quorate_preload_protocol::reports::{ADDRESSES, NodeName};
 use quorate_scenario::{NodeId, Private, Scenario};
 
@@ -18,7 +18,7 @@ use super::report_file::create_shared;
 #[derive(Debug)]
 pub(super) struct Addresses {
     file: File,
-    hosts: BTreeSet<String>,
+    lines: BTreeSet<String>,
     named: BTreeSet<NodeId>,
     private: Vec<NodeId>,
     has_own_network: bool,
@@ -32,15 +32,12 @@ impl Addresses {
         let is_private = |node: &NodeId| Private::of_node(&scenario.programs, *node).is_some();
         let mut addresses = Self {
             file: create_shared(&cluster.join(ADDRESSES))?,
-            hosts: BTreeSet::new(),
+            lines: BTreeSet::new(),
             named: BTreeSet::new(),
             private: Vec::from_iter(scenario.nodes().into_iter().filter(is_private)),
             has_own_network: scenario.own_network.is_some(),
             unwritten: format!("machine {namespace}\n"),
         };
-        if addresses.has_own_network {
-            addresses.unwritten += "own network\n";
-        }
         addresses.add(&scenario.config);
         addresses.flush()?;
         Ok(addresses)
@@ -52,13 +49,23 @@ impl Addresses {
         let keys = config.keys();
         let mut hosts = Vec::from_iter(keys.str("quorum.device.net.host").map(str::to_owned));
         for node in config.nodes() {
+            let has_network = self.has_own_network || self.private.contains(&node.id);
             if self.named.insert(node.id) {
-                let address = self.local_address(node);
-                self.unwritten += &format!("node {} {address} {}\n", node.id, node.host_name());
+                let address = self.local_address(node, has_network);
+                self.add_line(format!("node {} {address} {}", node.id, node.host_name()));
             }
             hosts.push(node.name.clone());
             for (link, address) in node.links() {
                 let key = format!("nodelist.node.{}.ring{link}_addr", node.position);
+                if has_network && !address.is_loopback() {
+                    let name = keys.str(&key).filter(|it| literal_address(it).is_none());
+                    let name = name.map_or_else(|| node.host_name(), str::to_owned);
+                    self.add_line(format!(
+                        "node {} {} {name}",
+                        node.id,
+                        address.to_canonical()
+                    ));
+                }
                 hosts.extend(keys.str(&key).map(str::to_owned));
                 hosts.push(address.to_string());
             }
@@ -69,21 +76,33 @@ impl Addresses {
             let host = host
                 .parse()
                 .map_or(host, |it: IpAddr| it.to_canonical().to_string());
-            if self.hosts.insert(host.clone()) {
-                self.unwritten += &format!("host {host}\n");
-            }
+            self.add_line(format!("host {host}"));
         }
         // An error can be ignored here, because the next `flush` returns it and ends the run.
         let _ = self.flush();
     }
 
+    /// Adds the network namespace at the end of `address` to those in which no live node can be.
+    pub(super) fn add_network(&mut self, address: &str) -> io::Result<()> {
+        let (_, namespace) = address.split_once(' ').unwrap_or_default();
+        self.add_line(format!("network {namespace}"));
+        self.flush()
+    }
+
+    fn add_line(&mut self, line: String) {
+        if !self.lines.contains(&line) {
+            self.unwritten.extend([&line, "\n"]);
+            self.lines.insert(line);
+        }
+    }
+
     /// Chooses the address of a node that has just been named. Nodes on one network get different
     /// addresses, so that all can listen at one port.
-    fn local_address(&self, node: &NodeConfig) -> IpAddr {
+    fn local_address(&self, node: &NodeConfig, has_network: bool) -> IpAddr {
         let ([a, b], index) = (NodeName::SHARED, self.named.len() - 1);
-        match node.links().next() {
-            Some((_, address)) if self.has_own_network => address,
-            _ if self.private.contains(&node.id) => NodeName::PRIVATE,
+        match node.links().find(|(_, it)| !it.is_loopback()) {
+            Some((_, address)) if has_network => address.to_canonical(),
+            _ if has_network => NodeName::PRIVATE,
             _ => IpAddr::from([a, b, (index / 250) as u8, (index % 250) as u8 + 1]),
         }
     }

@@ -1,7 +1,7 @@
 //! Warns when programs meet a limit of the simulation, so that such a run does not pass silently.
 //!
-//! For example, a simulated partition cuts only corosync's traffic. If two programs keep talking
-//! over their own TCP connection, the run has not tested what its author thinks.
+//! For example, a simulated partition does not cut the machine's network. If two programs keep
+//! talking over it, the run has not tested what its author thinks.
 //!
 //! The preload library [reports](quorate_preload_protocol::reports) what programs do. The reports
 //! are read before each change of the cluster, so each report is compared with the state that the
@@ -42,7 +42,8 @@ use crashes::Crashes;
 use crashes::Death;
 use network::ProgramNetwork;
 use outside_calls::{Answer, OutsideCall};
-use report_file::{ReportFile, create_shared};
+use report_file::ReportFile;
+pub(crate) use report_file::create_shared;
 
 /// Something that programs may need and that the simulation cannot do. A run warns of each limit
 /// once.
@@ -51,6 +52,8 @@ enum Limit {
     /// The programs' own TCP or UDP traffic has passed between nodes that a simulated fault, such
     /// as a partition, should have separated.
     UncutTraffic,
+    /// A node has sent more frames at once than its own network can take.
+    LostFrames,
     /// A program has tried to reach or bind to a node's address from corosync.conf. Simulated nodes
     /// do not have these addresses.
     NodeAddress,
@@ -68,19 +71,24 @@ impl Limit {
         match self {
             Self::UncutTraffic => [
                 "the programs' own network under a fault",
-                "the simulation cuts only corosync's traffic, so the programs' TCP or UDP has escaped \
-                 the fault; pass --real to cut that too",
+                "on the machine's network the programs' TCP or UDP has escaped the fault; put \
+                 `own_network = true` into the scenario to cut that too",
+            ],
+            Self::LostFrames => [
+                "the programs' own network",
+                "the simulation has lost frames by accident; send less at once, keep the MTU at 1500, \
+                 or pass --real",
             ],
             Self::NodeAddress => [
                 "connections to the addresses of corosync.conf",
                 "simulated nodes have no addresses without `own_network = true`, and connections to a \
                  live cluster are refused; use the nodes' host names (localhost for a server in Go or \
-                 outside the run), or pass --real",
+                 outside the run), or that key",
             ],
             Self::SharedPorts => [
                 "a network for each node",
-                "simulated nodes share their ports, which outlast a power cut; let each node bind its \
-                 host name, which in parallel jobs needs `own_network = true`, or pass --real",
+                "simulated nodes share their ports, which outlast a power cut; put \
+                 `own_network = true` into the scenario, or let each node bind its host name",
             ],
             Self::OutsideServer => [
                 "answers from a server outside the run",
@@ -105,7 +113,6 @@ pub(crate) struct Limits {
     /// Whether virtual time can get ahead of a server outside the run.
     outruns_servers: bool,
     outside_calls: Vec<OutsideCall>,
-    has_own_network: bool,
     pub(crate) crashes: Crashes,
     /// For each node, the last port that a program found in use by something outside the cluster.
     /// The program may only be looking for a free port, so the run warns only if the program fails.
@@ -128,7 +135,6 @@ impl Limits {
             network: ProgramNetwork::new(cluster),
             outruns_servers: !matches!(pace, Pace::Real(_)),
             outside_calls: Vec::new(),
-            has_own_network: scenario.own_network.is_some(),
             crashes: Crashes::default(),
             ports_in_use: BTreeMap::new(),
             met: BTreeMap::new(),
@@ -141,6 +147,15 @@ impl Limits {
     pub(crate) fn read_reports(&mut self) -> io::Result<String> {
         self.addresses.flush()?;
         self.reports.read()
+    }
+
+    /// Lets the programs in the network with this address reach the nodes' addresses.
+    pub(crate) fn add_network(&mut self, address: &str) -> io::Result<()> {
+        self.addresses.add_network(address)
+    }
+
+    pub(crate) fn note_lost_frames(&mut self, at: Duration, node: NodeId) {
+        self.meet(Limit::LostFrames, at, format!("node {node} sent a burst"));
     }
 
     /// Records `fact`, something that the preload library has seen a program on `node` do, such as
@@ -195,7 +210,6 @@ impl Limits {
                 server,
             } if self.outruns_servers => {
                 let occasion = match server {
-                    Server::Tcp(_) if self.has_own_network => None,
                     Server::Tcp(address) => {
                         self.network
                             .look_for_outside_server(node, Protocol::Tcp, address)
@@ -222,7 +236,7 @@ impl Limits {
                 self.meet(Limit::UncutTraffic, now, occasion);
             }
         }
-        if socket.protocol == Protocol::Udp && self.outruns_servers && !self.has_own_network {
+        if socket.protocol == Protocol::Udp && self.outruns_servers {
             let outside = self
                 .network
                 .look_for_outside_server(node, Protocol::Udp, socket.address);
@@ -310,7 +324,7 @@ impl Limits {
         Vec::from_iter(met.iter().map(|(limit, (at, occasion))| {
             let [name, reason] = limit.words();
             let voids = match limit {
-                Limit::UncutTraffic => Voids::PassAndFailure,
+                Limit::UncutTraffic | Limit::LostFrames => Voids::PassAndFailure,
                 _ => Voids::Failure,
             };
             Check::limit(name, *at, occasion, reason).voiding(voids)

@@ -3,8 +3,8 @@
 //!
 //! The simulation cannot cut such traffic, so the run then has no verdict. All nodes share the
 //! machine's network, so a port identifies the node that listens there. Traffic escapes a fault if
-//! it begins during the fault, or if its connection is open when the fault begins. A private node
-//! has a network namespace of its own, and is ignored here.
+//! it begins during the fault, or if its connection is open when the fault begins. A node
+//! that has its own network is ignored here.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr, UdpSocket};

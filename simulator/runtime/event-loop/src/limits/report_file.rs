@@ -56,7 +56,7 @@ impl ReportFile {
 
 /// Creates a file that every user may write, so that programs can append to it after changing their
 /// user. The permissions of the cluster's directory limit who can reach the file.
-pub(super) fn create_shared(path: &Path) -> io::Result<File> {
+pub(crate) fn create_shared(path: &Path) -> io::Result<File> {
     let file = File::options()
         .read(true)
         .append(true)

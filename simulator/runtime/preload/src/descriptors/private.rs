@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicI32, AtomicU64, Ordering::SeqCst};
 
 use libc::c_int;
 
-use crate::limits::cluster_file::{ADDRESSES, PORTS, REPORTS};
+use crate::limits::cluster_file::{ADDRESSES, PORTS, REPORTS, TIMEOUTS};
 use crate::processes::broker;
 use crate::scheduling::connection::slots;
 use crate::support::errno::keeping_errno;
@@ -24,10 +24,11 @@ const FIRST: c_int = 960;
 static LOWEST: AtomicI32 = AtomicI32::new(FIRST);
 
 /// The private descriptors of the whole process. Those of single threads are in the threads' slots.
-static OF_PROCESS: [&PrivateFd; 4] = [
+static OF_PROCESS: [&PrivateFd; 5] = [
     &broker::CONNECTION,
     &REPORTS.kept,
     &ADDRESSES.kept,
+    &TIMEOUTS.kept,
     &PORTS.kept,
 ];
 

@@ -14,6 +14,7 @@ use quorate_preload_protocol::waits::WaitKind;
 use crate::randomness::random;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, kernel_poll, readable};
+use crate::sockets::own_network::explain;
 use crate::sockets::socket_timeouts::{Direction::Receive, option, transfer_parts};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, set_errno};
@@ -134,7 +135,7 @@ interpose! {
                 Some(after_read(fd, part, result))
             })
         }
-    }
+    } => |result| explain(fd, result);
 
     /// Replaces `read` in programs that are compiled with `_FORTIFY_SOURCE`.
     ///
@@ -161,5 +162,5 @@ interpose! {
                 Some(if result > 0 { after_read(fd, *parts, result) } else { result })
             })
         }
-    }
+    } => |result| explain(fd, result);
 }

@@ -11,6 +11,7 @@ use crate::descriptors::close::before_closing;
 use crate::files::disk::{Disk, StoredFile};
 use crate::files::syncs::flags_of;
 use crate::files::times::{forget_descriptors, written};
+use crate::sockets::own_network::explain;
 use crate::sockets::socket_timeouts::{Direction, part_of, transfer_parts};
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::interpose::interpose;
@@ -233,7 +234,7 @@ macro_rules! interpose_writes {
                 let original = $sendfile::original()?;
                 // SAFETY: the program's arguments are valid for `sendfile`, and are passed on
                 // unchanged.
-                unsafe { Write::copying(fd, std::ptr::null(), size).make(|| original(fd, from, offset, size)) }
+                unsafe { Write::copying(fd, std::ptr::null(), size).make(|| unannounced::call(|| original(fd, from, offset, size))) }
             }
         }
     )*};
@@ -258,7 +259,7 @@ interpose! {
             let to_socket = || transfer_parts(Direction::Send, fd, &part_of(buffer, size), 1);
             Some(to_file.or_else(to_socket).unwrap_or_else(plain))
         }
-    }
+    } => |result| explain(fd, result);
 
     fn writev(fd: c_int, parts: *const iovec, count: c_int) -> ssize_t {
         let original = writev::original()?;
@@ -271,7 +272,7 @@ interpose! {
             let to_socket = || transfer_parts(Direction::Send, fd, parts, count);
             Some(to_file.or_else(to_socket).unwrap_or_else(plain))
         }
-    }
+    } => |result| explain(fd, result);
 
     fn copy_file_range(from: c_int, start: *mut off_t, fd: c_int, offset: *mut off_t, size: size_t, flags: c_uint) -> ssize_t {
         let original = Clock::current().and(copy_file_range::original())?;

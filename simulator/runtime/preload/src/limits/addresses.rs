@@ -5,9 +5,11 @@ use std::ffi::{CStr, c_int};
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use once_cell::race::OnceBool;
 use quorate_preload_protocol::reports::Protocol;
 
 use super::cluster_file::{ADDRESSES, PORTS};
+use crate::processes::environment::run_dir;
 use crate::support::errno::keeping_errno;
 use crate::support::kernel::direct;
 use crate::support::text::Text;
@@ -38,9 +40,21 @@ pub(super) fn has_port(protocol: Protocol, address: SocketAddr) -> bool {
     PORTS.has_any(&lines) == Ok(true)
 }
 
-/// Returns whether the run has a network namespace of its own, in which no live node can be.
-pub(super) fn has_own_network() -> bool {
-    ADDRESSES.has_any(&[Text::new(format_args!("own network"))]) == Ok(true)
+/// Whether this process is on a node's own network, once that is known.
+static OWN_NETWORK: OnceBool = OnceBool::new();
+
+/// Returns whether this process is on a node's own network, in which no live node can be.
+pub(crate) fn has_own_network() -> bool {
+    run_dir().is_some()
+        && OWN_NETWORK.get_or_init(|| {
+            let own = namespace(c"/proc/self/ns/net");
+            ADDRESSES.has_any(&[Text::new(format_args!("network net:[{own}]"))]) == Ok(true)
+        })
+}
+
+/// Like [`has_own_network`], but without a system call, so it is false until a socket has been used.
+pub(crate) fn has_used_own_network() -> bool {
+    OWN_NETWORK.get() == Some(true)
 }
 
 /// Records that a program of the cluster listens at `address`.

@@ -7,7 +7,7 @@
 use std::fmt;
 
 use libc::{c_int, c_ulong};
-use quorate_preload_protocol::{programs, reports};
+use quorate_preload_protocol::{programs, reports, tcp};
 
 use crate::descriptors::private::PrivateFd;
 use crate::processes::environment::{self, any_run_dir, run_dir};
@@ -23,6 +23,8 @@ pub(crate) static REPORTS: ClusterFile = ClusterFile::new(reports::REPORTS, libc
 pub(crate) static ADDRESSES: ClusterFile = ClusterFile::new(reports::ADDRESSES, libc::O_APPEND);
 /// The list of the ports at which the cluster's own programs listen.
 pub(crate) static PORTS: ClusterFile = ClusterFile::new(reports::PORTS, libc::O_APPEND);
+/// The list of the sockets that have timed out on the nodes' own networks.
+pub(crate) static TIMEOUTS: ClusterFile = ClusterFile::new(tcp::TIMEOUTS, 0);
 /// The file through which the processes of a node share their debt: the virtual time that must pass
 /// to make up for their attempts to connect to corosync. See `polling`.
 pub(super) static DEBTS: ClusterFile = ClusterFile::new(programs::DEBTS, 0);
@@ -146,6 +148,9 @@ pub(crate) fn keep_all() -> Option<c_int> {
     run_dir()?;
     for file in [&REPORTS, &ADDRESSES, &PORTS] {
         keeping_errno(|| file.keep());
+    }
+    if super::addresses::has_own_network() {
+        keeping_errno(|| TIMEOUTS.keep());
     }
     None
 }

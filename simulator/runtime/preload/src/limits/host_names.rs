@@ -36,12 +36,22 @@ impl Host {
         found.ok()?
     }
 
-    /// Like `find`, but leaves out the nodes that this node cannot reach.
+    /// Like `find`, but leaves out the nodes that this process cannot reach. Outside the nodes' own
+    /// networks, an address of corosync.conf might be a live node's.
     fn reachable(is_wanted: impl Fn(&NodeName<'_>) -> bool) -> Option<Self> {
-        let own = environment::node();
-        let is_private = |node: &NodeName<'_>| node.address == NodeName::PRIVATE;
-        let is_alone = || Self::find(|it| it.node == own && is_private(it)).is_some();
-        Self::find(|it| is_wanted(it) && (it.node == own || !(is_private(it) || is_alone())))
+        let is_inside = addresses::has_own_network();
+        let is_reached = |address: IpAddr| match is_inside {
+            true => !address.is_loopback(),
+            false => NodeName::is_shared(address),
+        };
+        Self::find(|it| is_reached(it.address) && is_wanted(it)).or_else(|| {
+            let address = NodeName::PRIVATE;
+            let is_own =
+                |it: &NodeName<'_>| it.node == environment::node() && !is_reached(it.address);
+            let own = Self::find(|it| is_own(it) && is_wanted(&NodeName { address, ..*it }))?;
+            let address = Text::new(format_args!("{address}"));
+            Some(Self { address, ..own })
+        })
     }
 
     /// # Safety

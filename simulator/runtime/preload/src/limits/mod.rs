@@ -4,14 +4,14 @@
 //!
 //! * `host_guard` refuses calls that would set the host's clock or reset the host.
 //! * `network` refuses the addresses in corosync.conf, which `addresses` looks up, and reports the
-//!   program's own traffic, which simulated network faults do not affect.
+//!   program's traffic on the machine's network, which simulated faults do not affect.
 //! * `host_names` resolves the nodes' names to local addresses, and watches the other lookups.
 //! * `crashes` and `exits` report failures of processes whose exit status Quorate does not get.
 //! * `refusals` reports calls to corosync that fail without reaching a daemon.
 //! * `polling` makes a loop of such calls take virtual time.
 //! * `report` writes the reports, through `cluster_file`, which opens the cluster's shared files.
 
-mod addresses;
+pub(crate) mod addresses;
 pub(crate) mod cluster_file;
 pub(crate) mod crashes;
 pub(crate) mod exits;
@@ -20,4 +20,4 @@ pub(crate) mod host_names;
 pub(crate) mod network;
 pub(crate) mod polling;
 pub(crate) mod refusals;
-mod report;
+pub(crate) mod report;

@@ -3,7 +3,7 @@
 //!
 //! A simulated node lacks the address that cmap shows, which is either made up, or belongs to a
 //! live node. So a program may use such an address only if it leads to another program of this
-//! cluster, or if the run has its own network.
+//! cluster, or if its node has its own network.
 
 use std::ffi::c_int;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -14,11 +14,13 @@ use libc::{sockaddr, socklen_t};
 use quorate_preload_protocol::reports::{Fact, NodeName, Protocol, Server, Socket, is_group};
 
 use super::addresses;
+use super::host_names::Host;
 use super::report::{period, report, report_refusal};
 use crate::processes::environment::{has_filter, is_check, run_dir};
 use crate::sockets::inet::{
     address_of, is_local, is_taken, is_unmapped, parse, protocol_of, raw_address_of,
 };
+use crate::sockets::own_network;
 use crate::sockets::socket_timeouts::option;
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::fd::inode;
@@ -61,11 +63,20 @@ pub(crate) unsafe fn refuse_or_report(
     }
     // Refuse an address of corosync.conf, unless it can lead only to a program of the cluster.
     let is_configured = listed == Ok(true);
-    let is_ours = || protocol.is_some_and(|it| addresses::has_port(it, peer)) && is_local(host);
-    if is_configured && !is_ours() && !addresses::has_own_network() {
+    let is_ours = || {
+        if addresses::has_own_network() {
+            return NodeName::is_shared(host) || Host::find(|node| node.address == host).is_some();
+        }
+        protocol.is_some_and(|it| addresses::has_port(it, peer)) && is_local(host)
+    };
+    if is_configured && !is_ours() {
         let host = Text::new(format_args!("{host}"));
         report_refusal(Fact::Unreachable(host.as_str()), host.as_str());
         return Some(fail(libc::ENETUNREACH));
+    }
+    if addresses::has_own_network() {
+        own_network::before_sending(fd, peer);
+        return None;
     }
     if protocol == Some(Protocol::Udp) && (is_configured || is_group(host)) {
         bind_if_unbound(fd);
@@ -161,6 +172,13 @@ interpose! {
 
     fn bind(fd: c_int, address: *const sockaddr, len: socklen_t) -> c_int {
         run_dir()?;
+        if addresses::has_own_network() {
+            // SAFETY: the program passes an address of `len` bytes, or one that is not mapped.
+            return unsafe {
+                (!is_unmapped(address)).then(|| parse(address, len))??;
+                own_network::bind_any_port(fd, address, len).map(|()| 0)
+            };
+        }
         // SAFETY: the program's arguments are valid for `bind`, and are passed on unchanged.
         let result = unsafe { bind::original()?(fd, address, len) };
         if result == 0 && protocol_of(fd) == Some(Protocol::Udp) {
@@ -174,7 +192,7 @@ interpose! {
     }
 
     fn listen(fd: c_int, backlog: c_int) -> c_int {
-        run_dir()?;
+        run_dir().filter(|_| !addresses::has_own_network())?;
         // SAFETY: `listen` takes no pointers.
         let result = unsafe { listen::original()?(fd, backlog) };
         if result == 0 {

@@ -28,7 +28,7 @@ pub(super) fn period() -> u64 {
 
 /// Reports a fact about this process to the cluster, and returns whether that was possible. Leaves
 /// `errno` unchanged.
-pub(super) fn report(fact: Fact<'_>) -> bool {
+pub(crate) fn report(fact: Fact<'_>) -> bool {
     let report = Report { node: node(), fact };
     REPORTS.append(format_args!("{report}"))
 }

@@ -13,10 +13,12 @@ use crate::limits::{network, polling, refusals};
 use crate::processes::environment::run_dir;
 use crate::processes::own_cluster;
 use crate::sockets::node_socket::{self, PATH_LEN, PATH_OFFSET};
+use crate::sockets::own_network::explain;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, result_of};
 use crate::support::fd::{close, send_with_descriptor};
 use crate::support::interpose::interpose;
+use crate::waits::unannounced;
 
 /// The file whose existence makes libqb use sockets in the file system in place of abstract
 /// sockets.
@@ -31,7 +33,10 @@ interpose! {
         let Some(path) = (unsafe { unix_path(address, len) }) else {
             // SAFETY: the program passes an address with `len` readable bytes, as connect(2)
             // requires.
-            return unsafe { network::refuse_or_report(fd, address, len) };
+            return unsafe {
+                let original = connect::original()?;
+                network::refuse_or_report(fd, address, len).or_else(|| Some(unannounced::call(|| original(fd, address, len))))
+            };
         };
         // Outside a cluster, only a connection to the machine's corosync needs attention.
         let Some(dir) = run_dir() else {
@@ -70,7 +75,7 @@ interpose! {
             return Some(result_of(without_cancellation(|| connect_by_server(fd, dir, name))));
         }
         Some(connected)
-    }
+    } => |result| explain(fd, result);
 }
 
 /// Calls `connect` for the simulated corosync's socket `name`, and reports if that corosync is

@@ -61,6 +61,23 @@ pub(crate) fn address_of(fd: c_int) -> Option<SocketAddr> {
     unsafe { parse((&raw const address).cast(), len) }
 }
 
+/// Returns the peer of a socket, also while it is still connecting.
+pub(crate) fn peer_of(fd: c_int) -> Option<SocketAddr> {
+    let (mut address, mut len) = raw_address_of(fd);
+    // SAFETY: `raw_address_of` limits `len` to the size of the local `address`.
+    keeping_errno(|| unsafe {
+        let (level, name) = (libc::SOL_SOCKET, libc::SO_PEERNAME);
+        let result = direct!(SYS_getsockopt(
+            fd,
+            level,
+            name,
+            &raw mut address,
+            &raw mut len
+        ));
+        parse((&raw const address).cast(), len).filter(|_| result == 0)
+    })
+}
+
 /// Returns a socket's local address as `getsockname` writes it, with its length. An IPv4 address
 /// has its port at the same place as `sin6_port`.
 pub(crate) fn raw_address_of(fd: c_int) -> (sockaddr_in6, socklen_t) {

@@ -4,6 +4,7 @@
 //! * `connect` redirects connections to the node's sockets, which `node_socket` finds.
 //!   `got_redirect` applies that to a process that has started without this library.
 //! * `socket_timeouts` interposes sending, receiving and accepting.
+//! * `own_network` adapts the sockets of a node that has its own network.
 //! * `packet_times` gives the timestamps of packets the node's date.
 //! * `tcp_nodelay` keeps the kernel from holding back data while virtual time passes.
 //! * `syslog` sends log messages to the run's output.
@@ -16,6 +17,7 @@ mod got_redirect;
 pub(crate) mod inet;
 pub(crate) mod libqb;
 pub(crate) mod node_socket;
+pub(crate) mod own_network;
 mod packet_times;
 pub(crate) mod socket_timeouts;
 pub(crate) mod sparse_rings;

@@ -8,8 +8,9 @@ use std::ffi::CStr;
 use std::mem::offset_of;
 
 use libc::{c_int, sockaddr_un, socklen_t};
+use quorate_preload_protocol::programs::PUBLIC;
 
-use crate::support::errno::{errno, fail};
+use crate::support::errno::{errno, fail, set_errno};
 use crate::support::fd::{close, status};
 use crate::support::kernel::direct;
 
@@ -39,7 +40,11 @@ fn open_dir(dir: &CStr, parent: bool) -> c_int {
 /// Opens the file `name` in the cluster's directory, given the node's directory `dir`. Returns -1
 /// if that fails.
 pub(crate) fn open_in_cluster(dir: &CStr, name: &str, flags: c_int) -> c_int {
-    let cluster = open_dir(dir, true);
+    let mut cluster = open_dir(dir, true);
+    if cluster < 0 && errno() == libc::EACCES {
+        cluster = open_dir(PUBLIC, false);
+        set_errno(libc::EACCES);
+    }
     if cluster < 0 {
         return cluster;
     }
@@ -63,7 +68,9 @@ pub(crate) fn connect(fd: c_int, dir: &CStr, parent: bool, name: &[u8]) -> c_int
         other => other,
     };
     let handle = open_dir(dir, parent);
-    if handle < 0 {
+    if handle < 0 && parent && errno() == libc::EACCES && connect(fd, PUBLIC, false, name) == 0 {
+        return 0;
+    } else if handle < 0 {
         return fail(refused(errno()));
     }
     let connected = connect_below(fd, dir, handle, parent, name);

@@ -17,16 +17,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use libc::{
     c_int, c_uint, c_void, iovec, mmsghdr, msghdr, size_t, sockaddr, socklen_t, ssize_t, timespec,
 };
+use quorate_preload_protocol::NEVER;
+use quorate_preload_protocol::reports::Protocol;
 use quorate_preload_protocol::waits::WaitKind;
 
 use crate::descriptors::awaited;
 use crate::files::read;
+use crate::limits::addresses::has_used_own_network;
 use crate::limits::network::refuse_or_report;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, kernel_poll, poll_result};
+use crate::sockets::inet::protocol_of;
+use crate::sockets::own_network::{after_setting, describe, explain};
 use crate::sockets::packet_times::after_receiving;
 use crate::support::errno::{errno, fail, keeping_errno, set_errno};
 use crate::support::interpose::interpose;
+use crate::support::kernel::direct;
 use crate::time::clock::{Clock, nanoseconds_at, timespec_of, timeval_of};
 use crate::waits::sleep::sleep_until;
 use crate::waits::unannounced;
@@ -48,12 +54,16 @@ use Direction::{Receive, Send};
 
 /// Returns the socket option `name` at the level `SOL_SOCKET`, or `value` if the option cannot be
 /// read. Leaves `errno` unchanged.
-pub(crate) fn option<T>(fd: c_int, name: c_int, mut value: T) -> T {
+pub(crate) fn option<T>(fd: c_int, name: c_int, value: T) -> T {
+    option_at(fd, libc::SOL_SOCKET, name, value)
+}
+
+pub(crate) fn option_at<T>(fd: c_int, level: c_int, name: c_int, mut value: T) -> T {
     let mut len = size_of::<T>() as socklen_t;
-    let buffer = (&raw mut value).cast();
+    let buffer = &raw mut value;
     // SAFETY: `buffer` points to `value`, which has `len` bytes. Callers use only types for which
     // any bytes are valid.
-    keeping_errno(|| unsafe { libc::getsockopt(fd, libc::SOL_SOCKET, name, buffer, &mut len) });
+    keeping_errno(|| unsafe { direct!(SYS_getsockopt(fd, level, name, buffer, &raw mut len)) });
     value
 }
 
@@ -63,6 +73,8 @@ struct TimedCall {
     clock: Clock,
     direction: Direction,
     deadline: u64,
+    /// Whether the call has transferred a part of its data, whose size it must then return.
+    has_begun: bool,
 }
 
 impl TimedCall {
@@ -76,7 +88,14 @@ impl TimedCall {
             Receive => libc::MSG_OOB | libc::MSG_ERRQUEUE,
             Send => libc::MSG_FASTOPEN,
         };
-        if !HAS_TIMEOUTS.load(Ordering::Relaxed) || flags & (libc::MSG_DONTWAIT | special) != 0 {
+        // In the kernel, a long transfer would go on while the network delivers, and so out of turn.
+        let may_be_long = (direction == Send || flags & libc::MSG_WAITALL != 0)
+            && has_used_own_network()
+            && turns::are_enabled()
+            && protocol_of(fd) == Some(Protocol::Tcp);
+        if !(may_be_long || HAS_TIMEOUTS.load(Ordering::Relaxed))
+            || flags & (libc::MSG_DONTWAIT | special) != 0
+        {
             return None;
         }
         let clock = Clock::regained()?;
@@ -88,6 +107,11 @@ impl TimedCall {
         let timeout = (time.tv_sec as u64)
             .saturating_mul(1_000_000_000)
             .saturating_add(time.tv_usec as u64 * 1000);
+        let timeout = if timeout == 0 && may_be_long {
+            NEVER
+        } else {
+            timeout
+        };
         // SAFETY: `F_GETFL` takes no pointers.
         let blocks =
             timeout > 0 && unsafe { libc::fcntl(fd, libc::F_GETFL) } & libc::O_NONBLOCK == 0;
@@ -95,6 +119,7 @@ impl TimedCall {
             clock,
             direction,
             deadline: clock.now().saturating_add(timeout),
+            has_begun: false,
         })
     }
 
@@ -112,6 +137,11 @@ impl TimedCall {
         };
         let call = "a call on a socket";
         let wait = Wait::new(self.clock, WaitKind::Polling, call, self.deadline);
+        let wait = if self.has_begun {
+            wait
+        } else {
+            wait.restarting()
+        };
         let attempt = |fd| {
             let fds = &mut [libc::pollfd { fd, ..own }];
             Some(kernel_poll(fds, Some(timespec_of(0)), None)).filter(|ready| *ready != 0)
@@ -129,6 +159,18 @@ impl TimedCall {
         let reason = errno();
         let mut was_ready = false;
         loop {
+            // An attempt would take the socket's error, which belongs to the program's next call.
+            let own = &mut [libc::pollfd {
+                fd: fd(),
+                events: 0,
+                revents: 0,
+            }];
+            if self.has_begun
+                && kernel_poll(own, Some(timespec_of(0)), None) > 0
+                && own[0].revents & libc::POLLERR != 0
+            {
+                return -1;
+            }
             let result = attempt(fd());
             if result >= 0 {
                 set_errno(reason);
@@ -178,6 +220,9 @@ unsafe fn transfer(
     flags: c_int,
 ) -> Option<ssize_t> {
     let call = TimedCall::new(direction, fd, flags)?;
+    if call.deadline == NEVER {
+        turns::may_stall("a call on a socket");
+    }
     // SAFETY: the caller passes a message that is valid for this direction.
     awaited::holding(fd, |fd| unsafe {
         transfer_in_time(call, fd, message, flags)
@@ -198,7 +243,7 @@ unsafe fn transfer_in_time(
 ) -> Option<ssize_t> {
     let direction = call.direction;
     let (receive, send) = (recvmsg::original()?, sendmsg::original()?);
-    let transfer = |message: *mut msghdr, flags: c_int| {
+    let transfer = |call: TimedCall, message: *mut msghdr, flags: c_int| {
         // SAFETY: `message` is the caller's valid message, or a local message with a part of the
         // caller's buffers.
         call.repeat(fd, |fd| unsafe {
@@ -208,13 +253,17 @@ unsafe fn transfer_in_time(
             }
         })
     };
-    let first = transfer(message, flags);
+    let first = transfer(call, message, flags);
     let is_whole = direction == Send || flags & libc::MSG_WAITALL != 0;
     if first <= 0 || !is_whole || option(fd(), libc::SO_TYPE, 0) != libc::SOCK_STREAM {
         return Some(first);
     }
     // A blocking call on a stream transfers all bytes, but the non-blocking call may have
     // transferred only the first bytes. Continue with the rest, buffer by buffer.
+    let call = TimedCall {
+        has_begun: true,
+        ..call
+    };
     let (mut done, mut start) = (first as usize, 0);
     // SAFETY: the kernel has just accepted the message, so it has `msg_iovlen` valid parts.
     for part in unsafe { std::slice::from_raw_parts((*message).msg_iov, (*message).msg_iovlen) } {
@@ -223,7 +272,7 @@ unsafe fn transfer_in_time(
                 part.iov_base.wrapping_byte_add(done - start),
                 start + part.iov_len - done,
             );
-            match transfer(&mut message_of(&rest, 1), flags | libc::MSG_NOSIGNAL) {
+            match transfer(call, &mut message_of(&rest, 1), flags | libc::MSG_NOSIGNAL) {
                 more @ 1.. => done += more as usize,
                 _ => return Some(done as ssize_t),
             }
@@ -342,19 +391,19 @@ interpose! {
             HAS_TIMEOUTS.store(true, Ordering::Relaxed);
         }
         None
-    }
+    } => |result| after_setting(fd, level, name, result);
 
     fn accept(fd: c_int, address: *mut sockaddr, len: *mut socklen_t) -> c_int {
         let original = accept::original()?;
         // SAFETY: the program's arguments are valid for `accept`, and are passed on unchanged.
         await_connection(fd, |fd| unsafe { original(fd, address, len) })
-    }
+    } => describe;
 
     fn accept4(fd: c_int, address: *mut sockaddr, len: *mut socklen_t, flags: c_int) -> c_int {
         let original = accept4::original()?;
         // SAFETY: the program's arguments are valid for `accept4`, and are passed on unchanged.
         await_connection(fd, |fd| unsafe { original(fd, address, len, flags) })
-    }
+    } => describe;
 
     fn recv(fd: c_int, buffer: *mut c_void, size: size_t, flags: c_int) -> ssize_t {
         let original = recv::original()?;
@@ -363,7 +412,7 @@ interpose! {
             transfer(Receive, fd, &mut message_of(&part_of(buffer, size), 1), flags)
                 .or_else(|| receive("recv", fd, flags, |fd, flags| original(fd, buffer, size, flags)))
         }
-    }
+    } => |result| explain(fd, result);
 
     fn recvfrom(fd: c_int, buffer: *mut c_void, size: size_t, flags: c_int, address: *mut sockaddr, len: *mut socklen_t) -> ssize_t {
         if TimedCall::new(Receive, fd, flags).is_none() {
@@ -386,7 +435,7 @@ interpose! {
             }
             Some(result)
         }
-    }
+    } => |result| explain(fd, result);
 
     /// Replaces `recv` in programs that are compiled with `_FORTIFY_SOURCE`.
     ///
@@ -411,7 +460,7 @@ interpose! {
             let result = transfer(Receive, fd, message, flags).or_else(|| receive("recvmsg", fd, flags, |fd, flags| original(fd, message, flags)));
             Some(after_receiving(result.unwrap_or_else(|| original(fd, message, flags)), message))
         }
-    }
+    } => |result| explain(fd, result);
 
     fn recvmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int, timeout: *mut timespec) -> c_int {
         let clock = Clock::current()?;
@@ -447,7 +496,7 @@ interpose! {
             transfer(Send, fd, &mut message_of(&part_of(buffer, size), 1), flags)
                 .or_else(|| send_by("send", || original(fd, buffer, size, flags)))
         }
-    }
+    } => |result| explain(fd, result);
 
     fn sendto(fd: c_int, buffer: *const c_void, size: size_t, flags: c_int, address: *const sockaddr, len: socklen_t) -> ssize_t {
         // SAFETY: the program passes null or an address of `len` bytes, as sendto(2) requires.
@@ -461,7 +510,7 @@ interpose! {
         // SAFETY: the program's arguments are valid for `sendto`, and `message` refers only to
         // them.
         unsafe { transfer(Send, fd, &mut message, flags).or_else(|| send_by("sendto", || original(fd, buffer, size, flags, address, len))) }
-    }
+    } => |result| explain(fd, result);
 
     fn sendmsg(fd: c_int, message: *const msghdr, flags: c_int) -> ssize_t {
         // SAFETY: the program passes a valid message, as sendmsg(2) requires.
@@ -472,7 +521,7 @@ interpose! {
         // SAFETY: the program passes a valid message, and sending never writes through the mutable
         // pointer.
         unsafe { transfer(Send, fd, message.cast_mut(), flags).or_else(|| send_by("sendmsg", || original(fd, message, flags))) }
-    }
+    } => |result| explain(fd, result);
 
     fn sendmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int) -> c_int {
         let mut all = 0..count.min(libc::UIO_MAXIOV as c_uint) as usize;

@@ -34,7 +34,7 @@ use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::unistd::{Pid, alarm, dup2_stdin, getpgrp, getppid};
-use quorate_real::Child;
+use quorate_real::{Child, join_network};
 use quorate_schedule::process::{
     adopt_orphans, children, has_client_library, has_signal, with_descendants,
 };
@@ -75,6 +75,8 @@ pub(crate) struct Job {
     /// The additional environment variables, each as NAME=VALUE.
     pub(crate) variables: Vec<OsString>,
     pub(crate) words: Vec<OsString>,
+    /// The address of the node's own network, if the launcher has to enter one.
+    pub(crate) network: Option<String>,
 }
 
 /// Run a program and end every process that it leaves behind.
@@ -219,6 +221,7 @@ pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
     let mut job = Job {
         variables: env.clone(),
         words: words.clone(),
+        network: None,
     };
     if !options.repeat {
         return Ok(run_job(&job)?.unwrap_or(NOT_RUNNABLE));
@@ -236,6 +239,7 @@ pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
             Some(Ok(next)) => job = next,
             _ => return Ok(status),
         }
+        job.network.as_deref().map(join_network).transpose()?;
     }
     Ok(NOT_RUNNABLE)
 }

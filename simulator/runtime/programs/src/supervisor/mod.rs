@@ -187,6 +187,7 @@ impl<'a> Supervisor<'a> {
         }
         let pipe = self.pipe.insert(Pipe::create(&pipe_path(testbed))?);
         testbed.watch_fd(pipe.0.as_fd()).map_err(io::Error::other)?;
+        self.environments.share_clock(testbed);
         let setup = testbed.take_program_actions();
         if self.scenario.has_labels {
             for (target, action) in setup {
@@ -321,6 +322,11 @@ impl<'a> Supervisor<'a> {
         for (target, action) in testbed.take_program_actions() {
             self.act_on(testbed, &target, action)?;
         }
+        // The step `up` gives a node power without starting its programs.
+        self.environments.connect(testbed, |testbed, node| {
+            !self.powered_off.contains(&node)
+                || testbed.nodes().daemon_state(node) != Some(DaemonState::Down)
+        })?;
         for (index, program) in self.all.iter_mut().enumerate() {
             let node = program.spec.node;
             let is_up = || testbed.nodes().daemon_state(node) == Some(DaemonState::Up);
@@ -351,10 +357,7 @@ impl<'a> Supervisor<'a> {
             ProgramAction::PowerOff => self.powered_off.insert(target.node),
             ProgramAction::Start => self.powered_off.remove(&target.node),
             ProgramAction::Signal(_) => false,
-            ProgramAction::Configure => {
-                let config = testbed.nodes().file_of(target.node);
-                return self.environments.install(target.node, config);
-            }
+            ProgramAction::Configure => return self.environments.install(testbed, target.node),
         };
         if has_power_changed {
             if self.environments.debugged == Some(target.node) {

@@ -1,61 +1,42 @@
 //! Carries out the steps that break and repair the private network between real daemons. Each step
-//! only changes the [`Rules`] of the network, and the daemons notice that by themselves.
+//! only changes the rules of the network, and the daemons notice that by themselves.
 
 use quorate_scenario::log::LogEvent;
-use quorate_scenario::{Cut, KNET_BACKOFF, NodeId, Nodes as _, PacketLoss};
+use quorate_scenario::{KNET_BACKOFF, Link, NodeId, Nodes as _, Operation};
 
 use super::RealCluster;
-use crate::network::{Rules, SERVER};
+use crate::network::SERVER;
 
 impl RealCluster {
-    /// Splits the network into these groups, which replace an earlier partition.
-    pub(super) fn partition(&mut self, groups: &[Vec<NodeId>]) {
-        self.network.change(|rules| rules.groups = groups.to_vec());
-        let ids = |group: &Vec<NodeId>| {
-            let nodes = group.iter().filter(|id| **id != SERVER);
-            nodes.map(|id| id.0).collect()
-        };
-        let groups = groups.iter().map(ids).collect();
-        self.record(None, LogEvent::Partitioned { groups });
-    }
-
-    /// Ends partitions, cuts and packet loss. Links that are down stay down.
-    pub(super) fn heal(&mut self) {
-        self.network.change(|rules| {
-            *rules = Rules {
-                links_down: rules.links_down.clone(),
-                ..Rules::default()
+    /// Applies and logs an operation on the network.
+    pub(super) fn change_network(&mut self, operation: &Operation) {
+        self.network.change(|rules| rules.apply(operation));
+        match *operation {
+            Operation::Partition(ref groups) => {
+                let ids = |group: &Vec<NodeId>| {
+                    let nodes = group.iter().filter(|id| **id != SERVER);
+                    nodes.map(|id| id.0).collect()
+                };
+                let groups = groups.iter().map(ids).collect();
+                self.record(None, LogEvent::Partitioned { groups });
             }
-        });
-        self.record(None, LogEvent::Healed);
-    }
-
-    /// Drops all packets from `cut.from` to `cut.to`, and optionally in the other direction.
-    pub(super) fn cut(&mut self, cut: &Cut) {
-        self.network.change(|rules| {
-            for &from in &cut.from {
-                for &to in &cut.to {
-                    rules.cuts.insert((from, to));
-                    if cut.both_ways {
-                        rules.cuts.insert((to, from));
-                    }
-                }
+            Operation::Heal => self.record(None, LogEvent::Healed),
+            Operation::LinkDown(Link { node, link }) => {
+                self.record(Some(node), LogEvent::LinkDown { link });
+                self.warn_of_backoff(node);
             }
-        });
+            Operation::LinkUp(Link { node, link }) => {
+                self.record(Some(node), LogEvent::LinkUp { link })
+            }
+            _ => {
+                let text = operation.to_string();
+                self.record(None, LogEvent::Fault { client: None, text });
+            }
+        }
     }
 
-    /// Makes the network drop a percentage of the packets from and to one node.
-    pub(super) fn lose_packets(&mut self, loss: &PacketLoss) {
-        self.network
-            .change(|rules| rules.loss.insert(loss.node, loss.percent));
-    }
-
-    /// Cuts one link of a node. Warns if any corosync has started so recently that knet will be
-    /// slow to notice the cut.
-    pub(super) fn link_down(&mut self, node: NodeId, link: u8) {
-        self.network
-            .change(|rules| rules.links_down.insert((node, link.into())));
-        self.record(Some(node), LogEvent::LinkDown { link });
+    /// Warns if any corosync has started so recently that knet will be slow to notice a lost link.
+    fn warn_of_backoff(&mut self, node: NodeId) {
         if self
             .up_since
             .values()
@@ -65,11 +46,5 @@ impl RealCluster {
                 10 s ago; for a cluster that has run longer, delay this step";
             self.warn(node, text.to_owned());
         }
-    }
-
-    pub(super) fn link_up(&mut self, node: NodeId, link: u8) {
-        self.network
-            .change(|rules| rules.links_down.remove(&(node, link.into())));
-        self.record(Some(node), LogEvent::LinkUp { link });
     }
 }

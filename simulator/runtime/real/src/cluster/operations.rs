@@ -55,10 +55,12 @@ impl RealCluster {
             Operation::Resume(nodes) => self.on_each(nodes, Self::resume)?,
             Operation::PowerOff(nodes) => self.on_each(nodes, Self::power_off)?,
             Operation::PowerOn(nodes) => self.on_each(nodes, Self::power_on)?,
-            Operation::Partition(groups) => self.partition(groups),
-            Operation::Heal => self.heal(),
-            Operation::LinkDown(link) => self.link_down(link.node, link.link),
-            Operation::LinkUp(link) => self.link_up(link.node, link.link),
+            Operation::Partition(_)
+            | Operation::Cut(_)
+            | Operation::PacketLoss(_)
+            | Operation::Heal
+            | Operation::LinkDown(_)
+            | Operation::LinkUp(_) => self.change_network(operation),
             Operation::OwnConfig(own) => self.install(
                 own.node,
                 own.loaded.as_deref().ok_or(io::ErrorKind::InvalidInput)?,
@@ -78,13 +80,10 @@ impl RealCluster {
         Ok(CsError::CS_OK)
     }
 
-    /// Carries out an operation that blocks or drops packets, or that affects the server or a
-    /// device. The log has no kind of entry for these operations, so each is logged as a `Fault`
-    /// with the operation's text.
+    /// Carries out an operation that affects the server or a device. The log has no kind of entry
+    /// for these operations, so each is logged as a `Fault` with the operation's text.
     fn inject_fault(&mut self, operation: &Operation) -> io::Result<()> {
         match operation {
-            Operation::Cut(cut) => self.cut(cut),
-            Operation::PacketLoss(loss) => self.lose_packets(loss),
             Operation::QnetdDown => self.switch_server(false)?,
             Operation::QnetdUp => self.switch_server(true)?,
             Operation::Qdevice(Device {

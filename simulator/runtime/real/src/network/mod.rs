@@ -15,9 +15,10 @@
 //!
 //! No interface of the host is involved, so no packet can leave the namespaces.
 
+mod simulated;
 mod switch;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::{self, Read as _, Write as _};
 use std::net::IpAddr;
 use std::os::fd::{AsFd as _, AsRawFd as _};
@@ -29,16 +30,18 @@ use std::thread::JoinHandle;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{MsgFlags, recv};
 use parking_lot::Mutex;
-use quorate_random::Rng;
 use quorate_scenario::NodeId;
 
+pub use simulated::SimulatedNetwork;
 pub use switch::Rules;
 pub(crate) use switch::SERVER;
 use switch::{HEADERS, HardwareAddress, Port, Switch};
 
+use crate::error::Error;
 use crate::executables::find_program;
 use crate::namespaces::Namespaces;
-use crate::nsenter::Kind;
+use crate::nsenter::{Kind, OpenNamespaces};
+use crate::{mounts, sys};
 
 /// The interface index of `wire`.
 const WIRE: i32 = 99;
@@ -65,11 +68,7 @@ pub struct Network {
 impl Network {
     /// Starts a network without nodes. The seed selects the packets that a packet loss drops.
     pub fn new(seed: u64) -> io::Result<Self> {
-        let switch = Arc::new(Mutex::new(Switch {
-            ports: BTreeMap::new(),
-            rules: Rules::default(),
-            rng: Rng::new(seed),
-        }));
+        let switch = Arc::new(Mutex::new(Switch::new(seed)));
         let (changes, changed) = UnixStream::pair()?;
         let shared = Arc::clone(&switch);
         let thread = std::thread::Builder::new().name("network".to_owned());
@@ -90,39 +89,13 @@ impl Network {
         &mut self,
         node: NodeId,
         namespaces: &Namespaces,
-        mut addresses: Vec<(usize, IpAddr)>,
+        addresses: Vec<(usize, IpAddr)>,
         prefix: u8,
         peers: Vec<IpAddr>,
     ) -> io::Result<()> {
         let known = self.switch.lock().ports.get(&node).cloned();
-        // Keep the old addresses, because a daemon may still use an address that its corosync.conf
-        // no longer has.
-        for (link, old) in known.iter().flat_map(|port| &port.addresses) {
-            if addresses.iter().all(|(_, new)| new != old) {
-                addresses.push((*link, *old));
-            }
-        }
-        let known = known.map(|port| port.socket);
-        // For a node that is not connected yet, first create the veth pair of `wire` and `eth0`.
-        let mut script = match known {
-            Some(_) => String::new(),
-            None => format!(
-                "link add name wire index {WIRE} type veth peer name eth0 address {}\n\
-                 link set wire arp off up\nlink set eth0 up\nroute add default dev eth0\n",
-                HardwareAddress::of(node)
-            ),
-        };
-        script += &assignments(&addresses, prefix);
-        script += &neighbours(&peers);
-        ip(namespaces, &script)?;
-        let socket =
-            known.map_or_else(|| namespaces.opened.packet_socket(WIRE).map(Arc::new), Ok)?;
-        let port = Port {
-            socket,
-            addresses,
-            prefix,
-            peers,
-        };
+        let none = Additions::default();
+        let port = Port::connect(known, node, namespaces, addresses, prefix, peers, none)?;
         self.switch.lock().ports.insert(node, port);
         self.changes.write_all(&[0])
     }
@@ -146,7 +119,8 @@ impl Network {
         let kept = assignments(&port.addresses, port.prefix) + &neighbours(&port.peers);
         drop(switch);
         ip(
-            namespaces,
+            &namespaces.opened,
+            &[],
             &format!("address flush dev eth0\n{kept}route replace default dev eth0\n"),
         )
     }
@@ -163,6 +137,59 @@ impl Network {
     /// Changes the rules, at one instant for all nodes.
     pub fn change<T>(&self, change: impl FnOnce(&mut Rules) -> T) {
         change(&mut self.switch.lock().rules);
+    }
+}
+
+/// What a simulated node's network has beyond that of a real node.
+#[derive(Clone, Copy, Default)]
+struct Additions<'a> {
+    settings: &'a [(&'a str, &'static str)],
+    script: &'a str,
+}
+
+impl Port {
+    /// Creates a node's interface, unless the node has the port `known`, and adds the addresses.
+    fn connect(
+        known: Option<Self>,
+        node: NodeId,
+        namespaces: &Namespaces,
+        mut addresses: Vec<(usize, IpAddr)>,
+        prefix: u8,
+        peers: Vec<IpAddr>,
+        additions: Additions<'_>,
+    ) -> io::Result<Self> {
+        // Keep the old addresses, because a daemon may still use an address that its corosync.conf
+        // no longer has.
+        for (link, old) in known.iter().flat_map(|port| &port.addresses) {
+            if addresses.iter().all(|(_, new)| new != old) {
+                addresses.push((*link, *old));
+            }
+        }
+        let known = known.map(|port| port.socket);
+        // For a node that is not connected yet, first create the veth pair of `wire` and `eth0`.
+        let mut script = match known {
+            Some(_) => String::new(),
+            None => format!(
+                "link add name wire index {WIRE} type veth peer name eth0 address {}\n\
+                 link set wire arp off up\nlink set eth0 up\nroute add default dev eth0\n",
+                HardwareAddress::of(node)
+            ),
+        };
+        script += &assignments(&addresses, prefix);
+        script += &neighbours(&peers);
+        ip(
+            &namespaces.opened,
+            additions.settings,
+            &(script + additions.script),
+        )?;
+        let socket =
+            known.map_or_else(|| namespaces.opened.packet_socket(WIRE).map(Arc::new), Ok)?;
+        Ok(Self {
+            socket,
+            addresses,
+            prefix,
+            peers,
+        })
     }
 }
 
@@ -196,15 +223,27 @@ fn neighbours(peers: &[IpAddr]) -> String {
         .collect()
 }
 
-/// Runs a script for ip(8), with one command on each line, in a node's network namespace.
-fn ip(namespaces: &Namespaces, script: &str) -> io::Result<()> {
+/// Runs a script for ip(8), with one command on each line, in a node's network namespace. The
+/// `settings` below `/proc/sys/net` are made first.
+fn ip(
+    namespaces: &OpenNamespaces,
+    settings: &[(&str, &'static str)],
+    script: &str,
+) -> io::Result<()> {
     let mut command = Command::new(find_program("ip", "iproute2")?);
     namespaces.enter(&mut command, &[Kind::Network]);
+    let mut calls = Vec::new();
+    for &(name, value) in settings {
+        let path = mounts::c_string(format!("/proc/sys/net/{name}").as_ref())?;
+        calls.push(sys::Call::Set { path, value });
+    }
+    sys::make_before_exec(&mut command, calls);
     let command = command.args(["-batch", "-"]).stdin(Stdio::piped());
     let mut child = command
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
-        .spawn()?;
+        .spawn()
+        .map_err(|error| Error::of_settings(&error))?;
     let written = child
         .stdin
         .take()
@@ -216,7 +255,7 @@ fn ip(namespaces: &Namespaces, script: &str) -> io::Result<()> {
     let errors = String::from_utf8_lossy(&output.stderr);
     let cause = errors.lines().next().unwrap_or_default();
     Err(io::Error::other(format!(
-        "ip: {cause}; real nodes require the kernel's module veth"
+        "ip: {cause}; a node's network requires the kernel's module veth"
     )))
 }
 

@@ -17,11 +17,11 @@ use std::sync::Arc;
 
 use nix::sys::socket::{MsgFlags, send};
 use quorate_random::Rng;
-use quorate_scenario::NodeId;
+use quorate_scenario::{NodeId, Operation};
 
 /// The offset of the Ethernet header in a frame from a packet socket. A `struct virtio_net_hdr`
 /// comes first, which carries the state of checksums and segmentation.
-const ETHERNET_START: usize = 10;
+pub(super) const ETHERNET_START: usize = 10;
 
 /// The offset of a frame's payload, after the `virtio_net_hdr` and the 14 bytes of the Ethernet
 /// header.
@@ -52,6 +52,32 @@ pub struct Rules {
 }
 
 impl Rules {
+    /// Follows an operation if it breaks or repairs the network.
+    pub(crate) fn apply(&mut self, operation: &Operation) {
+        match operation {
+            Operation::Partition(groups) => self.groups.clone_from(groups),
+            // Links that are down stay down.
+            Operation::Heal => {
+                *self = Self {
+                    links_down: std::mem::take(&mut self.links_down),
+                    ..Self::default()
+                }
+            }
+            Operation::Cut(cut) => {
+                for &from in &cut.from {
+                    for &to in &cut.to {
+                        self.cuts.insert((from, to));
+                        self.cuts.extend(cut.both_ways.then_some((to, from)));
+                    }
+                }
+            }
+            Operation::PacketLoss(loss) => _ = self.loss.insert(loss.node, loss.percent),
+            Operation::LinkDown(it) => _ = self.links_down.insert((it.node, it.link.into())),
+            Operation::LinkUp(it) => _ = self.links_down.remove(&(it.node, it.link.into())),
+            _ => {}
+        }
+    }
+
     /// Returns whether packets from one node can reach another on this link, apart from random
     /// packet loss. `link` is `None` for the traffic of corosync-qnetd's machine, which has no
     /// numbered links.
@@ -67,7 +93,7 @@ impl Rules {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct HardwareAddress([u8; 6]);
+pub(super) struct HardwareAddress(pub(super) [u8; 6]);
 
 impl HardwareAddress {
     /// The placeholder to which nodes send all packets for the IP addresses of corosync.conf.
@@ -77,6 +103,14 @@ impl HardwareAddress {
     pub(super) fn of(node: NodeId) -> Self {
         let [a, b, c, d] = node.0.to_be_bytes();
         Self([2, 0, a, b, c, d])
+    }
+
+    pub(super) fn target(frame: &[u8]) -> Option<Self> {
+        bytes_at(frame, ETHERNET_START).map(Self)
+    }
+
+    pub(super) fn make_target(self, frame: &mut [u8]) {
+        frame[ETHERNET_START..][..6].copy_from_slice(&self.0);
     }
 }
 
@@ -100,6 +134,11 @@ pub(super) struct Port {
 }
 
 impl Port {
+    /// Gives the node a frame. If its queue is full, the frame is lost, as on a real network.
+    pub(super) fn send(&self, frame: &[u8]) {
+        let _ = send(self.socket.as_raw_fd(), frame, MsgFlags::MSG_DONTWAIT);
+    }
+
     /// Returns the number of the link on which corosync.conf gives this node the address `wanted`.
     fn link_with_address(&self, wanted: IpAddr) -> Option<usize> {
         let found = self.addresses.iter().find(|(_, own)| *own == wanted);
@@ -140,18 +179,38 @@ pub(super) struct Switch {
     pub(super) ports: BTreeMap<NodeId, Port>,
     pub(super) rules: Rules,
     /// Selects the packets that a packet loss drops.
-    pub(super) rng: Rng,
+    rng: Rng,
 }
 
 impl Switch {
-    /// Sends a frame of the node `from` to each node that it is addressed to, unless the rules
-    /// block it or it is lost at random.
-    pub(super) fn deliver(&mut self, from: NodeId, frame: &mut [u8]) {
-        let (Some(target), Some(sender)) = (bytes_at(frame, ETHERNET_START), self.ports.get(&from))
-        else {
-            return;
+    pub(super) fn new(seed: u64) -> Self {
+        Self {
+            ports: BTreeMap::new(),
+            rules: Rules::default(),
+            rng: Rng::new(seed),
+        }
+    }
+
+    /// Returns whether the rules let a frame with these addresses pass between two connected nodes.
+    pub(super) fn permits(&self, from: NodeId, to: NodeId, ends: Option<Endpoints>) -> bool {
+        let link = if [from, to].contains(&SERVER) {
+            None
+        } else {
+            self.ports[&to].link_from(&self.ports[&from], ends)
         };
-        let target = HardwareAddress(target);
+        self.rules.permits(from, to, link)
+    }
+
+    /// Sends a frame of the node `from` to each node that it is addressed to, unless the rules
+    /// block it or it is lost at random. Returns the nodes that have received it.
+    pub(super) fn deliver(&mut self, from: NodeId, frame: &mut [u8]) -> Vec<NodeId> {
+        let mut receivers = Vec::new();
+        let (Some(target), true) = (
+            HardwareAddress::target(frame),
+            self.ports.contains_key(&from),
+        ) else {
+            return receivers;
+        };
         let ends = Endpoints::of(frame);
         // Broadcasts and frames for unknown interfaces have no owner, and go to all nodes.
         let owner = self
@@ -169,41 +228,36 @@ impl Switch {
                 if link.is_none() {
                     continue;
                 }
-                frame[ETHERNET_START..][..6].copy_from_slice(&HardwareAddress::of(to).0);
+                HardwareAddress::of(to).make_target(frame);
             }
-            let link = if [from, to].contains(&SERVER) {
-                None
-            } else {
-                port.link_from(sender, ends)
-            };
-            if !self.rules.permits(from, to, link) {
+            if !self.permits(from, to, ends) {
                 continue;
             }
             // The sender's and the receiver's packet loss each get a chance to drop the frame.
             let mut losses = [from, to]
                 .into_iter()
                 .filter_map(|node| self.rules.loss.get(&node));
-            let is_lost = losses.any(|percent| self.rng.chance((*percent).into()));
-            if !is_lost {
-                // If the receiver's queue is full, the packet is lost, as on a real network.
-                let _ = send(port.socket.as_raw_fd(), frame, MsgFlags::MSG_DONTWAIT);
+            if !losses.any(|percent| self.rng.chance((*percent).into())) {
+                port.send(frame);
+                receivers.push(to);
             }
         }
+        receivers
     }
 }
 
 /// The source and destination of an IP packet, or the sender's and target's IP addresses in an ARP
 /// packet.
-#[derive(Clone, Copy)]
-struct Endpoints {
-    source: IpAddr,
-    destination: IpAddr,
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Endpoints {
+    pub(super) source: IpAddr,
+    pub(super) destination: IpAddr,
 }
 
 impl Endpoints {
     /// Reads the IP addresses from a frame. Returns `None` for other protocols and for truncated
     /// frames.
-    fn of(frame: &[u8]) -> Option<Self> {
+    pub(super) fn of(frame: &[u8]) -> Option<Self> {
         let v4 = |offset| bytes_at::<4>(frame, HEADERS + offset).map(IpAddr::from);
         let v6 = |offset| bytes_at::<16>(frame, HEADERS + offset).map(IpAddr::from);
         // The EtherType precedes the payload. The numbers are the offsets of the addresses in each

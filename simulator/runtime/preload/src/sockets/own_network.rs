@@ -1,0 +1,213 @@
+//! Adapts the sockets on a node's own network: their ports repeat, and their timers run in virtual
+//! time.
+//!
+//! The simulated network runs those timers, by the options that this module reports. The kernel gets
+//! much higher values, so that its own timers do not expire first in a slow simulation.
+
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::sync::atomic::Ordering::Relaxed;
+
+use libc::{c_int, c_void, sockaddr, sockaddr_in6, socklen_t};
+use quorate_preload_protocol::reports::{Fact, Protocol};
+use quorate_preload_protocol::tcp::{Connection, Timeouts};
+
+use super::inet::{address_of, peer_of, protocol_of, raw_address_of};
+use super::socket_timeouts::{option, option_at};
+use crate::limits::addresses::has_own_network;
+use crate::limits::cluster_file::TIMEOUTS;
+use crate::limits::network::bind;
+use crate::limits::report::report;
+use crate::processes::environment::has_filter;
+use crate::support::errno::{errno, fail, keeping_errno, set_errno};
+use crate::support::fd::inode;
+use crate::support::interpose::interpose;
+use crate::support::kernel::direct;
+use crate::time::clock::Clock;
+use crate::time::ledger;
+
+/// The kernel's default range of source ports.
+const PORTS: Range<u64> = 32768..61000;
+/// The number of ports to try before the kernel chooses.
+const ATTEMPTS: usize = 100;
+
+/// The options that the kernel gets raised: each with its highest value that needs this, and the
+/// amount that is added.
+const RAISED: [(c_int, c_int, c_int); 3] = [
+    (libc::TCP_KEEPIDLE, 3600, 29_000),
+    (libc::TCP_SYNCNT, 12, 100),
+    (libc::TCP_USER_TIMEOUT, 3_600_000, 2_000_000_000),
+];
+
+/// Returns the value that the program has set, given the kernel's.
+fn lowered(name: c_int, value: c_int) -> c_int {
+    let rule = RAISED.into_iter().find(|it| it.0 == name);
+    let rule = rule.filter(|(_, limit, added)| (added + 1..=added + limit).contains(&value));
+    rule.map_or(value, |(.., added)| value - added)
+}
+
+/// Binds a socket to `address` with the run's next source port, because the kernel would choose one
+/// at random. Returns `None` if that is left to the kernel.
+pub(crate) fn bind_next_port(
+    fd: c_int,
+    (mut address, len): (sockaddr_in6, socklen_t),
+) -> Option<()> {
+    let (_, ledger) = ledger::writable()?;
+    // An IPv4 address has its port at the same place.
+    protocol_of(fd).filter(|_| address.sin6_port == 0)?;
+    let original = bind::original()?;
+    keeping_errno(|| {
+        for _ in 0..ATTEMPTS {
+            let port = PORTS.start + ledger.ports.fetch_add(1, Relaxed) % (PORTS.end - PORTS.start);
+            address.sin6_port = (port as u16).to_be();
+            // SAFETY: the caller limits `len` to the size of `address`.
+            let is_bound = unsafe { original(fd, (&raw const address).cast(), len) } == 0;
+            if is_bound || errno() != libc::EADDRINUSE {
+                return is_bound.then_some(());
+            }
+        }
+        None
+    })
+}
+
+/// Implements `bind` for an address without a port, like [`bind_next_port`].
+///
+/// # Safety
+///
+/// `address` must have `len` readable bytes.
+pub(crate) unsafe fn bind_any_port(
+    fd: c_int,
+    address: *const sockaddr,
+    len: socklen_t,
+) -> Option<()> {
+    let len = len.min(size_of::<sockaddr_in6>() as socklen_t);
+    // SAFETY: all zeros is a valid `sockaddr_in6`, which has room for the `len` bytes.
+    let copy = unsafe {
+        let mut copy: sockaddr_in6 = std::mem::zeroed();
+        address
+            .cast::<u8>()
+            .copy_to((&raw mut copy).cast(), len as usize);
+        copy
+    };
+    bind_next_port(fd, (copy, len))
+}
+
+/// Prepares a socket that is about to connect or send to `peer`.
+pub(crate) fn before_sending(fd: c_int, peer: SocketAddr) {
+    let mut own = raw_address_of(fd);
+    if own.0.sin6_port == 0
+        && bind_next_port(fd, own).is_none()
+        && protocol_of(fd) == Some(Protocol::Tcp)
+    {
+        // The report needs the port.
+        // SAFETY: `raw_address_of` limits the length to the size of the address.
+        keeping_errno(|| unsafe { direct!(SYS_bind(fd, &raw mut own.0, own.1)) });
+    }
+    report_connection(fd, peer);
+}
+
+fn report_connection(fd: c_int, peer: SocketAddr) -> Option<bool> {
+    protocol_of(fd).filter(|it| *it == Protocol::Tcp && !peer.ip().is_loopback())?;
+    let value = |name| lowered(name, option_at(fd, libc::IPPROTO_TCP, name, 0)) as u32;
+    let mut timeouts = Timeouts {
+        user_timeout: value(libc::TCP_USER_TIMEOUT),
+        syn_retries: value(libc::TCP_SYNCNT),
+        ..Timeouts::DEFAULT
+    };
+    if option(fd, libc::SO_KEEPALIVE, 0) != 0 {
+        timeouts.idle = value(libc::TCP_KEEPIDLE);
+        timeouts.interval = value(libc::TCP_KEEPINTVL);
+        timeouts.probes = value(libc::TCP_KEEPCNT);
+    }
+    Some(report(Fact::Connection(Connection {
+        inode: inode(fd),
+        port: address_of(fd)?.port(),
+        peer,
+        timeouts,
+    })))
+}
+
+/// Reports the options of a socket that is new or has changed, if it has a peer. Returns `fd`.
+pub(crate) fn describe(fd: c_int) -> c_int {
+    if fd >= 0 && has_own_network() {
+        peer_of(fd).and_then(|peer| report_connection(fd, peer));
+    }
+    fd
+}
+
+/// Follows a call of `setsockopt`, and returns its `result`.
+pub(crate) fn after_setting(fd: c_int, level: c_int, name: c_int, result: c_int) -> c_int {
+    let rule = RAISED.into_iter().find(|it| it.0 == name);
+    let is_timer = match level {
+        libc::SOL_SOCKET => name == libc::SO_KEEPALIVE,
+        libc::IPPROTO_TCP => {
+            rule.is_some() || [libc::TCP_KEEPINTVL, libc::TCP_KEEPCNT].contains(&name)
+        }
+        _ => false,
+    };
+    if result == 0 && is_timer && has_own_network() {
+        let value = option_at(fd, level, name, 0);
+        let rule = rule
+            .filter(|(_, limit, _)| level == libc::IPPROTO_TCP && (1..=*limit).contains(&value));
+        if let Some((.., added)) = Clock::current().and(rule) {
+            let raised = value + added;
+            // SAFETY: the pointer is to a local variable of the given size.
+            unsafe {
+                direct!(SYS_setsockopt(
+                    fd,
+                    level,
+                    name,
+                    &raw const raised,
+                    size_of::<c_int>()
+                ))
+            };
+        }
+        describe(fd);
+    }
+    result
+}
+
+/// Returns the error for which the network has reset a socket, or else `error`.
+fn cause_of(fd: c_int, error: c_int) -> c_int {
+    if ![libc::ECONNRESET, libc::ECONNREFUSED].contains(&error)
+        || has_filter()
+        || !has_own_network()
+    {
+        return error;
+    }
+    let own = inode(fd);
+    let cause = TIMEOUTS.find(|line| {
+        let (socket, cause) = std::str::from_utf8(line).ok()?.split_once(' ')?;
+        (socket.parse() == Ok(own)).then(|| cause.parse().ok())?
+    });
+    cause.ok().flatten().unwrap_or(error)
+}
+
+/// Corrects `errno` if a call on `fd` has failed because of a timer. Returns the call's `result`.
+pub(crate) fn explain<R: PartialOrd + Default>(fd: c_int, result: R) -> R {
+    if result < R::default() {
+        set_errno(cause_of(fd, errno()));
+    }
+    result
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn getsockopt(fd: c_int, level: c_int, name: c_int, value: *mut c_void, size: *mut socklen_t) -> c_int {
+        let is_error = (level, name) == (libc::SOL_SOCKET, libc::SO_ERROR);
+        let is_raised = level == libc::IPPROTO_TCP && RAISED.iter().any(|it| it.0 == name) && has_own_network();
+        let original = getsockopt::original().filter(|_| is_error || is_raised)?;
+        // SAFETY: the program's arguments are valid for the original, which has written `size` bytes
+        // if it has succeeded.
+        unsafe {
+            let result = original(fd, level, name, value, size);
+            if result == 0 && *size as usize == size_of::<c_int>() {
+                let kernel = value.cast::<c_int>().read_unaligned();
+                let shown = if is_error { cause_of(fd, kernel) } else { lowered(name, kernel) };
+                value.cast::<c_int>().write_unaligned(shown);
+            }
+            Some(result)
+        }
+    }
+}

@@ -1,0 +1,97 @@
+#!/bin/bash
+# The programs' own network behaves in the simulation as it does on real daemons.
+# requires: ip
+TOTEM='token: 1000' NODE='ring0_addr: 192.0.2.%;ring1_addr: 2001:db8::%' corosync_conf 1 2 3 > corosync.conf
+
+# scenario CASE [FAULT [REPAIR]]
+scenario() {
+    cat > s.toml << END
+own_network = true
+settle = "100ms"
+within = "1h"
+cluster.config = "corosync.conf"
+expect.allow = ["no-connection"]
+program = [{ command = "exec python3 observer.py $1" }]
+step = [
+    { check = 'test -e \$QUORATE_SHARED_DIR/ready' }, ${2:+"{ $2 },"} { check = 'touch \$QUORATE_SHARED_DIR/broken' },
+    { check = 'test -e \$QUORATE_SHARED_DIR/waiting', within = "1h" },
+    ${3:+"{ $3 },"} { check = 'touch \$QUORATE_SHARED_DIR/repaired' },
+    { check = 'cd \$QUORATE_SHARED_DIR && test -e done && cp observed "$PWD"', within = "1h" },
+]
+END
+}
+
+# observes OPTIONS LINE...
+observes() {
+    touch observed
+    # shellcheck disable=SC2086 # There may be no option.
+    passes quorate run --scenario s.toml $1
+    diff <(sort observed) <(printf '%s\n' "${@:2}" | sort)
+}
+
+both_observe() {
+    observes --real "$@"
+    observes '' "$@"
+    lacks 'real time'
+    lacks warning
+}
+
+case_addresses() {
+    scenario addresses
+    both_observe 'n2: x' '2001:db8::2: x' '192.0.2.100: x' '2001:db8::100: x' 'n3: ECONNREFUSED' \
+        'localhost: ECONNREFUSED' '192.0.2.77: EHOSTUNREACH' \
+        'UDP to n2: 50000' 'UDP to 192.0.2.255: 50000' 'UDP to 239.1.1.1: 50000'
+}
+
+case_partition() {
+    scenario partition 'partition = [[1], [2, 3]]' 'heal = true'
+    both_observe 'keepalive: ETIMEDOUT' 'user timeout: ETIMEDOUT' 'connect: ETIMEDOUT' \
+        'connect without blocking: ETIMEDOUT' 'UDP: silence' 'still held: True' 'held: x' \
+        'blocked: ETIMEDOUT' '10.9.0.: EHOSTUNREACH' '2001:db8:9::: EHOSTUNREACH' \
+        'source in 10.9.0.: 10.9.0.1' 'source in 2001:db8:9::: 2001:db8:9::1'
+    has 'user timeout took 2 s'
+    has 'connect took 3 s'
+    passes quorate run -q --scenario s.toml --log log
+    passes quorate timeline log
+    for change in 'is held' 'goes on' 'has timed out'; do has "192.0.2.2:700 $change"; done
+}
+
+case_peer_that_does_not_read() {
+    scenario unread
+    both_observe 'closed window: ETIMEDOUT' 'short after a signal: True'
+}
+
+case_link_down() {
+    scenario link 'link_down = { node = 2, link = 0 }'
+    both_observe '192.0.2.2: silence' '2001:db8::2: x' '192.0.2.100: EHOSTUNREACH' '2001:db8::100: x'
+}
+
+case_cut_in_one_direction() {
+    scenario one_way 'cut = { from = 2, to = [1, 3] }'
+    both_observe 'answer: silence' 'arrived: True'
+}
+
+case_power_cut() {
+    scenario power 'power_off = 2' 'power_on = 2'
+    both_observe 'old: silence' 'new: silence' 'old after the boot: ECONNRESET' 'idle after the boot: ECONNRESET'
+    has 'to 192.0.2.2:700 is reset'
+}
+
+case_default_limits_expire_in_virtual_time() {
+    scenario defaults 'partition = [[1], [2, 3]]'
+    observes '' 'connect: ETIMEDOUT' 'data: ETIMEDOUT'
+    has 'connect took 127 s'
+    grep -E 'data took 9[2-5][0-9] s' out
+}
+
+case_seed_repeats_burst_and_long_send() {
+    scenario stream
+    observes --check-determinism 'echoed: 9830400' 'equal: True'
+}
+
+case_lost_frame_leaves_no_verdict() {
+    scenario flood
+    sed -i 's/ && cp observed "[^"]*"//' s.toml
+    breaks quorate run -q --scenario s.toml
+    has 'has lost frames by accident'
+}

@@ -1,0 +1,212 @@
+"""observer.py CASE: node 2 serves, and node 1 writes what it observes to the shared file `observed`.
+
+Node 1 creates the file `ready` before the fault, and `waiting` before the repair. The steps answer
+with the files `broken` and `repaired`.
+"""
+
+import contextlib
+import errno
+import hashlib
+import os
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+
+NODE, SHARED = int(os.environ["QUORATE_NODE"]), Path(os.environ["QUORATE_SHARED_DIR"])
+PORT, GROUP, FLOATING = 700, "239.1.1.1", ["192.0.2.100", "2001:db8::100"]
+SEPARATE = ["10.9.0.", "2001:db8:9::"]
+KEEPALIVE = {socket.TCP_KEEPIDLE: 2, socket.TCP_KEEPINTVL: 1, socket.TCP_KEEPCNT: 2}
+
+
+def note(text):
+    with (SHARED / "observed").open("a") as file:
+        file.write(f"{text}\n")
+
+
+def observe(label, action):
+    began = time.monotonic()
+    try:
+        result = action()
+    except OSError as error:
+        result = errno.errorcode.get(error.errno, "silence")
+    note(f"{label}: {result}")
+    print(f"{label} took {time.monotonic() - began:.0f} s")
+
+
+def await_file(name):
+    while not (SHARED / name).exists():
+        time.sleep(0.1)
+
+
+def exchange(own, other):
+    (SHARED / own).touch()
+    await_file(other)
+
+
+def start(action, *arguments):
+    thread = threading.Thread(target=action, args=arguments, daemon=True)
+    thread.start()
+    return thread
+
+
+def change_address(verb, address):
+    prefix = ["/64", "nodad"] if ":" in address else ["/24"]
+    subprocess.run(["ip", "address", verb, address + prefix[0], "dev", "eth0", *prefix[1:]], check=True)
+
+
+def connect(host="n2", timeout=None, options=None, port=PORT):
+    family, *_, address = socket.getaddrinfo(host, port)[0]
+    peer = socket.socket(family)
+    peer.settimeout(timeout)
+    for name, value in (options or {}).items():
+        peer.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, name in KEEPALIVE)
+        peer.setsockopt(socket.IPPROTO_TCP, name, value)
+        assert peer.getsockopt(socket.IPPROTO_TCP, name) == value
+    peer.connect(address)
+    return peer
+
+
+def ask(peer):
+    peer.sendall(b"x")
+    return peer.recv(1).decode()
+
+
+def datagram(host, size=1):
+    peer = socket.socket(type=socket.SOCK_DGRAM)
+    peer.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+    peer.settimeout(3)
+    peer.sendto(bytes(size), (host, PORT))
+    return len(peer.recv(size))
+
+
+def echo(peer):
+    with contextlib.suppress(OSError), peer:
+        while data := peer.recv(1 << 16):
+            peer.sendall(data)
+
+
+def serve():
+    def answer():
+        while True:
+            data, sender = udp.recvfrom(1 << 16)
+            (SHARED / f"datagram{len(data)}").touch()
+            udp.sendto(data, sender)
+
+    udp = socket.socket(type=socket.SOCK_DGRAM)
+    udp.bind(("", PORT))
+    udp.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, socket.inet_aton(GROUP) + bytes(4))
+    start(answer)
+    for address in [*FLOATING, *(network + "2" for network in SEPARATE)]:
+        change_address("add", address)
+    listener = socket.create_server(("", PORT), family=socket.AF_INET6, dualstack_ipv6=True, backlog=500)
+    (SHARED / "serving").touch()
+    while True:
+        start(echo, listener.accept()[0])
+
+
+def addresses():
+    for host in ["n2", "2001:db8::2", *FLOATING, "n3", "localhost", "192.0.2.77"]:
+        observe(host, lambda host=host: ask(connect(host)))
+    for host in ["n2", "192.0.2.255", GROUP]:
+        observe(f"UDP to {host}", lambda host=host: datagram(host, 50_000))
+
+
+def partition():
+    idle, limited, plain = connect(options=KEEPALIVE), connect(options={socket.TCP_USER_TIMEOUT: 2000}), connect()
+    for network in SEPARATE:
+        change_address("add", network + "1")
+    blocked = connect(options={socket.TCP_USER_TIMEOUT: 2000})
+    exchange("ready", "broken")
+    held = start(observe, "held", lambda: ask(plain))
+    observers = [
+        start(observe, "keepalive", lambda: idle.recv(1)),
+        start(observe, "user timeout", lambda: ask(limited)),
+        start(observe, "connect", lambda: connect(options={socket.TCP_SYNCNT: 1})),
+        start(observe, "connect without blocking", lambda: connect(timeout=99, options={socket.TCP_SYNCNT: 1})),
+        start(observe, "blocked", lambda: blocked.sendall(bytes(20_000_000))),
+        *(start(observe, network, lambda host=network + "2": connect(host)) for network in SEPARATE),
+        start(observe, "UDP", lambda: datagram("n2")),
+    ]
+    for observer in observers:
+        observer.join()
+    note(f"still held: {held.is_alive()}")
+    exchange("waiting", "repaired")
+    held.join()
+    for network in SEPARATE:
+        observe(f"source in {network}", lambda host=network + "2": connect(host).getsockname()[0])
+
+
+def unread():
+    """The server echoes until this node's buffer is full, and then reads no more."""
+    observe("closed window", lambda: connect(options={socket.TCP_USER_TIMEOUT: 2000}).sendall(bytes(50_000_000)))
+    signal.signal(signal.SIGALRM, lambda *_: None)
+    signal.siginterrupt(signal.SIGALRM, False)
+    signal.alarm(2)
+    observe("short after a signal", lambda: 0 < connect().send(bytes(50_000_000)) < 50_000_000)
+
+
+def link():
+    exchange("ready", "broken")
+    for host in ["192.0.2.2", "2001:db8::2", *FLOATING]:
+        observe(host, lambda host=host: ask(connect(host, 5)))
+
+
+def one_way():
+    exchange("ready", "broken")
+    observe("answer", lambda: datagram("n2", 7))
+    note(f"arrived: {(SHARED / 'datagram7').exists()}")
+
+
+def power():
+    old, idle = connect(timeout=2), connect(options={**KEEPALIVE, socket.TCP_KEEPCNT: 100})
+    exchange("ready", "broken")
+    observe("old", lambda: ask(old))
+    observe("new", lambda: connect(timeout=2))
+    exchange("waiting", "repaired")
+    old.settimeout(None)
+    observe("old after the boot", lambda: old.recv(1))
+    observe("idle after the boot", lambda: idle.recv(1))
+
+
+def defaults():
+    plain = connect()
+    exchange("ready", "broken")
+    observe("connect", connect)
+    observe("data", lambda: ask(plain))
+
+
+def stream():
+    """The log shows each port and time, and the server echoes while one call sends it all."""
+    peers = [connect() for _ in range(300)]
+    for peer in peers:
+        peer.sendall(bytes(1 << 15))
+    note(f"echoed: {sum(len(peer.recv(1 << 15, socket.MSG_WAITALL)) for peer in peers)}")
+    data, peer, digest = bytes(range(251)) * 40_000, peers[-1], hashlib.sha256()
+    start(peer.sendall, data)
+    rest = len(data)
+    while rest:
+        digest.update(part := peer.recv(1 << 20))
+        rest -= len(part)
+        print(peer.getsockname()[1], len(part))
+    note(f"equal: {digest.digest() == hashlib.sha256(data).digest()}")
+
+
+def flood():
+    peer = socket.socket(type=socket.SOCK_DGRAM)
+    subprocess.run(["ip", "link", "set", "wire", "mtu", "9000"], check=True)
+    subprocess.run(["ip", "link", "set", "eth0", "mtu", "9000"], check=True)
+    peer.sendto(bytes(8000), ("n2", PORT))
+
+
+if NODE == 2:
+    serve()
+if NODE == 1:
+    await_file("serving")
+    globals()[sys.argv[1]]()
+    for name in ["ready", "waiting", "done"]:
+        (SHARED / name).touch()
+time.sleep(1e6)
