@@ -1,8 +1,8 @@
 # Runs the benchmarks; benches/README.md describes them. The Makefile includes this file.
 
-.PHONY: bench bench-client bench-ncssdk bench-sim bench-search bench-files
+.PHONY: bench bench-client bench-ncssdk bench-sim bench-network bench-search bench-files
 
-bench: bench-client bench-ncssdk bench-sim bench-search bench-files ## run all benchmarks and update the page on performance
+bench: bench-client bench-ncssdk bench-sim bench-network bench-search bench-files ## run all benchmarks and update the page on performance
 
 # Compare the client libraries with the originals on a real daemon.
 bench-client: dropin
@@ -16,6 +16,11 @@ bench-ncssdk: dropin
 # Compare the simulated cluster with real daemons.
 bench-sim: libraries command
 	@ulimit -n $$(ulimit -H -n) && $(CARGO) bench --quiet --package quorate --bench simulation
+
+# Compare the examples whose programs talk TCP with real daemons; requires root.
+bench-network: dropin command
+	tests/deps.sh postgresql resource-agents resource-agents-paf
+	@PATH="$(abspath $(dir $(NCS_LOCK))):$$PATH" $(CARGO) bench --quiet --package quorate --bench simulation -- examples
 
 # The command with which bench-search and bench-files compare this one.
 EARLIER ?= $(if $(wildcard .git),$(LAST_RELEASE)/target/release/quorate)

@@ -57,7 +57,7 @@ check-ncs-upgrade: dropin $(RELEASED_NCSSDK)
 LONG_GROUPS := both timed edits rows virtual-time replicated pacemaker races install bindings readme
 
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
-LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories long-postgresql \
+LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories long-postgresql long-redis \
 	instrumented msrv outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade \
 	ncs-two-node deb booted
 .PHONY: $(LONG_PARTS:%=check-%)
@@ -104,6 +104,9 @@ check-long-histories: test-programs
 check-long-postgresql: command
 	tests/deps.sh postgresql resource-agents resource-agents-paf
 	tests/simulator/programs/postgresql.sh $(QUORATE)
+
+check-long-redis: dropin command
+	tests/simulator/network/redis_search.sh $(QUORATE) $(NCS_LOCK)
 
 check-ncs-model:
 	QUORATE_NCS_MODEL=full $(CARGO) test --release -p quorate-ncs --test model -- --nocapture

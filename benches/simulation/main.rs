@@ -6,6 +6,7 @@
 
 mod clients;
 mod cpg;
+mod examples;
 mod finds;
 mod records;
 mod startup;
@@ -22,6 +23,7 @@ fn main() {
         [mode, count] if mode == clients::MODE => {
             return clients::run(count.parse().expect("a number of clients"));
         }
+        [mode, ..] if mode == examples::MODE => return examples::run(),
         [mode, ..] if mode == finds::MODE => return finds::run(),
         [mode, style] if mode == records::MODE && style != "--bench" => {
             return records::write(style);

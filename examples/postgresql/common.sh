@@ -1,6 +1,6 @@
 #!/bin/sh
 # What node.sh and client.sh share.
-if [ ! -d "${QUORATE_NODE_DIR:-/nonexistent}/var/lib/postgresql" ] || [ -z "${QUORATE_REAL_DIR:-}" ]; then
+if [ "$(stat -c %d:%i "${QUORATE_NODE_DIR:-/nonexistent}/var/lib/postgresql" /var/lib/postgresql 2> /dev/null | uniq -d)" = "" ]; then
     echo "$0 runs only on the nodes of run.sh" >&2
     exit 126
 fi

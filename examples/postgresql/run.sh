@@ -1,8 +1,9 @@
 #!/bin/bash
-# Tests PostgreSQL under Pacemaker on three real nodes. README.md explains the files.
+# Tests PostgreSQL under Pacemaker on three nodes. README.md explains the files.
 #
 #     ./run.sh async partition         loses acknowledged writes
 #     ./run.sh sync partition          passes
+#     ./run.sh sync partition --real   passes on real daemons
 #     ./run.sh sync search --runs 20   tries random failures; further options go to quorate
 set -eu
 cd "$(dirname "$0")"
@@ -23,6 +24,6 @@ need /usr/lib/ocf/resource.d/heartbeat/pgsqlms resource-agents-paf
 [ -z "$missing" ] || refuse "install these packages first:$missing"
 
 if [ "$2" = partition ]; then
-    exec quorate run --real --scenario <(cat postgresql.toml partition.toml) "${@:3}" -- sh node.sh "$1"
+    exec quorate run --scenario <(cat postgresql.toml partition.toml) "${@:3}" -- sh node.sh "$1"
 fi
-exec quorate search --real --scenario postgresql.toml --steps 3 --operations partition,power_off "${@:3}" -- sh node.sh "$1"
+exec quorate search --scenario postgresql.toml --steps 3 --operations partition,power_off "${@:3}" -- sh node.sh "$1"

@@ -20,5 +20,7 @@ expect() {
 
 expect 123 'acknowledged writes are lost' async partition
 expect 0 'check held: eventually' sync partition
+expect 123 'acknowledged writes are lost' async partition --real
+expect 0 'check held: eventually' sync partition --real
 expect 123 'acknowledged writes are lost' async search --seed 1 --runs 20
 expect 0 'none of 4 runs failed' sync search --seed 1 --runs 4
