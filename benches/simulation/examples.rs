@@ -5,16 +5,13 @@ use std::time::Instant;
 
 use quorate_testkit::source_root;
 
-use crate::figures::{Ratio, median};
 use crate::startup::quorate;
 use crate::{document, figures};
 
 /// The argument that selects this measurement.
 pub(crate) const MODE: &str = "examples";
 
-const ROUNDS: usize = 3;
-
-/// Each example's directory, a program that it needs, and a script that passes a partition. The
+/// Each example's directory, a program that it needs, and a script with a partition. The
 /// script passes its arguments on to `quorate run`.
 const EXAMPLES: [(&str, &str, &str); 3] = [
     (
@@ -25,7 +22,7 @@ const EXAMPLES: [(&str, &str, &str); 3] = [
     (
         "sheepdog",
         "sheep",
-        "{ cat sheepdog.toml; printf '[[step]]\\npartition = [[1, 2], [3]]'; } | quorate run --scenario - $*",
+        "cat sheepdog.toml steps/even-split.toml | quorate run --scenario - $*; test $? = 123",
     ),
     ("postgresql", "psql", "./run.sh sync partition $*"),
 ];
@@ -53,10 +50,8 @@ pub(crate) fn run() {
             assert!(output.status.success(), "{}", output.stderr.escape_ascii());
             start.elapsed().as_secs_f64()
         };
-        let round = |_| (seconds(&["-q"]), seconds(&["-q", "--real"]));
-        let (simulated, real): (Vec<_>, Vec<_>) = (0..ROUNDS).map(round).unzip();
-        let ratio = Ratio::of(&simulated, &real);
-        let [simulated, real] = [simulated, real].map(|all| figures::digits(median(&all)));
+        let (simulated, real) = (seconds(&["-q"]), seconds(&["-q", "--real"]));
+        let [ratio, simulated, real] = [simulated / real, simulated, real].map(figures::digits);
         table += &format!("| {example} | {real} s | {simulated} s | {ratio} |\n");
     }
     println!("{table}");

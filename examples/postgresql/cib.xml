@@ -44,9 +44,10 @@
     </resources>
     <constraints>
       <rsc_colocation id="address-with-primary" rsc="address" with-rsc="databases" with-rsc-role="Promoted" score="INFINITY"/>
-      <!-- The address stays until the demotion has ended, so that the standbys receive the last records. -->
+      <!-- The address stays until the demotion has ended, so that the standbys receive the last records.
+           A mandatory order would block its stop for ever if a transition ends between the two. -->
       <rsc_order id="promote-first" first="databases" first-action="promote" then="address" then-action="start" symmetrical="false"/>
-      <rsc_order id="demote-first" first="databases" first-action="demote" then="address" then-action="stop" symmetrical="false"/>
+      <rsc_order id="demote-first" kind="Optional" first="databases" first-action="demote" then="address" then-action="stop" symmetrical="false"/>
     </constraints>
   </configuration>
   <status/>

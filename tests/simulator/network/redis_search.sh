@@ -10,5 +10,5 @@ cd "$work"
 search() { quorate search --scenario redis.toml --seed 1 --operations partition --steps 1 --runs 6 "$@"; }
 search --finds finds --confirm 2>&1 | tee output
 grep -q 'acknowledged writes are lost' output
-grep -q 'real daemons.* [23] of 3' output
+grep -q '[23] of 3 runs on real daemons failed' output
 REPLICAS=2 search

@@ -4,8 +4,8 @@
 use std::ffi::{CStr, c_int};
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::atomic::{AtomicI8, Ordering::Relaxed};
 
-use once_cell::race::OnceBool;
 use quorate_preload_protocol::reports::Protocol;
 
 use super::cluster_file::{ADDRESSES, PORTS};
@@ -40,21 +40,22 @@ pub(super) fn has_port(protocol: Protocol, address: SocketAddr) -> bool {
     PORTS.has_any(&lines) == Ok(true)
 }
 
-/// Whether this process is on a node's own network, once that is known.
-static OWN_NETWORK: OnceBool = OnceBool::new();
+/// Whether this process is on a node's own network, or -1 until that is known.
+static OWN_NETWORK: AtomicI8 = AtomicI8::new(-1);
 
 /// Returns whether this process is on a node's own network, in which no live node can be.
 pub(crate) fn has_own_network() -> bool {
-    run_dir().is_some()
-        && OWN_NETWORK.get_or_init(|| {
-            let own = namespace(c"/proc/self/ns/net");
-            ADDRESSES.has_any(&[Text::new(format_args!("network net:[{own}]"))]) == Ok(true)
-        })
+    if OWN_NETWORK.load(Relaxed) < 0 && run_dir().is_some() {
+        let own = namespace(c"/proc/self/ns/net");
+        let line = Text::new(format_args!("network net:[{own}]"));
+        OWN_NETWORK.store((ADDRESSES.has_any(&[line]) == Ok(true)).into(), Relaxed);
+    }
+    has_used_own_network()
 }
 
 /// Like [`has_own_network`], but without a system call, so it is false until a socket has been used.
 pub(crate) fn has_used_own_network() -> bool {
-    OWN_NETWORK.get() == Some(true)
+    OWN_NETWORK.load(Relaxed) == 1
 }
 
 /// Records that a program of the cluster listens at `address`.

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use procfs::net::{TcpNetEntry, TcpState};
 use quorate_preload_protocol::tcp::{Connection, Timeouts};
 use quorate_random::Rng;
 use quorate_scenario::NodeId;
@@ -352,7 +353,10 @@ impl Tcp {
                 let all = sockets
                     .entry(key.0)
                     .or_insert_with(|| tables[&key.0].sockets());
-                let Some(socket) = all.get(&(key.1, key.2.port())) else {
+                let is_same = |it: &&TcpNetEntry| {
+                    end.state != State::Connecting || it.state == TcpState::SynSent
+                };
+                let Some(socket) = all.get(&(key.1, key.2.port())).filter(is_same) else {
                     self.forget(key);
                     continue;
                 };
