@@ -36,8 +36,8 @@ case_all_nodes_can_listen_at_one_port_and_find_each_other() {
 case_private_node_can_listen_at_its_name() {
     scenario 'program = [{ private = ["/var/lib/service"], command = "python3 names.py" }]'
     passes quorate run -q --scenario s.toml
-    has 'n1 127.0.1.1'
-    has 'n3 127.0.1.1'
+    has 'n1 192.0.2.1'
+    has 'n3 192.0.2.3'
 }
 
 case_closed_port_of_other_node_refuses_without_warning() {
