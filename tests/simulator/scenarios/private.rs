@@ -112,7 +112,7 @@ fn each_node_has_its_own_paths_and_namespaces() {
             "run --quiet --keep kept",
         ))));
         for n in [1, 2] {
-            let facts = format!("{n} {n} {n} {n} node{n} 1 1 root 0 0 qrt-group:x:0: {entries}\n");
+            let facts = format!("{n} {n} {n} {n} node{n} 1 3 root 0 0 qrt-group:x:0: {entries}\n");
             assert_eq!(shell.read(&format!("kept/node{n}/facts")), facts);
             assert_eq!(
                 shell.read(&format!("kept/node{n}/quorate-test/qrt-own")),
