@@ -2,10 +2,6 @@
 
 .PHONY: check-glibc check-arch check-long long-parts fuzz
 
-# Compile and test with the oldest supported Rust in a chroot; requires root and debootstrap.
-check-msrv:
-	.ci/msrv
-
 # Build and run with glibc 2.31 in a chroot; requires root and debootstrap.
 check-glibc:
 	.ci/glibc
@@ -47,7 +43,7 @@ check-ncs-two-node:
 RELEASED_NCSSDK := $(LAST_RELEASE)/build/lib/libncssdk.so.1.0.0
 
 $(RELEASED_NCSSDK): | $(LAST_RELEASE)/Makefile
-	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $(LAST_RELEASE) BUILD=build build/lib/$(@F)
+	$(MAKE_LAST_RELEASE) BUILD=build build/lib/$(@F)
 
 # Upgrade a running group of libncssdk from the last release, and downgrade it; requires root and git's history.
 check-ncs-upgrade: dropin $(RELEASED_NCSSDK)
@@ -58,7 +54,7 @@ LONG_GROUPS := both timed edits rows virtual-time replicated pacemaker races ins
 
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
 LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories long-postgresql long-redis \
-	instrumented msrv outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade \
+	instrumented outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade \
 	ncs-two-node deb booted
 .PHONY: $(LONG_PARTS:%=check-%)
 

@@ -1,7 +1,7 @@
 cluster:
-  image: debian:trixie
+  image: rust:1-trixie
   script:
-    - apt-get update && apt-get install --yes ca-certificates cargo gcc make libvotequorum-dev
+    - apt-get update && apt-get install --yes libvotequorum-dev
     - cargo install --locked --root tools --git "$QUORATE_URL" quorate-cli
     - make my_daemon
     - tools/bin/quorate run --scenario partition.toml --stop-at-end --timeout 300 --junit quorate.xml -- ./my_daemon --foreground

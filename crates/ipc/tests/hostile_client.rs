@@ -98,7 +98,7 @@ fn truncate_during_calls(server: &TestServer, round: usize) {
     let talk = request(EVENTS, &3u32.to_ne_bytes());
     let rings = [&bad.request, &bad.reply, &bad.event];
     let ring = rings[round / 2 % 3];
-    let file = if round / 6 % 2 == 0 {
+    let file = if (round / 6).is_multiple_of(2) {
         &ring.header
     } else {
         &ring.data

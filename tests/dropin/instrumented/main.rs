@@ -111,11 +111,11 @@ fn nightly(component: Option<&str>, name: &str, test: fn(Command)) -> Outcome {
         _ => return Outcome::NoToolchain("no nightly toolchain".into()),
     };
     let installed = String::from_utf8_lossy(&installed).into_owned();
-    if let Some(component) = component {
-        if !installed.lines().any(|line| line.starts_with(component)) {
-            let why = format!("the nightly toolchain has no component {component}");
-            return Outcome::NoToolchain(why);
-        }
+    if let Some(component) = component
+        && !installed.lines().any(|line| line.starts_with(component))
+    {
+        let why = format!("the nightly toolchain has no component {component}");
+        return Outcome::NoToolchain(why);
     }
     let mut command = in_sources("rustup");
     command

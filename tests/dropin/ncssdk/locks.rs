@@ -33,12 +33,12 @@ struct Record {
 fn records(path: &Path) -> Vec<Record> {
     let bytes = fs::read(path).unwrap_or_default();
     let word = |bytes: &[u8]| u32::from_ne_bytes(bytes.try_into().expect("four bytes"));
-    let record = |bytes: &[u8]| Record {
+    let record = |bytes: &[u8; 16]| Record {
         nanoseconds: u64::from(word(&bytes[..4])) | u64::from(word(&bytes[4..8])) << 32,
         key: word(&bytes[8..12]),
         held: word(&bytes[12..]),
     };
-    bytes.chunks_exact(16).map(record).collect()
+    bytes.as_chunks().0.iter().map(record).collect()
 }
 
 /// Parses the programs' logs.

@@ -31,7 +31,7 @@ fn follow(page: &str, example: &str) {
         String::from_iter(typed.flat_map(|line| [line, "\n"])),
     );
     let (mut printed, mut compared) = (String::new(), 0);
-    for pair in Vec::from_iter(page.split("```")).chunks_exact(2) {
+    for pair in Vec::from_iter(page.split("```")).as_chunks::<2>().0 {
         let block = pair[1];
         let (language, lines) = block.split_once('\n').expect("a block has lines");
         if language == "toml" {

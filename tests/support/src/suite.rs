@@ -203,7 +203,6 @@ impl Suite {
     }
 
     /// Runs the tests that the arguments select, and names those that were skipped.
-    #[must_use]
     pub fn run(self) -> ExitCode {
         // A cluster then ends with the last test that uses it.
         drop(self.clusters);

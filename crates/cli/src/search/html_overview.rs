@@ -94,7 +94,7 @@ fn section(options: &Options, find: &Find) -> String {
     let (failure, cause) = match find.found() {
         Some(found) if matches!(find.status, FindStatus::FailsOtherwise(_)) => (
             stored.failure.clone(),
-            format!("now: {}\n{}", &found.failure, found.cause()),
+            format!("now: {}\n{}", found.failure, found.cause()),
         ),
         Some(found) => (found.failure.to_string(), found.cause()),
         None => (

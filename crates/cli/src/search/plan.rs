@@ -179,10 +179,11 @@ impl Arguments {
     /// of `--libraries` and `--within`. `is_scenario` says whether `keys` come from a scenario
     /// file.
     fn explicit_keys(&self, mut keys: Table, is_scenario: bool) -> Table {
-        if !is_scenario && !self.cluster.has_cluster_option() {
-            if let Some(Value::Table(cluster)) = keys.get_mut("cluster") {
-                cluster.remove("nodes");
-            }
+        if !is_scenario
+            && !self.cluster.has_cluster_option()
+            && let Some(Value::Table(cluster)) = keys.get_mut("cluster")
+        {
+            cluster.remove("nodes");
         }
         if let Some(libraries) = self.cluster.given_libraries() {
             keys.insert("libraries".to_owned(), libraries.name().into());
@@ -258,13 +259,13 @@ impl Arguments {
         if scenario.main.is_none() && scenario.programs.is_empty() && !only_runs_finds {
             bail!("expected -- PROGRAM, or a scenario with [[program]] or [main]; see --help");
         }
-        if let (Some(finds), true) = (&self.finds, only_runs_finds) {
-            if !finds.exists() {
-                bail!(
-                    "--finds: {} does not exist, so --runs 0 has nothing to examine; correct the name, or create the directory with mkdir, and commit a file .gitkeep there, because git keeps no empty directory",
-                    finds.display()
-                );
-            }
+        if let (Some(finds), true) = (&self.finds, only_runs_finds)
+            && !finds.exists()
+        {
+            bail!(
+                "--finds: {} does not exist, so --runs 0 has nothing to examine; correct the name, or create the directory with mkdir, and commit a file .gitkeep there, because git keeps no empty directory",
+                finds.display()
+            );
         }
         let words = scenario
             .main

@@ -39,7 +39,7 @@ impl Observer for Printer<'_> {
                 show_output(found);
                 failure(format_args!(
                     "the program fails without any steps: {}",
-                    &found.failure
+                    found.failure
                 ));
             }
             Event::Exploring => self.report_extent(),
@@ -68,7 +68,7 @@ impl Observer for Printer<'_> {
             }
             Event::Failed(found) | Event::RetryFailed(found) => {
                 results::save_early(self.arguments, self.options, found);
-                failure(format_args!("{} failed: {}", found.origin, &found.failure));
+                failure(format_args!("{} failed: {}", found.origin, found.failure));
                 if let Event::RetryFailed(_) = event {
                     show_synopsis(&found.synopsis());
                     show_cause(found);

@@ -166,11 +166,12 @@ fn test_cases(
         ));
     }
     // `--runs 0` with an empty directory of finds has examined nothing at all.
-    if let Some(directory) = &arguments.finds {
-        if search.finds().is_empty() && !options.explores() {
-            let reason = format!("{} contains none", directory.display());
-            checks.push(Check::skipped("stored finds", Duration::ZERO, reason));
-        }
+    if let Some(directory) = &arguments.finds
+        && search.finds().is_empty()
+        && !options.explores()
+    {
+        let reason = format!("{} contains none", directory.display());
+        checks.push(Check::skipped("stored finds", Duration::ZERO, reason));
     }
     checks.extend(search.finds().iter().map(test_case_of_find));
     checks.extend(search.finds().iter().flat_map(rewritten_properties));

@@ -155,11 +155,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         serve(arguments, &scenario, &programs, corosync.as_ref())
     };
     // If the owner is no longer the parent, it has exited without removing its temporary files.
-    if let Some(files) = &arguments.owners_files {
-        if arguments.owner != Some(getppid().as_raw()) {
-            // Ignore an error, because the owner is gone and nobody would read the message.
-            let _ = remove_tree(files);
-        }
+    if let Some(files) = &arguments.owners_files
+        && arguments.owner != Some(getppid().as_raw())
+    {
+        // Ignore an error, because the owner is gone and nobody would read the message.
+        let _ = remove_tree(files);
     }
     result.map_err(CommandError::internal)
 }

@@ -404,11 +404,11 @@ impl Server {
     }
 
     fn record(&mut self, conn: ConnId, event: bool, bytes: &[u8]) {
-        if let Some(sent) = &mut self.sent {
-            if self.connections.contains_key(&conn.0) {
-                let bytes = bytes.to_vec();
-                sent.push(Sent { conn, event, bytes });
-            }
+        if let Some(sent) = &mut self.sent
+            && self.connections.contains_key(&conn.0)
+        {
+            let bytes = bytes.to_vec();
+            sent.push(Sent { conn, event, bytes });
         }
     }
 

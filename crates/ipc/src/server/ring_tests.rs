@@ -157,20 +157,18 @@ proptest! {
         }
         let (mut written, mut read) = (0, 0);
         for _ in 0..10 {
-            if let Ok(1..) = requests.waiting() {
-                if let Ok(request) = requests.take() {
+            if let Ok(1..) = requests.waiting()
+                && let Ok(request) = requests.take() {
                     prop_assert!(request.len() <= MAX);
                 }
-            }
             let _ = producer.put(&[1; 1000]);
             let _ = producer.drained();
             let _ = request_ring.status();
             let _ = produce(&request_ring, &mut written, &[1; 1000]);
-            if matches!(event_ring.try_wait(), Ok(true)) {
-                if let Ok(len) = consume(&event_ring, &mut read, MAX, &mut RecvBuf::from(&mut [0; MAX])) {
+            if matches!(event_ring.try_wait(), Ok(true))
+                && let Ok(len) = consume(&event_ring, &mut read, MAX, &mut RecvBuf::from(&mut [0; MAX])) {
                     prop_assert!(len <= MAX);
                 }
-            }
             let _ = wait(&event_ring, Duration::ZERO);
             prop_assert!(written < data_len(MAX) / 4 && read < data_len(MAX) / 4);
         }

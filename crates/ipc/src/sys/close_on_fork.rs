@@ -76,7 +76,7 @@ impl SocketTable {
         let new = SocketId::of(socket.as_raw_fd()).ok_or_else(|| Error::last_os("fstat"))?;
         for slot in &self.sockets {
             // Take the element atomically, unless it still names an open socket.
-            let replaced = slot.fetch_update(SeqCst, SeqCst, |old| {
+            let replaced = slot.try_update(SeqCst, SeqCst, |old| {
                 (!SocketId(old).is_open()).then_some(new.0)
             });
             if replaced.is_ok() {

@@ -55,7 +55,7 @@ impl Mapping {
     /// Returns the address of the 32-bit word at a byte offset, which must be aligned and in
     /// bounds.
     pub(super) fn address(&self, offset: usize) -> *mut u8 {
-        assert!(offset % 4 == 0 && offset + 4 <= self.len);
+        assert!(offset.is_multiple_of(4) && offset + 4 <= self.len);
         self.start.as_ptr().wrapping_add(offset)
     }
 
@@ -81,7 +81,7 @@ impl<const LEN: usize> FixedMapping<LEN> {
     /// Returns the 32-bit word at a byte offset, which must be aligned and in bounds.
     #[inline(always)]
     pub(crate) fn u32_at(&self, offset: usize) -> &AtomicU32 {
-        assert!(offset % 4 == 0 && offset + 4 <= LEN);
+        assert!(offset.is_multiple_of(4) && offset + 4 <= LEN);
         // SAFETY: `new` has mapped `LEN` page-aligned bytes, so the word is in bounds and aligned
         // by the assertion. The word lives as long as `self`, and is only used as an atomic.
         unsafe { self.0.start.add(offset).cast::<AtomicU32>().as_ref() }
@@ -90,7 +90,7 @@ impl<const LEN: usize> FixedMapping<LEN> {
     /// Returns the 64-bit word at a byte offset, which must be aligned and in bounds.
     #[inline(always)]
     pub(crate) fn u64_at(&self, offset: usize) -> &AtomicU64 {
-        assert!(offset % 8 == 0 && offset + 8 <= LEN);
+        assert!(offset.is_multiple_of(8) && offset + 8 <= LEN);
         // SAFETY: `new` has mapped `LEN` page-aligned bytes, so the word is in bounds and aligned
         // by the assertion. The word lives as long as `self`, and is only used as an atomic.
         unsafe { self.0.start.add(offset).cast::<AtomicU64>().as_ref() }

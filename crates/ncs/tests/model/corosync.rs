@@ -215,11 +215,12 @@ impl Corosync {
                 .iter()
                 .filter(|(_, other)| origin.is_some() && *other == origin);
             let together: u32 = companions.map(|(other, _)| node_bit(*other)).sum();
-            if let Some(old) = origin.map(|old| &self.rings[old]) {
-                if old.receivers & node_bit(node) == 0 && old.receivers & together != 0 {
-                    for item in old.missed.clone() {
-                        self.deliver(node, &item);
-                    }
+            if let Some(old) = origin.map(|old| &self.rings[old])
+                && old.receivers & node_bit(node) == 0
+                && old.receivers & together != 0
+            {
+                for item in old.missed.clone() {
+                    self.deliver(node, &item);
                 }
             }
             let ring = self.rings.len();

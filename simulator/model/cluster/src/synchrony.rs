@@ -188,15 +188,15 @@ impl Checker {
     pub fn message(&mut self, node: u32, sender: u32, number: u64) -> Result<(), Error> {
         let receiver = self.nodes.entry(node).or_default();
         let previous = receiver.last.insert(sender, (number, true));
-        if let Some((last, has_stayed)) = previous {
-            if number <= last || (has_stayed && number - last > 1) {
-                return Err(Error::SenderOrder {
-                    node,
-                    sender,
-                    number,
-                    last,
-                });
-            }
+        if let Some((last, has_stayed)) = previous
+            && (number <= last || (has_stayed && number - last > 1))
+        {
+            return Err(Error::SenderOrder {
+                node,
+                sender,
+                number,
+                last,
+            });
         }
         let wrong_ring = Error::WrongRing {
             node,
@@ -340,7 +340,7 @@ impl RingHistory {
     /// Discards, from time to time, the messages that all members have received, so that the memory
     /// of a long-lived ring stays bounded.
     fn forget_common(&mut self) {
-        if self.order.len() % PRUNE_INTERVAL == 0
+        if self.order.len().is_multiple_of(PRUNE_INTERVAL)
             && self.diverged.is_empty()
             && self.counts.len() == self.members.len()
         {

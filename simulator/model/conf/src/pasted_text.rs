@@ -68,14 +68,13 @@ pub(super) fn explain(mut error: ConfigError, text: &[u8]) -> ConfigError {
 fn tool_of(line: &str) -> Option<&'static str> {
     // corosync-cmapctl prints lines such as "totem.token (u32) = 3000".
     let mut words = line.split(' ');
-    if let (Some(key), Some(kind), Some("=")) = (words.next(), words.next(), words.next()) {
-        if key.contains('.')
-            && !key.contains([':', '#'])
-            && kind.starts_with('(')
-            && kind.ends_with(')')
-        {
-            return Some("corosync-cmapctl");
-        }
+    if let (Some(key), Some(kind), Some("=")) = (words.next(), words.next(), words.next())
+        && key.contains('.')
+        && !key.contains([':', '#'])
+        && kind.starts_with('(')
+        && kind.ends_with(')')
+    {
+        return Some("corosync-cmapctl");
     }
     let heading = HEADINGS
         .iter()

@@ -258,10 +258,8 @@ impl<'a> EventLoop<'a> {
         // Time may skip only if the deadline of every thread is known too.
         let mut state = program_state::poll(&mut self.testbed, &agenda, &commands, &self.control)?;
         if state == ProgramsState::Blocked {
-            if is_in_lockstep {
-                if let Some(timeout) = lockstep::serve(&mut self.testbed)? {
-                    return Ok(Some(timeout));
-                }
+            if is_in_lockstep && let Some(timeout) = lockstep::serve(&mut self.testbed)? {
+                return Ok(Some(timeout));
             }
             let is_answer_due = self.testbed.examine_outside_calls()?;
             let scheduler = &mut self.testbed.state.scheduler;

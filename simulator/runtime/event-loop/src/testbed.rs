@@ -239,10 +239,8 @@ impl<'a> Testbed<'a> {
     /// preload library has been able to see every program's calls of fsync.
     pub(crate) fn validate_hardware(&mut self, is_end: bool) -> Result<()> {
         let scheduler = &mut self.state.scheduler;
-        if is_end {
-            if let Some(disks) = hardware_faults::disks(scheduler) {
-                disks.examine_programs();
-            }
+        if is_end && let Some(disks) = hardware_faults::disks(scheduler) {
+            disks.examine_programs();
         }
         Ok(self.state.hardware_faults.validate(scheduler)?)
     }

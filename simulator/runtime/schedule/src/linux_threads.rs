@@ -232,10 +232,11 @@ impl LinuxThreads {
         self.detector.woken(thread);
         self.lone_check = self.lone_check.and_then(|check| check.released(thread));
         self.active_at = Instant::now();
-        if self.is_one_running && self.is_in_turns {
-            if let Some(clock) = &self.clock {
-                clock.page.suspend_turns();
-            }
+        if self.is_one_running
+            && self.is_in_turns
+            && let Some(clock) = &self.clock
+        {
+            clock.page.suspend_turns();
         }
     }
 }

@@ -222,13 +222,13 @@ impl VirtualClock {
             received => received.unwrap_or_default(),
         };
         let bytes = &bytes[..message.size];
-        if let (Some(new), [_, ..]) = (self.new.get(&id), bytes) {
-            if let Err(mismatch) = version::compare(bytes, &STAMP) {
-                // The connection ends with the process. If the process is out of reach, the
-                // cluster ends instead.
-                let process = message.sender.unwrap_or(new.process);
-                return refuse(process, mismatch).map_err(|_| io::Error::other(mismatch));
-            }
+        if let (Some(new), [_, ..]) = (self.new.get(&id), bytes)
+            && let Err(mismatch) = version::compare(bytes, &STAMP)
+        {
+            // The connection ends with the process. If the process is out of reach, the
+            // cluster ends instead.
+            let process = message.sender.unwrap_or(new.process);
+            return refuse(process, mismatch).map_err(|_| io::Error::other(mismatch));
         }
         match Decoded::from_bytes(bytes) {
             Decoded::Disk(request) => {

@@ -262,10 +262,10 @@ impl FailedRun {
 /// started through a wrapper such as `sh` gets the name of the real program, which says more.
 fn failure_of(check: &Check, history: &History) -> Option<Failure> {
     let mut failure = check.as_failure()?;
-    if let Failure::Program { name, .. } | Failure::Misuse { name, .. } = &mut failure {
-        if let Some(wrapped) = wrapped_name(name, history.base_scenario()) {
-            *name = wrapped;
-        }
+    if let Failure::Program { name, .. } | Failure::Misuse { name, .. } = &mut failure
+        && let Some(wrapped) = wrapped_name(name, history.base_scenario())
+    {
+        *name = wrapped;
     }
     Some(failure)
 }

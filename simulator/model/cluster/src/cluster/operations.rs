@@ -123,10 +123,10 @@ impl Cluster {
         }
         let mut running = self.network.running();
         running.push(node);
-        if self.network.has_stopped_bridge {
-            if let Some(bridge) = self.network.bridge(None, &running) {
-                return Err(bridged_links(bridge));
-            }
+        if self.network.has_stopped_bridge
+            && let Some(bridge) = self.network.bridge(None, &running)
+        {
+            return Err(bridged_links(bridge));
         }
         self.network
             .divide_into_islands(&running)

@@ -335,7 +335,7 @@ fn gap() -> impl Strategy<Value = Gap> {
 }
 
 fn run(nodes: usize, seed: u64, has_ring_races: bool, steps: &[(Op, Gap)]) -> Group {
-    let has_knet = seed % 2 == 0;
+    let has_knet = seed.is_multiple_of(2);
     let config = with_transport(nodes, if has_knet { "knet" } else { "udpu" }, "");
     let mut group = Group::new(started_with(config, seed, has_ring_races));
     let all: Vec<u32> = (1..).take(nodes).collect();

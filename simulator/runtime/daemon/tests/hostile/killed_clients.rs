@@ -39,7 +39,7 @@ const TALK: &str = "QUORATE_TEST_TALK";
 /// Runs in the child: sends all kinds of requests until it is killed.
 fn attack_until_killed(run_dir: std::ffi::OsString) {
     let endpoint = Endpoint::RunDir(run_dir.into());
-    for round in 0.. {
+    for round in 0..usize::MAX {
         for (_, attack) in quorate_testkit::hostile::attacks::ALL {
             attack(&endpoint, round);
         }

@@ -231,10 +231,10 @@ impl Limits {
     /// the run.
     fn note_traffic(&mut self, node: NodeId, socket: Socket, nodes: &dyn Nodes) {
         let now = nodes.now();
-        if !self.met.contains_key(&Limit::UncutTraffic) {
-            if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
-                self.meet(Limit::UncutTraffic, now, occasion);
-            }
+        if !self.met.contains_key(&Limit::UncutTraffic)
+            && let Some(occasion) = self.network.add_sender(node, socket, nodes)
+        {
+            self.meet(Limit::UncutTraffic, now, occasion);
         }
         if socket.protocol == Protocol::Udp && self.outruns_servers {
             let outside = self

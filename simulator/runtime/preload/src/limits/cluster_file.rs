@@ -58,10 +58,10 @@ impl ClusterFile {
     /// Opens the file as a private descriptor, so that it stays usable after a call such as
     /// `chroot`.
     fn keep(&self) {
-        if self.kept.get().is_none() {
-            if let Ok(file) = self.open() {
-                self.kept.set(file);
-            }
+        if self.kept.get().is_none()
+            && let Ok(file) = self.open()
+        {
+            self.kept.set(file);
         }
     }
 

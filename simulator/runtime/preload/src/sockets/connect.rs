@@ -84,10 +84,11 @@ interpose! {
 fn to_daemon(name: &[u8], connect: impl FnOnce() -> c_int) -> c_int {
     polling::charge_connection();
     let result = connect();
-    if result < 0 && matches!(errno(), libc::ECONNREFUSED | libc::ENOENT) {
-        if let Some(service) = SERVICES.iter().find(|service| service.as_bytes() == name) {
-            refusals::no_daemon(service);
-        }
+    if result < 0
+        && matches!(errno(), libc::ECONNREFUSED | libc::ENOENT)
+        && let Some(service) = SERVICES.iter().find(|service| service.as_bytes() == name)
+    {
+        refusals::no_daemon(service);
     }
     result
 }

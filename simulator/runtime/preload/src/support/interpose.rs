@@ -160,6 +160,7 @@ macro_rules! interpose {
         ///
         /// The arguments must be valid for the C library's function of this name.
         #[unsafe(no_mangle)]
+        #[allow(invalid_runtime_symbol_definitions, reason = "a cancelled thread unwinds out of `read`")]
         pub(crate) unsafe extern "C-unwind" fn $name($($argument: $type),* $(, $extra: $extra_type)?) -> $result {
             let body = || -> Option<$result> { $body };
             let result = match body() {

@@ -93,7 +93,7 @@ pub(crate) unsafe fn fill_in(signal: c_int, info: *mut siginfo_t) -> c_int {
 /// `buffer` must be valid for reading and writing `size` bytes.
 pub(crate) unsafe fn after_read(fd: c_int, buffer: *mut c_void, size: usize) {
     const ENTRY: usize = size_of::<signalfd_siginfo>();
-    if WATCHED.load(Ordering::Relaxed) == 0 || size % ENTRY != 0 {
+    if WATCHED.load(Ordering::Relaxed) == 0 || !size.is_multiple_of(ENTRY) {
         return;
     }
     // SAFETY: all zeros is a valid `statfs`, and each entry lies within the `size` bytes of

@@ -230,22 +230,22 @@ impl<'a> Debugger<'a> {
     /// Updates the state if the debugger or the chosen process has exited. Fails if the debugger
     /// has exited without ever attaching.
     fn notice_exits(&mut self) -> io::Result<()> {
-        if let Some(session) = &mut self.session {
-            if session.has_ended()? {
-                if self.traced.is_empty() {
-                    let name = &self.wanted.command[0];
-                    return Err(io::Error::other(format!(
-                        "--debug: {name} has ended before it attached to the program"
-                    )));
-                }
-                self.end();
+        if let Some(session) = &mut self.session
+            && session.has_ended()?
+        {
+            if self.traced.is_empty() {
+                let name = &self.wanted.command[0];
+                return Err(io::Error::other(format!(
+                    "--debug: {name} has ended before it attached to the program"
+                )));
             }
+            self.end();
         }
         // If the chosen process has died, look for its successor, as after a restart.
-        if let AttachState::Attached(process) | AttachState::Offered { process, .. } = self.state {
-            if !is_alive(process) {
-                self.state = AttachState::Seeking;
-            }
+        if let AttachState::Attached(process) | AttachState::Offered { process, .. } = self.state
+            && !is_alive(process)
+        {
+            self.state = AttachState::Seeking;
         }
         Ok(())
     }

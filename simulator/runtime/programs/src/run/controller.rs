@@ -207,10 +207,11 @@ impl Programs for Run<'_, '_> {
         if self.phase != Phase::Cleanup {
             has_acted = self.start_command(testbed)?;
         }
-        if is_settled && !has_acted {
-            if let Some(phase) = self.next_phase(Moment::Settled, testbed) {
-                has_acted = self.proceed(phase, testbed)?;
-            }
+        if is_settled
+            && !has_acted
+            && let Some(phase) = self.next_phase(Moment::Settled, testbed)
+        {
+            has_acted = self.proceed(phase, testbed)?;
         }
         Ok(has_acted.then_some(Duration::ZERO))
     }
@@ -677,11 +678,11 @@ impl<'a, 'b> Run<'a, 'b> {
     fn collect_command(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
         if !testbed.player().expects_command() {
             self.command = None;
-        } else if let Some(command) = &mut self.command {
-            if let Some(result) = command.result(&mut self.programs.environments, testbed)? {
-                self.command = None;
-                testbed.command_ended(result);
-            }
+        } else if let Some(command) = &mut self.command
+            && let Some(result) = command.result(&mut self.programs.environments, testbed)?
+        {
+            self.command = None;
+            testbed.command_ended(result);
         }
         Ok(())
     }

@@ -91,10 +91,10 @@ fn start_programs<'a>(
         .map(|it| Debugger::new(it, testbed, console))
         .transpose()?;
     programs.environments.debugged = debugging.map(|it| it.node);
-    if testbed.state.scenario.schedule == Schedule::SeededWithStalls {
-        if let Some(daemons) = testbed.backend.daemons() {
-            daemons.slow_starts.enable();
-        }
+    if testbed.state.scenario.schedule == Schedule::SeededWithStalls
+        && let Some(daemons) = testbed.backend.daemons()
+    {
+        daemons.slow_starts.enable();
     }
     programs.begin(testbed)?;
     Ok(debugger)

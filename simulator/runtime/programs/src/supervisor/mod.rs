@@ -487,10 +487,10 @@ impl<'a> Supervisor<'a> {
             return Some((index, Wake::Start));
         };
         let (index, wake) = self.queue.remove(position)?;
-        if wake == Wake::Start {
-            if let Some(daemons) = testbed.backend.daemons() {
-                daemons.slow_starts.end(self.all[index].spec.node);
-            }
+        if wake == Wake::Start
+            && let Some(daemons) = testbed.backend.daemons()
+        {
+            daemons.slow_starts.end(self.all[index].spec.node);
         }
         Some((index, wake))
     }

@@ -225,15 +225,16 @@ impl RealCluster {
 
         if !sides.is_empty() {
             self.overlap_since.get_or_insert(self.now);
-        } else if let Some(since) = self.overlap_since.take() {
-            if !self.is_violating && self.now > since + SHORTEST {
-                let text = format!(
-                    "two partitions were quorate at once for {:.1?}",
-                    self.now - since
-                );
-                self.overlaps.push(text.clone());
-                self.record_warning(None, text);
-            }
+        } else if let Some(since) = self.overlap_since.take()
+            && !self.is_violating
+            && self.now > since + SHORTEST
+        {
+            let text = format!(
+                "two partitions were quorate at once for {:.1?}",
+                self.now - since
+            );
+            self.overlaps.push(text.clone());
+            self.record_warning(None, text);
         }
     }
 

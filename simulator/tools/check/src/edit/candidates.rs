@@ -120,13 +120,13 @@ impl Proposals<'_> {
         let spare = (0..MAX_LINKS).find(|link| !used.contains(link));
         let mut working = old.links();
         working.retain(|link| !self.task.is_link_down(*link));
-        if let (Some(spare), &[only]) = (spare, &Vec::from_iter(working)[..]) {
-            if !lasting.contains(&only) {
-                self.propose(|text| {
-                    add(text, only, spare);
-                    take_over(text, spare);
-                });
-            }
+        if let (Some(spare), &[only]) = (spare, &Vec::from_iter(working)[..])
+            && !lasting.contains(&only)
+        {
+            self.propose(|text| {
+                add(text, only, spare);
+                take_over(text, spare);
+            });
         }
     }
 
@@ -247,10 +247,12 @@ impl Proposals<'_> {
         }
         // With a temporary extra vote, one node stays quorate while a second node comes or goes.
         // Unlike two_node, that cannot make both sides of a split quorate.
-        if let [[node, _]] = common[..] {
-            if old.nodes().len() <= 2 && old.votes(node) == 1 && self.task.down.is_empty() {
-                changes.push((node, 1));
-            }
+        if let [[node, _]] = common[..]
+            && old.nodes().len() <= 2
+            && old.votes(node) == 1
+            && self.task.down.is_empty()
+        {
+            changes.push((node, 1));
         }
         for (node, change) in changes.into_iter().filter(|(_, change)| *change != 0) {
             self.propose(|text| {

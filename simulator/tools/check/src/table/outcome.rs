@@ -70,7 +70,9 @@ pub(super) struct Split {
 #[must_use]
 pub fn seconds(milliseconds: u64) -> String {
     match milliseconds {
-        1..9950 if milliseconds % 1000 != 0 => format!("{:.1} s", milliseconds as f64 / 1e3),
+        1..9950 if !milliseconds.is_multiple_of(1000) => {
+            format!("{:.1} s", milliseconds as f64 / 1e3)
+        }
         _ => format!("{} s", milliseconds.saturating_add(500) / 1000),
     }
 }

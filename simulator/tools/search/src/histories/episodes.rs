@@ -283,7 +283,10 @@ impl Episodes<'_, '_> {
         // Seeds 0, 2, 4 and 6 get the four kinds in order, and so on.
         let seed = self.history.seed;
         let kind = KINDS[(seed / 2 % 4) as usize];
-        if seed % 2 != 0 || !self.generator.kinds().contains(&kind) || self.random.has_plan() {
+        if !seed.is_multiple_of(2)
+            || !self.generator.kinds().contains(&kind)
+            || self.random.has_plan()
+        {
             return false;
         }
         let Some(round) = self.round else {
@@ -384,10 +387,11 @@ impl Episodes<'_, '_> {
     /// Appends a step that undoes an earlier failure, usually the oldest that is still in effect.
     /// Sometimes a network partition is replaced by another partition instead of healing.
     fn repair(&mut self) {
-        if self.repairs == [Operation::Heal] && self.random.rng.one_in(OTHER_MAJORITY_ONE_IN) {
-            if let Some(partition) = self.random.other_majority(&self.state) {
-                return self.add(Some(When::Idle), partition);
-            }
+        if self.repairs == [Operation::Heal]
+            && self.random.rng.one_in(OTHER_MAJORITY_ONE_IN)
+            && let Some(partition) = self.random.other_majority(&self.state)
+        {
+            return self.add(Some(When::Idle), partition);
         }
         let rng = &mut self.random.rng;
         let at = if rng.one_in(RANDOM_REPAIR_ONE_IN) {

@@ -282,10 +282,10 @@ impl Merge<'_> {
         files.extend(section(&self.given.keys, "files"));
         // A generated reload adds a node to corosync.conf. Derive its file again, so that it does
         // not bring back the stored configuration.
-        if files.contains_key(ADDED_NODE) {
-            if let Some(text) = with_added_node(&cluster, &files) {
-                files.insert(ADDED_NODE.to_owned(), text.into());
-            }
+        if files.contains_key(ADDED_NODE)
+            && let Some(text) = with_added_node(&cluster, &files)
+        {
+            files.insert(ADDED_NODE.to_owned(), text.into());
         }
         self.table.insert("cluster".to_owned(), cluster.into());
         if !files.is_empty() {

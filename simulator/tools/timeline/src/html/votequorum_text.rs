@@ -141,7 +141,9 @@ fn node_info(reply: &str) -> Option<String> {
     let words = words(reply);
     let value = |name: &str| {
         words
-            .chunks_exact(2)
+            .as_chunks::<2>()
+            .0
+            .iter()
             .find(|pair| pair[0] == name)
             .map(|pair| pair[1])
     };

@@ -164,10 +164,10 @@ impl Cfg {
                 Effect::ShutDown => context.cluster.send_shutdown(context.local),
             }
         }
-        if !self.shutdown.is_pending() {
-            if let Some(number) = self.shutdown_timer.take() {
-                context.cluster.cancel_timer(context.local, number);
-            }
+        if !self.shutdown.is_pending()
+            && let Some(number) = self.shutdown_timer.take()
+        {
+            context.cluster.cancel_timer(context.local, number);
         }
     }
 }

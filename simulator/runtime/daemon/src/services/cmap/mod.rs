@@ -154,11 +154,11 @@ impl Cmap {
         let request = Request::decode(bytes)?;
         // Writes to the map `stats` are answered here, so the writes below concern only the main
         // map.
-        if self.uses_statistics(conn) {
-            if let Some(reply) = reply_to_statistics_write(&request, &mut self.cleared) {
-                server.reply(conn, reply);
-                return Ok(None);
-            }
+        if self.uses_statistics(conn)
+            && let Some(reply) = reply_to_statistics_write(&request, &mut self.cleared)
+        {
+            server.reply(conn, reply);
+            return Ok(None);
         }
         match request {
             Request::Set {
@@ -355,14 +355,14 @@ impl Cmap {
         }
         // The model ignores values of types that corosync.conf does not produce, so these are only
         // stored.
-        if !matches!(value, Some(Value::Other { .. })) {
-            if let Some(key) = cluster_key(name) {
-                return Some(KeyChange {
-                    key,
-                    value,
-                    reply_id,
-                });
-            }
+        if !matches!(value, Some(Value::Other { .. }))
+            && let Some(key) = cluster_key(name)
+        {
+            return Some(KeyChange {
+                key,
+                value,
+                reply_id,
+            });
         }
         self.map.set(server, name, value);
         server.reply(conn, status(reply_id, CS_OK));

@@ -185,7 +185,7 @@ fn last_steps(history: &History) -> Vec<History> {
 /// six steps.
 fn without_several(history: &History, at: usize) -> Vec<History> {
     let count = history.len() / 3;
-    if count < 2 || at % count != 0 {
+    if count < 2 || !at.is_multiple_of(count) {
         return Vec::new();
     }
     vec![changed(history, |it| {
