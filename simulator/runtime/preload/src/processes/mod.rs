@@ -1,9 +1,8 @@
 //! Keeps a program and all its descendants on their simulated node and under the simulator's
 //! control, while they start programs and threads, handle signals, or change their user.
 //!
-//! * `exec` interposes the functions that start programs, and `varargs` reads the arguments of
-//!   `execl`. `environment` passes the cluster's variables on, and `not_preloaded` records the
-//!   programs that this library cannot reach.
+//! * `exec` interposes the functions that start programs. `environment` passes the cluster's
+//!   variables on, and `not_preloaded` records the programs that this library cannot reach.
 //! * `threads` and `signals` make new threads, forked children and signal handlers wait for their
 //!   turn.
 //! * `broker` keeps the simulator reachable after `setuid` or `chroot`.
@@ -24,4 +23,3 @@ mod other_release;
 pub(crate) mod own_cluster;
 pub(crate) mod signals;
 pub(crate) mod threads;
-pub(crate) mod varargs;
