@@ -71,7 +71,7 @@ pub fn join_network(address: &str) -> Result<(), Error> {
     if is_member("self") {
         return Ok(());
     }
-    let Some(id) = process.parse().ok().filter(|_| is_member(process)) else {
+    let (Ok(id), true) = (process.parse(), is_member(process)) else {
         let reason = "it cannot be entered from a private node, a container or a confined program";
         return Err(Error::new("its network", reason));
     };

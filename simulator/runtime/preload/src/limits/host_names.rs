@@ -40,9 +40,12 @@ impl Host {
     /// networks, an address of corosync.conf might be a live node's.
     fn reachable(is_wanted: impl Fn(&NodeName<'_>) -> bool) -> Option<Self> {
         let is_inside = addresses::has_own_network();
-        let is_reached = |address: IpAddr| match is_inside {
-            true => !address.is_loopback(),
-            false => NodeName::is_shared(address),
+        let is_reached = |address: IpAddr| {
+            if is_inside {
+                !address.is_loopback()
+            } else {
+                NodeName::is_shared(address)
+            }
         };
         Self::find(|it| is_reached(it.address) && is_wanted(it)).or_else(|| {
             let address = NodeName::PRIVATE;

@@ -192,7 +192,9 @@ interpose! {
     }
 
     fn listen(fd: c_int, backlog: c_int) -> c_int {
-        run_dir().filter(|_| !addresses::has_own_network())?;
+        if run_dir().is_none() || addresses::has_own_network() {
+            return None;
+        }
         // SAFETY: `listen` takes no pointers.
         let result = unsafe { listen::original()?(fd, backlog) };
         if result == 0 {

@@ -74,7 +74,10 @@ pub(crate) fn peer_of(fd: c_int) -> Option<SocketAddr> {
             &raw mut address,
             &raw mut len
         ));
-        parse((&raw const address).cast(), len).filter(|_| result == 0)
+        if result < 0 {
+            return None;
+        }
+        parse((&raw const address).cast(), len)
     })
 }
 

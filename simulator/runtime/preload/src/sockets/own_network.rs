@@ -54,7 +54,9 @@ pub(crate) fn bind_next_port(
 ) -> Option<()> {
     let (_, ledger) = ledger::writable()?;
     // An IPv4 address has its port at the same place.
-    protocol_of(fd).filter(|_| address.sin6_port == 0)?;
+    if address.sin6_port != 0 || protocol_of(fd).is_none() {
+        return None;
+    }
     let original = bind::original()?;
     keeping_errno(|| {
         for _ in 0..ATTEMPTS {
@@ -197,7 +199,10 @@ interpose! {
     fn getsockopt(fd: c_int, level: c_int, name: c_int, value: *mut c_void, size: *mut socklen_t) -> c_int {
         let is_error = (level, name) == (libc::SOL_SOCKET, libc::SO_ERROR);
         let is_raised = level == libc::IPPROTO_TCP && RAISED.iter().any(|it| it.0 == name) && has_own_network();
-        let original = getsockopt::original().filter(|_| is_error || is_raised)?;
+        if !is_error && !is_raised {
+            return None;
+        }
+        let original = getsockopt::original()?;
         // SAFETY: the program's arguments are valid for the original, which has written `size` bytes
         // if it has succeeded.
         unsafe {

@@ -44,12 +44,18 @@ use tcp::{Action, Tcp};
 const LATENCY: Duration = Duration::from_micros(50);
 const JITTER: Duration = Duration::from_micros(200);
 
+/// The network stack of a node that has power.
+#[derive(Debug)]
+struct Kernel {
+    ring: Ring,
+    tables: Tables,
+    namespaces: OpenNamespaces,
+}
+
 #[derive(Debug)]
 pub struct SimulatedNetwork {
     switch: Switch,
-    rings: BTreeMap<NodeId, Ring>,
-    tables: BTreeMap<NodeId, Tables>,
-    namespaces: BTreeMap<NodeId, OpenNamespaces>,
+    kernels: BTreeMap<NodeId, Kernel>,
     neighbours: Neighbours,
     tcp: Tcp,
     seed: u64,
@@ -70,9 +76,7 @@ impl SimulatedNetwork {
     pub fn new(seed: u64, timeouts: File) -> Self {
         Self {
             switch: Switch::new(seed),
-            rings: BTreeMap::new(),
-            tables: BTreeMap::new(),
-            namespaces: BTreeMap::new(),
+            kernels: BTreeMap::new(),
             neighbours: Neighbours::default(),
             tcp: Tcp::new(seed),
             seed,
@@ -96,10 +100,12 @@ impl SimulatedNetwork {
         let is_new = known.is_none();
         let port = interface::configure(known, node, namespaces, config)?;
         if is_new {
-            self.rings
-                .insert(node, Ring::new(&port.socket, config.nodes().len())?);
-            self.tables.insert(node, Tables(namespaces.id()));
-            self.namespaces.insert(node, namespaces.opened.clone());
+            let kernel = Kernel {
+                ring: Ring::new(&port.socket, config.nodes().len())?,
+                tables: Tables(namespaces.id()),
+                namespaces: namespaces.opened.clone(),
+            };
+            self.kernels.insert(node, kernel);
         }
         self.switch.ports.insert(node, port);
         Ok(is_new.then(|| self.switch.ports[&node].socket.as_fd()))
@@ -107,15 +113,13 @@ impl SimulatedNetwork {
 
     #[must_use]
     pub fn has(&self, node: NodeId) -> bool {
-        self.rings.contains_key(&node)
+        self.kernels.contains_key(&node)
     }
 
     /// Disconnects a node that has lost power. It sends nothing more, not even what is under way.
     pub fn detach(&mut self, node: NodeId) {
         self.switch.ports.remove(&node);
-        self.rings.remove(&node);
-        self.tables.remove(&node);
-        self.namespaces.remove(&node);
+        self.kernels.remove(&node);
         self.in_flight.retain(|(_, sender), _| *sender != node);
         self.neighbours.remove(node);
         self.tcp.remove(node);
@@ -154,8 +158,10 @@ impl SimulatedNetwork {
     /// Puts the frames that the nodes have sent on their way. That wakes no program.
     pub fn collect(&mut self, now: Duration) {
         let mut frames = Vec::new();
-        for (&node, ring) in &mut self.rings {
-            let is_complete = ring.read(|frame| frames.push((node, frame.to_vec())));
+        for (&node, kernel) in &mut self.kernels {
+            let is_complete = kernel
+                .ring
+                .read(|frame| frames.push((node, frame.to_vec())));
             if !is_complete {
                 self.overflow.get_or_insert((now, node));
             }
@@ -189,7 +195,7 @@ impl SimulatedNetwork {
                 self.collect(now);
             }
         }
-        self.tcp.expire(now, &self.tables);
+        self.tcp.expire(now, |node| self.kernels[&node].tables);
         for action in std::mem::take(&mut self.tcp.actions) {
             match action {
                 Action::Send(node, frame) => self.send(node, frame, now),
@@ -219,7 +225,7 @@ impl SimulatedNetwork {
         if let Some(ends) = Endpoints::of(frame).filter(is_floating) {
             match (
                 self.neighbours
-                    .find(&self.switch, &self.tables, from, ends, now),
+                    .find(&self.switch, &self.kernels, from, ends, now),
                 content,
             ) {
                 (Some(holder), _) => HardwareAddress::of(holder).make_target(frame),
@@ -241,9 +247,10 @@ impl SimulatedNetwork {
     }
 
     fn reroute(&self, node: NodeId, own: IpAddr, peer: IpAddr) {
-        if !peer.is_unspecified() && self.tables[&node].has_address(own) {
+        let kernel = &self.kernels[&node];
+        if !peer.is_unspecified() && kernel.tables.has_address(own) {
             // This fails only if the program has just removed the address.
-            let _ = interface::reroute(&self.namespaces[&node], own, peer);
+            let _ = interface::reroute(&kernel.namespaces, own, peer);
         }
     }
 }

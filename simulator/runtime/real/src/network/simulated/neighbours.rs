@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate_scenario::NodeId;
 
-use super::tables::Tables;
+use super::Kernel;
 use crate::network::switch::{Endpoints, Switch};
 
 /// How long a node trusts an entry. That is the mean of the kernel's random times.
@@ -34,7 +34,7 @@ impl Neighbours {
     pub(super) fn find(
         &mut self,
         switch: &Switch,
-        tables: &BTreeMap<NodeId, Tables>,
+        kernels: &BTreeMap<NodeId, Kernel>,
         from: NodeId,
         ends: Endpoints,
         now: Duration,
@@ -45,9 +45,9 @@ impl Neighbours {
         }
         // The known holder is asked first.
         let known = known.map(|(holder, _)| holder).into_iter();
-        let holder = known.chain(tables.keys().copied()).find(|&node| {
-            let has_it = |its: &Tables| its.has_address(ends.destination);
-            tables.get(&node).is_some_and(has_it)
+        let holder = known.chain(kernels.keys().copied()).find(|&node| {
+            let has_it = |its: &Kernel| its.tables.has_address(ends.destination);
+            kernels.get(&node).is_some_and(has_it)
                 && switch.permits(from, node, Some(ends))
                 && switch.permits(node, from, Some(ends))
         })?;

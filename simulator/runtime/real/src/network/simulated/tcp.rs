@@ -343,7 +343,7 @@ impl Tcp {
     }
 
     /// Runs the timers that are due.
-    pub(super) fn expire(&mut self, now: Duration, tables: &BTreeMap<NodeId, Tables>) {
+    pub(super) fn expire(&mut self, now: Duration, tables: impl Fn(NodeId) -> Tables) {
         let mut sockets = BTreeMap::new();
         while let Some(&(_, key)) = self.timers.first().filter(|(at, _)| *at <= now) {
             let timeouts = self.timeouts(key);
@@ -352,7 +352,7 @@ impl Tcp {
             if end.state == State::Connecting || end.is_window_closed {
                 let all = sockets
                     .entry(key.0)
-                    .or_insert_with(|| tables[&key.0].sockets());
+                    .or_insert_with(|| tables(key.0).sockets());
                 let is_same = |it: &&TcpNetEntry| {
                     end.state != State::Connecting || it.state == TcpState::SynSent
                 };
