@@ -1,7 +1,6 @@
 //! Time from the start to a quorate cluster of three nodes: `quorate run` with and without `--real`.
 
 use std::env;
-use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
@@ -13,10 +12,7 @@ const ROUNDS: usize = 7;
 
 /// The command `quorate`, built with the benches.
 pub(crate) fn quorate() -> Command {
-    let mut path: PathBuf = env::current_exe().expect("this program has a path");
-    path.pop();
-    path.pop();
-    path.push("quorate");
+    let path = quorate_testkit::compile::profile_directory().join("quorate");
     assert!(path.exists(), "{} is not built", path.display());
     Command::new(path)
 }

@@ -2,16 +2,16 @@
 
 use std::os::unix::fs::symlink;
 
+use quorate_testkit::compile::shared_library;
 use quorate_testkit::{Shell, source_root};
 
 /// A directory with links to the library, to the `source` tree and to the `exported` libraries.
 fn shell() -> Shell {
     let shell = Shell::new("cdylib");
-    let test = std::env::current_exe().expect("the test program has a path");
     for (name, target) in [
         (
             "libquorate_clients.so",
-            test.with_file_name("libquorate_clients.so"),
+            shared_library("quorate", "libquorate_clients.so"),
         ),
         ("source", source_root()),
         ("exported", crate::exported().to_owned()),

@@ -57,12 +57,8 @@ fn cargo() -> Command {
 }
 
 fn target(name: &str) -> PathBuf {
-    let test = env::current_exe().expect("a running program has a path");
-    let target = test
-        .ancestors()
-        .nth(3)
-        .expect("tests lie in target/PROFILE/deps");
-    target.join("instrumented").join(name)
+    let profile = quorate_testkit::compile::profile_directory();
+    profile.with_file_name("instrumented").join(name)
 }
 
 /// Number of passed tests in cargo's report. Panics if it is zero.

@@ -18,10 +18,8 @@ pub fn executable() -> &'static str {
             if env::var("CARGO_PKG_NAME").is_ok_and(|name| name == "quorate-suites") {
                 crate::compile::update("debug-programs");
             }
-            // Cargo's is beside the directory `deps`, which has the test programs.
-            let test = env::current_exe().expect("the test program has a path");
-            let profile = test.ancestors().nth(2).expect("cargo built the test");
-            profile.join("quorate").display().to_string()
+            let command = crate::compile::profile_directory().join("quorate");
+            command.display().to_string()
         })
     });
     &PATH

@@ -174,15 +174,30 @@ pub fn declared_output(program: &Path, test: &str, library: Library) -> Option<S
     (!text.is_empty()).then_some(text)
 }
 
+/// The directory of the running test's profile, such as `target/debug`.
+#[must_use]
+pub fn profile_directory() -> PathBuf {
+    let test = env::current_exe().expect("a running program has a path");
+    let profile = test.ancestors().nth(5);
+    profile
+        .expect("tests lie in PROFILE/build/PACKAGE/HASH/out")
+        .to_owned()
+}
+
+/// The shared library that cargo has built last for a package on which the running test depends.
+#[must_use]
+pub fn shared_library(package: &str, file: &str) -> PathBuf {
+    let builds = fs::read_dir(profile_directory().join("build").join(package));
+    let builds = builds.expect("cargo has built the package").flatten();
+    let files = builds.map(|build| build.path().join("out").join(file));
+    let dated = files.filter_map(|file| Some((file.metadata().ok()?.modified().ok()?, file)));
+    dated.max().expect("cargo has built the library").1
+}
+
 /// Directory of compiled test programs, in cargo's target directory.
 #[must_use]
 pub fn output_directory() -> PathBuf {
-    let test = env::current_exe().expect("a running program has a path");
-    let profile = test
-        .ancestors()
-        .nth(2)
-        .expect("tests lie in a directory called deps");
-    profile.join("c-programs")
+    profile_directory().join("c-programs")
 }
 
 /// Updates `tests/dropin/votequorum/rust-corosync`, a program that uses the rust-corosync bindings of crates.io.

@@ -38,13 +38,8 @@ impl Drop for SocketDir {
     }
 }
 
-/// The preload library, which cargo has built next to this program.
 fn preload() -> PathBuf {
-    let library = std::env::current_exe()
-        .unwrap()
-        .with_file_name("libquorate_preload.so");
-    assert!(library.exists(), "{} was not built", library.display());
-    library
+    quorate_testkit::compile::shared_library("quorate-preload", "libquorate_preload.so")
 }
 
 fn program() -> PathBuf {
