@@ -123,6 +123,23 @@ case_served_cluster_cuts_programs_of_exec() {
     exits 124 "${call[@]}"
 }
 
+case_libquorate_refuses_network_that_its_programs_would_miss() {
+    sed -i /eventually/d s.toml
+    quorate export sdk > /dev/null
+    cat > test.c << 'END'
+#include <quorate.h>
+#include <stdio.h>
+int main(void)
+{
+    const char *const options[] = {"--scenario", "s.toml", NULL};
+    return quorate_start_with(options) ? 0 : (puts(quorate_error_text()), 1);
+}
+END
+    cc test.c -Isdk/include -Lsdk/lib -lquorate -o test
+    LD_LIBRARY_PATH=sdk/lib exits 1 ./test
+    has 's.toml:1: own_network: the programs that this test starts would be outside'
+}
+
 case_node_without_usable_address_is_refused() {
     scenario unused 'cluster.nodes = [1, 70000]'
     is_refused quorate run --scenario s.toml

@@ -71,6 +71,9 @@ pub(crate) struct Arguments {
     /// A directory of the owner, which is removed if the owner exits first
     #[arg(long, hide = true, requires = "owner", conflicts_with = "detach")]
     owners_files: Option<PathBuf>,
+    /// Refuse own_network, because the owner cannot start its programs there
+    #[arg(long, hide = true)]
+    shared_network: bool,
     /// The background process of --detach
     #[arg(long, hide = true, conflicts_with = "detach")]
     detached: bool,
@@ -139,6 +142,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
             return Err(CommandError::usage(error));
         }
         arguments.real.adapt(&mut scenario);
+        if arguments.shared_network {
+            scenario
+                .ensure_shared_network()
+                .map_err(CommandError::usage)?;
+        }
         scenario
             .validate_own_network()
             .map_err(CommandError::usage)?;

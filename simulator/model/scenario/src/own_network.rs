@@ -44,7 +44,7 @@ impl Scenario {
         Ok(())
     }
 
-    /// Checks that a cluster inside a test's process can run the scenario.
+    /// Checks that a test in C or Rust can run the scenario.
     ///
     /// # Errors
     ///

@@ -68,7 +68,7 @@ impl StartingServer {
         let program = find_command()?;
         let mut command = Command::new(&program);
         command
-            .args(["serve", "--detach", "--owner"])
+            .args(["serve", "--shared-network", "--detach", "--owner"])
             .arg(std::process::id().to_string())
             .args(arguments)
             .stdin(Stdio::null())
