@@ -77,6 +77,84 @@ case_power_cut() {
     has 'to 192.0.2.2:700 is reset'
 }
 
+case_rebooted_client_connects_from_same_port() {
+    scenario reboot 'power_off = 1 }, { power_on = 1'
+    both_observe 'same port after the boot: x'
+}
+
+case_address_moves_without_announcement() {
+    scenario moving 'power_off = 2'
+    observes '' 'at once: silence' 'old: ECONNRESET' 'later: x'
+}
+
+case_address_arrives_on_node_that_calls_it() {
+    scenario arriving 'power_off = 2'
+    both_observe {'old 192.0.2.100','old 2001:db8::100'}': ECONNRESET' {'new 192.0.2.100','new 2001:db8::100'}': x' \
+        'new 192.0.2.77: EHOSTUNREACH'
+}
+
+case_options_hold_nothing_back_by_wall_clock() {
+    scenario delays
+    both_observe 'corked: x' 'more: x' 'paced: 200000' 'deferred: 192.0.2.1'
+}
+
+case_close_lingers_until_heal() {
+    scenario lingering 'partition = [[1], [2, 3]]' 'after = "2s", heal = true'
+    sed -i /waiting/d s.toml
+    both_observe 'close: None'
+    has 'close took 3 s'
+}
+
+case_close_that_lingers_to_the_end_leaves_no_verdict() {
+    scenario lingering 'partition = [[1], [2, 3]]'
+    sed -i 's/"1h"/"30s"/' s.toml
+    breaks quorate run -q --scenario s.toml
+    has 'node 1 waited in close beyond SO_LINGER'
+}
+
+case_static_program_finds_no_host() {
+    cc -static caller.c -o caller
+    printf 'own_network = true\ncluster.config = "corosync.conf"\nexpect.allow = ["no-connection"]\n' > s.toml
+    exits 1 quorate run -q --scenario s.toml -- ./caller 192.0.2.77
+    has 'connect: No route to host'
+}
+
+case_timeout_that_cannot_be_told_leaves_no_verdict() {
+    cc caller.c -o caller
+    printf 'own_network = true\ncluster.config = "corosync.conf"\nstep = [{ power_off = 2 }]\n' > s.toml
+    breaks quorate run -q --scenario s.toml -- sh -c 'sleep 20; ./caller 192.0.2.2'
+    has 'node 1 got a reset in place of ETIMEDOUT'
+}
+
+case_time_wait_ends_in_virtual_time() {
+    scenario time_wait
+    observes '' 'after 50 s: EADDRINUSE' 'after 100 s: x'
+}
+
+case_seed_varies_time_of_frames() {
+    scenario latency
+    for seed in 1 2 3 4; do
+        passes quorate run -q --scenario s.toml --seed $seed
+        cat observed >> times
+    done
+    test "$(sort -u times | wc -l)" -gt 1
+    awk '$1 < 100 { exit 1 }' times
+}
+
+case_power_cut_loses_frames_under_way() {
+    scenario last_words
+    sed -i '/^step/,$d' s.toml
+    cat >> s.toml << END
+step = [
+    { check = 'test -e \$QUORATE_SHARED_DIR/ready' }, { after = "10ms", power_off = 1 },
+    { after = "1s", check = 'ls \$QUORATE_SHARED_DIR > "$PWD/files"' },
+]
+END
+    passes quorate run -q --scenario s.toml
+    has datagram1 files
+    test "$(grep -c datagram files)" -lt "$(grep -c sent files)"
+}
+
 case_default_limits_expire_in_virtual_time() {
     scenario defaults 'partition = [[1], [2, 3]]'
     observes '' 'connect: ETIMEDOUT' 'data: ETIMEDOUT'

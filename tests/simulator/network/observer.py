@@ -10,6 +10,7 @@ import hashlib
 import os
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import threading
@@ -18,7 +19,9 @@ from pathlib import Path
 
 NODE, SHARED = int(os.environ["QUORATE_NODE"]), Path(os.environ["QUORATE_SHARED_DIR"])
 PORT, GROUP, FLOATING = 700, "239.1.1.1", ["192.0.2.100", "2001:db8::100"]
+UNUSED = "192.0.2.77"
 SEPARATE = ["10.9.0.", "2001:db8:9::"]
+SO_MAX_PACING_RATE = 47
 KEEPALIVE = {socket.TCP_KEEPIDLE: 2, socket.TCP_KEEPINTVL: 1, socket.TCP_KEEPCNT: 2}
 
 
@@ -58,7 +61,7 @@ def change_address(verb, address):
     subprocess.run(["ip", "address", verb, address + prefix[0], "dev", "eth0", *prefix[1:]], check=True)
 
 
-def connect(host="n2", timeout=None, options=None, port=PORT):
+def connect(host="n2", timeout=None, options=None, port=PORT, own_port=0):
     family, *_, address = socket.getaddrinfo(host, port)[0]
     peer = socket.socket(family)
     peer.settimeout(timeout)
@@ -66,6 +69,8 @@ def connect(host="n2", timeout=None, options=None, port=PORT):
         peer.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, name in KEEPALIVE)
         peer.setsockopt(socket.IPPROTO_TCP, name, value)
         assert peer.getsockopt(socket.IPPROTO_TCP, name) == value
+    if own_port:
+        peer.bind(("", own_port))
     peer.connect(address)
     return peer
 
@@ -102,14 +107,28 @@ def serve():
     start(answer)
     for address in [*FLOATING, *(network + "2" for network in SEPARATE)]:
         change_address("add", address)
-    listener = socket.create_server(("", PORT), family=socket.AF_INET6, dualstack_ipv6=True, backlog=500)
+    listen()
     (SHARED / "serving").touch()
-    while True:
-        start(echo, listener.accept()[0])
+
+
+def listen():
+    def accept():
+        while True:
+            start(echo, listener.accept()[0])
+
+    listener = socket.create_server(("", PORT), family=socket.AF_INET6, dualstack_ipv6=True, backlog=500)
+    start(accept)
+
+
+def take_over():
+    """Node 3 gets the floating address of node 2, which loses power, and does not announce it."""
+    listen()
+    await_file("broken")
+    change_address("add", FLOATING[0])
 
 
 def addresses():
-    for host in ["n2", "2001:db8::2", *FLOATING, "n3", "localhost", "192.0.2.77"]:
+    for host in ["n2", "2001:db8::2", *FLOATING, "n3", "localhost", UNUSED]:
         observe(host, lambda host=host: ask(connect(host)))
     for host in ["n2", "192.0.2.255", GROUP]:
         observe(f"UDP to {host}", lambda host=host: datagram(host, 50_000))
@@ -172,6 +191,86 @@ def power():
     observe("idle after the boot", lambda: idle.recv(1))
 
 
+def reboot():
+    """The server still has the connection of this node's first life."""
+    if (SHARED / "ready").exists():
+        observe("same port after the boot", lambda: ask(connect(own_port=900)))
+    else:
+        with connect(own_port=900) as peer:
+            ask(peer)
+            exchange("ready", "never")
+
+
+def moving():
+    old = connect(FLOATING[0])
+    exchange("ready", "broken")
+    observe("at once", lambda: connect(FLOATING[0], 5))
+    observe("old", lambda: ask(old))
+    observe("later", lambda: ask(connect(FLOATING[0])))
+
+
+def arriving():
+    listen()
+    old = {host: connect(host) for host in FLOATING}
+    exchange("ready", "broken")
+    callers = [start(observe, f"old {host}", lambda peer=peer: ask(peer)) for host, peer in old.items()]
+    callers += [start(observe, f"new {host}", lambda host=host: ask(connect(host))) for host in [*FLOATING, UNUSED]]
+    time.sleep(0.5)
+    for host in [*FLOATING, UNUSED]:
+        change_address("add", host)
+    for caller in callers:
+        caller.join()
+
+
+def delays():
+    corked, more, paced = connect(timeout=2), connect(timeout=2), connect(timeout=30)
+    corked.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+    observe("corked", lambda: ask(corked))
+    more.send(b"x", socket.MSG_MORE)
+    observe("more", lambda: more.recv(1).decode())
+    paced.setsockopt(socket.SOL_SOCKET, SO_MAX_PACING_RATE, 100_000)
+    paced.sendall(bytes(200_000))
+    observe("paced", lambda: len(paced.makefile("rb").read(200_000)))
+    listener = socket.create_server(("", PORT))
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, 1)
+    listener.settimeout(10)
+    with connect("n1"):
+        observe("deferred", lambda: listener.accept()[1][0])
+
+
+def lingering():
+    peer = connect()
+    peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 20))
+    exchange("ready", "broken")
+    peer.send(b"x")
+    observe("close", peer.close)
+
+
+def time_wait():
+    exchange("ready", "broken")
+    connect(own_port=900).close()
+    for label in ["after 50 s", "after 100 s"]:
+        time.sleep(50)
+        observe(label, lambda: ask(connect(own_port=900)))
+
+
+def latency():
+    peer, began = connect(), time.monotonic()
+    ask(peer)
+    note(f"{(time.monotonic() - began) * 1e6:.0f}")
+
+
+def last_words():
+    """Each datagram is recorded as soon as it is sent."""
+    peer = socket.socket(type=socket.SOCK_DGRAM)
+    peer.setblocking(False)
+    (SHARED / "ready").touch()
+    for size in range(1, 50_000):
+        peer.sendto(bytes(size), ("192.0.2.2", PORT))
+        (SHARED / f"sent{size}").touch()
+        time.sleep(0.00002)
+
+
 def defaults():
     plain = connect()
     exchange("ready", "broken")
@@ -204,6 +303,8 @@ def flood():
 
 if NODE == 2:
     serve()
+if NODE == 3 and sys.argv[1] == "moving":
+    take_over()
 if NODE == 1:
     await_file("serving")
     globals()[sys.argv[1]]()

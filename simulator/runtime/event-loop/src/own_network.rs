@@ -80,8 +80,8 @@ impl Testbed<'_> {
             return Ok(false);
         };
         let has_delivered = network.advance(now)?;
-        if let Some((at, node)) = network.overflow.take() {
-            self.state.limits.note_lost_frames(at, node);
+        for (at, node, departure) in network.departures.drain(..) {
+            self.state.limits.note_departure(at, node, departure);
         }
         let records = network.take_log();
         if !records.is_empty() {

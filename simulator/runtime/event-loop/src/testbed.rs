@@ -209,7 +209,7 @@ impl<'a> Testbed<'a> {
                 self.state.limits.note(node, fact, self.backend.nodes());
             }
             if let (Fact::Connection(it), Some(network)) = (fact, &mut self.state.network) {
-                network.describe(node, it);
+                network.describe(node, it, at);
             }
             self.observe_fact(node, fact);
             let node = Some(node);

@@ -411,6 +411,7 @@ mod tests {
                 port: 40000,
                 peer: socket(Protocol::Tcp).address,
                 timeouts: crate::tcp::Timeouts::DEFAULT,
+                linger: 5,
             }),
             Fact::Calls {
                 process: 6,

@@ -5,7 +5,7 @@ use core::fmt;
 use core::net::SocketAddr;
 
 /// The file in the cluster's directory that lists the sockets which the network has reset in place
-/// of a timeout. A line has a socket's inode, and the error number that its program is to get.
+/// of a timeout. A line has a socket's inode.
 pub const TIMEOUTS: &str = "timeouts";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,6 +15,8 @@ pub struct Connection {
     pub port: u16,
     pub peer: SocketAddr,
     pub timeouts: Timeouts,
+    /// The seconds of `SO_LINGER` if the socket is being closed, and otherwise 0.
+    pub linger: u32,
 }
 
 /// The options that decide when a socket gives up; see tcp(7).
@@ -56,6 +58,7 @@ impl Connection {
                 user_timeout: number()?,
                 syn_retries: number()?,
             },
+            linger: number()?,
         })
     }
 }
@@ -65,6 +68,6 @@ impl fmt::Display for Connection {
         let it = self.timeouts;
         write!(f, "{} {} {} ", self.peer, self.inode, self.port)?;
         write!(f, "{} {} {} ", it.idle, it.interval, it.probes)?;
-        write!(f, "{} {}", it.user_timeout, it.syn_retries)
+        write!(f, "{} {} {}", it.user_timeout, it.syn_retries, self.linger)
     }
 }

@@ -54,6 +54,6 @@ pub use gated_spawn::spawn_gated;
 pub use machine::Machine;
 pub use mounts::Mount;
 pub use namespaces::{Namespaces, Setup};
-pub use network::{Network, Rules, SimulatedNetwork};
+pub use network::{Departure, Network, Rules, SimulatedNetwork};
 pub use nsenter::{Kind, OpenNamespaces};
 pub use own_network::{OwnNetworks, join_network};

@@ -32,6 +32,7 @@ use nix::sys::signal::Signal;
 use quorate_preload_protocol::programs::DEBTS;
 use quorate_preload_protocol::reports::{Fact, PORTS, Protocol, Server, Socket};
 use quorate_proto::CsError;
+use quorate_real::Departure;
 use quorate_scenario::fault::{Function, service_named};
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{Allowed, Check, NodeId, Nodes, Scenario, Voids};
@@ -54,6 +55,8 @@ enum Limit {
     UncutTraffic,
     /// A node has sent more frames at once than its own network can take.
     LostFrames,
+    /// A timeout of a socket on such a network has not reached its program.
+    SocketTimeout,
     /// A program has tried to reach or bind to a node's address from corosync.conf. Simulated nodes
     /// do not have these addresses.
     NodeAddress,
@@ -78,6 +81,10 @@ impl Limit {
                 "the programs' own network",
                 "the simulation has lost frames by accident; send less at once, keep the MTU at 1500, \
                  or pass --real",
+            ],
+            Self::SocketTimeout => [
+                "a timeout of TCP",
+                "the simulation cannot report that timeout to the program; pass --real",
             ],
             Self::NodeAddress => [
                 "connections to the addresses of corosync.conf",
@@ -154,8 +161,13 @@ impl Limits {
         self.addresses.add_network(address)
     }
 
-    pub(crate) fn note_lost_frames(&mut self, at: Duration, node: NodeId) {
-        self.meet(Limit::LostFrames, at, format!("node {node} sent a burst"));
+    pub(crate) fn note_departure(&mut self, at: Duration, node: NodeId, departure: Departure) {
+        let (limit, deed) = match departure {
+            Departure::LostFrames => (Limit::LostFrames, "sent a burst"),
+            Departure::LongLinger => (Limit::SocketTimeout, "waited in close beyond SO_LINGER"),
+            Departure::UntoldTimeout => (Limit::SocketTimeout, "got a reset in place of ETIMEDOUT"),
+        };
+        self.meet(limit, at, format!("node {node} {deed}"));
     }
 
     /// Records `fact`, something that the preload library has seen a program on `node` do, such as
@@ -324,7 +336,9 @@ impl Limits {
         Vec::from_iter(met.iter().map(|(limit, (at, occasion))| {
             let [name, reason] = limit.words();
             let voids = match limit {
-                Limit::UncutTraffic | Limit::LostFrames => Voids::PassAndFailure,
+                Limit::UncutTraffic | Limit::LostFrames | Limit::SocketTimeout => {
+                    Voids::PassAndFailure
+                }
                 _ => Voids::Failure,
             };
             Check::limit(name, *at, occasion, reason).voiding(voids)

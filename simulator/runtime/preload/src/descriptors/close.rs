@@ -23,6 +23,7 @@ use crate::descriptors::private::{self, is_private};
 use crate::files::times;
 use crate::scheduling::connection::slots;
 use crate::scheduling::turns;
+use crate::sockets::own_network::{linger_of, report_linger};
 use crate::support::errno::{fail, keeping_errno};
 use crate::support::interpose::interpose;
 use crate::support::kernel::direct;
@@ -32,6 +33,9 @@ use crate::waits::unannounced;
 /// Call this before the program closes them. Leaves `errno` unchanged.
 pub(crate) fn before_closing(first: c_int, last: c_int) {
     times::forget_descriptors(first, last);
+    if first == last {
+        report_linger(first);
+    }
     for slot in slots() {
         // Only other threads get a duplicate: a signal handler that closes a descriptor ends the
         // call of its own thread.
@@ -117,7 +121,11 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn close(fd: c_int) -> c_int {
-        closing(fd)
+        closing(fd).or_else(|| {
+            let original = linger_of(fd).and(close::original())?;
+            // SAFETY: `close` takes no pointers.
+            Some(unannounced::call(|| unsafe { original(fd) }))
+        })
     }
 
     fn close_range(first: c_uint, last: c_uint, flags: c_int) -> c_int {

@@ -105,7 +105,7 @@ impl ClusterFile {
 
     /// Returns whether the file contains one of the `wanted` lines, ignoring case, or an error
     /// number.
-    pub(super) fn has_any(&self, wanted: &[Text]) -> Result<bool, c_int> {
+    pub(crate) fn has_any(&self, wanted: &[Text]) -> Result<bool, c_int> {
         let is_wanted = |line: &[u8]| {
             wanted
                 .iter()

@@ -6,15 +6,15 @@
 
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use libc::{c_int, c_void, sockaddr, sockaddr_in6, socklen_t};
+use libc::{c_int, c_void, sockaddr, sockaddr_in6, socklen_t, ssize_t};
 use quorate_preload_protocol::reports::{Fact, Protocol};
 use quorate_preload_protocol::tcp::{Connection, Timeouts};
 
 use super::inet::{address_of, peer_of, protocol_of, raw_address_of};
 use super::socket_timeouts::{option, option_at};
-use crate::limits::addresses::has_own_network;
+use crate::limits::addresses::{has_own_network, has_used_own_network};
 use crate::limits::cluster_file::TIMEOUTS;
 use crate::limits::network::bind;
 use crate::limits::report::report;
@@ -23,6 +23,7 @@ use crate::support::errno::{errno, fail, keeping_errno, set_errno};
 use crate::support::fd::inode;
 use crate::support::interpose::interpose;
 use crate::support::kernel::direct;
+use crate::support::text::Text;
 use crate::time::clock::Clock;
 use crate::time::ledger;
 
@@ -38,6 +39,41 @@ const RAISED: [(c_int, c_int, c_int); 3] = [
     (libc::TCP_SYNCNT, 12, 100),
     (libc::TCP_USER_TIMEOUT, 3_600_000, 2_000_000_000),
 ];
+
+/// The options that would only delay a connection or its data, by the wall clock.
+const DELAYS: [(c_int, c_int); 4] = [
+    (libc::IPPROTO_TCP, libc::TCP_CONGESTION),
+    (libc::IPPROTO_TCP, libc::TCP_CORK),
+    (libc::IPPROTO_TCP, libc::TCP_DEFER_ACCEPT),
+    (libc::SOL_SOCKET, libc::SO_MAX_PACING_RATE),
+];
+
+/// Whether this process has ever set `SO_LINGER`.
+static MAY_LINGER: AtomicBool = AtomicBool::new(false);
+
+fn is_simulated(fd: c_int) -> bool {
+    Clock::current().is_some() && has_own_network() && protocol_of(fd) == Some(Protocol::Tcp)
+}
+
+/// Returns whether `setsockopt` must succeed without setting this option.
+pub(crate) fn is_ignored(fd: c_int, level: c_int, name: c_int) -> bool {
+    DELAYS.contains(&(level, name)) && is_simulated(fd)
+}
+
+/// Returns for how many seconds a `close` of `fd` may wait for the network, unless that is 0.
+pub(crate) fn linger_of(fd: c_int) -> Option<u32> {
+    if !MAY_LINGER.load(Relaxed) || !is_simulated(fd) {
+        return None;
+    }
+    let [is_on, seconds] = option(fd, libc::SO_LINGER, [0_u32; 2]);
+    (is_on != 0 && seconds > 0).then_some(seconds)
+}
+
+/// Tells the network how long the `close` of `fd` that follows may take.
+pub(crate) fn report_linger(fd: c_int) -> Option<bool> {
+    let linger = linger_of(fd)?;
+    report_connection(fd, peer_of(fd)?, linger)
+}
 
 /// Returns the value that the program has set, given the kernel's.
 fn lowered(name: c_int, value: c_int) -> c_int {
@@ -105,10 +141,10 @@ pub(crate) fn before_sending(fd: c_int, peer: SocketAddr) {
         // SAFETY: `raw_address_of` limits the length to the size of the address.
         keeping_errno(|| unsafe { direct!(SYS_bind(fd, &raw mut own.0, own.1)) });
     }
-    report_connection(fd, peer);
+    report_connection(fd, peer, 0);
 }
 
-fn report_connection(fd: c_int, peer: SocketAddr) -> Option<bool> {
+fn report_connection(fd: c_int, peer: SocketAddr, linger: u32) -> Option<bool> {
     protocol_of(fd).filter(|it| *it == Protocol::Tcp && !peer.ip().is_loopback())?;
     let value = |name| lowered(name, option_at(fd, libc::IPPROTO_TCP, name, 0)) as u32;
     let mut timeouts = Timeouts {
@@ -126,19 +162,23 @@ fn report_connection(fd: c_int, peer: SocketAddr) -> Option<bool> {
         port: address_of(fd)?.port(),
         peer,
         timeouts,
+        linger,
     })))
 }
 
 /// Reports the options of a socket that is new or has changed, if it has a peer. Returns `fd`.
 pub(crate) fn describe(fd: c_int) -> c_int {
     if fd >= 0 && has_own_network() {
-        peer_of(fd).and_then(|peer| report_connection(fd, peer));
+        peer_of(fd).and_then(|peer| report_connection(fd, peer, 0));
     }
     fd
 }
 
 /// Follows a call of `setsockopt`, and returns its `result`.
 pub(crate) fn after_setting(fd: c_int, level: c_int, name: c_int, result: c_int) -> c_int {
+    if (level, name) == (libc::SOL_SOCKET, libc::SO_LINGER) && has_own_network() {
+        MAY_LINGER.store(true, Relaxed);
+    }
     let rule = RAISED.into_iter().find(|it| it.0 == name);
     let is_timer = match level {
         libc::SOL_SOCKET => name == libc::SO_KEEPALIVE,
@@ -152,24 +192,29 @@ pub(crate) fn after_setting(fd: c_int, level: c_int, name: c_int, result: c_int)
         let rule = rule
             .filter(|(_, limit, _)| level == libc::IPPROTO_TCP && (1..=*limit).contains(&value));
         if let Some((.., added)) = Clock::current().and(rule) {
-            let raised = value + added;
-            // SAFETY: the pointer is to a local variable of the given size.
-            unsafe {
-                direct!(SYS_setsockopt(
-                    fd,
-                    level,
-                    name,
-                    &raw const raised,
-                    size_of::<c_int>()
-                ))
-            };
+            set_tcp_option(fd, name, value + added);
         }
         describe(fd);
     }
     result
 }
 
-/// Returns the error for which the network has reset a socket, or else `error`.
+fn set_tcp_option(fd: c_int, name: c_int, value: c_int) {
+    let (value, size) = (&raw const value, size_of::<c_int>());
+    // SAFETY: the pointer is to a local variable of the given size.
+    unsafe { direct!(SYS_setsockopt(fd, libc::IPPROTO_TCP, name, value, size)) };
+}
+
+/// Follows a call that has sent with `flags`, and returns its `result`.
+pub(crate) fn after_sending(fd: c_int, flags: c_int, result: ssize_t) -> ssize_t {
+    if result > 0 && flags & libc::MSG_MORE != 0 && has_used_own_network() && is_simulated(fd) {
+        // This sends what the kernel would hold back by the wall clock.
+        set_tcp_option(fd, libc::TCP_NODELAY, 1);
+    }
+    explain(fd, result)
+}
+
+/// Returns `ETIMEDOUT` if the network has reset a socket for that reason, or else `error`.
 fn cause_of(fd: c_int, error: c_int) -> c_int {
     if ![libc::ECONNRESET, libc::ECONNREFUSED].contains(&error)
         || has_filter()
@@ -177,12 +222,12 @@ fn cause_of(fd: c_int, error: c_int) -> c_int {
     {
         return error;
     }
-    let own = inode(fd);
-    let cause = TIMEOUTS.find(|line| {
-        let (socket, cause) = std::str::from_utf8(line).ok()?.split_once(' ')?;
-        (socket.parse() == Ok(own)).then(|| cause.parse().ok())?
-    });
-    cause.ok().flatten().unwrap_or(error)
+    let line = Text::new(format_args!("{}", inode(fd)));
+    if TIMEOUTS.has_any(&[line]) == Ok(true) {
+        libc::ETIMEDOUT
+    } else {
+        error
+    }
 }
 
 /// Corrects `errno` if a call on `fd` has failed because of a timer. Returns the call's `result`.

@@ -28,7 +28,7 @@ use crate::limits::network::refuse_or_report;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, kernel_poll, poll_result};
 use crate::sockets::inet::protocol_of;
-use crate::sockets::own_network::{after_setting, describe, explain};
+use crate::sockets::own_network::{after_sending, after_setting, describe, explain, is_ignored};
 use crate::sockets::packet_times::after_receiving;
 use crate::support::errno::{errno, fail, keeping_errno, set_errno};
 use crate::support::interpose::interpose;
@@ -390,7 +390,7 @@ interpose! {
         if level == libc::SOL_SOCKET && [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO].contains(&name) {
             HAS_TIMEOUTS.store(true, Ordering::Relaxed);
         }
-        None
+        is_ignored(fd, level, name).then_some(0)
     } => |result| after_setting(fd, level, name, result);
 
     fn accept(fd: c_int, address: *mut sockaddr, len: *mut socklen_t) -> c_int {
@@ -496,7 +496,7 @@ interpose! {
             transfer(Send, fd, &mut message_of(&part_of(buffer, size), 1), flags)
                 .or_else(|| send_by("send", || original(fd, buffer, size, flags)))
         }
-    } => |result| explain(fd, result);
+    } => |result| after_sending(fd, flags, result);
 
     fn sendto(fd: c_int, buffer: *const c_void, size: size_t, flags: c_int, address: *const sockaddr, len: socklen_t) -> ssize_t {
         // SAFETY: the program passes null or an address of `len` bytes, as sendto(2) requires.
@@ -510,7 +510,7 @@ interpose! {
         // SAFETY: the program's arguments are valid for `sendto`, and `message` refers only to
         // them.
         unsafe { transfer(Send, fd, &mut message, flags).or_else(|| send_by("sendto", || original(fd, buffer, size, flags, address, len))) }
-    } => |result| explain(fd, result);
+    } => |result| after_sending(fd, flags, result);
 
     fn sendmsg(fd: c_int, message: *const msghdr, flags: c_int) -> ssize_t {
         // SAFETY: the program passes a valid message, as sendmsg(2) requires.
@@ -521,7 +521,7 @@ interpose! {
         // SAFETY: the program passes a valid message, and sending never writes through the mutable
         // pointer.
         unsafe { transfer(Send, fd, message.cast_mut(), flags).or_else(|| send_by("sendmsg", || original(fd, message, flags))) }
-    } => |result| explain(fd, result);
+    } => |result| after_sending(fd, flags, result);
 
     fn sendmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int) -> c_int {
         let mut all = 0..count.min(libc::UIO_MAXIOV as c_uint) as usize;

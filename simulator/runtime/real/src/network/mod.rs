@@ -32,7 +32,7 @@ use nix::sys::socket::{MsgFlags, recv};
 use parking_lot::Mutex;
 use quorate_scenario::NodeId;
 
-pub use simulated::SimulatedNetwork;
+pub use simulated::{Departure, SimulatedNetwork};
 pub use switch::Rules;
 pub(crate) use switch::SERVER;
 use switch::{HEADERS, HardwareAddress, Port, Switch};

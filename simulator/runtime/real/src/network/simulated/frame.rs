@@ -1,8 +1,13 @@
-//! Parses the frames that matter to the simulated network, and builds TCP segments without data.
+//! Parses the frames that matter to the simulated network, and builds the few that it sends itself.
 
 use std::net::{IpAddr, SocketAddr};
 
-use etherparse::{ArpOperation, IpNumber, NetSlice, PacketBuilder, SlicedPacket, TransportSlice};
+use etherparse::icmpv4::DestUnreachableHeader;
+use etherparse::icmpv6::DestUnreachableCode;
+use etherparse::{
+    ArpOperation, Ethernet2Header, Icmpv4Type, Icmpv6Type, IpHeaders, IpNumber, NetSlice,
+    PacketBuilder, PacketBuilderStep, SlicedPacket, TransportSlice,
+};
 
 use crate::network::switch::{ETHERNET_START, Endpoints, HardwareAddress};
 
@@ -90,13 +95,7 @@ impl Segment {
 
     /// Builds a frame for the interface `target`, with this acknowledgement or reset.
     pub(super) fn frame(&self, target: HardwareAddress) -> Vec<u8> {
-        const HOPS: u8 = 64;
-        let ethernet = PacketBuilder::ethernet2(HardwareAddress::CONFIGURED.0, target.0);
-        let ip = match (self.source.ip(), self.destination.ip()) {
-            (IpAddr::V4(from), IpAddr::V4(to)) => ethernet.ipv4(from.octets(), to.octets(), HOPS),
-            (IpAddr::V6(from), IpAddr::V6(to)) => ethernet.ipv6(from.octets(), to.octets(), HOPS),
-            _ => unreachable!("both addresses are from one packet"),
-        };
+        let ip = packet(self.source.ip(), self.destination.ip(), target);
         let (from, to) = (self.source.port(), self.destination.port());
         let tcp = ip.tcp(from, to, self.sequence, self.window);
         let tcp = tcp.ack(self.acknowledged.unwrap_or(0));
@@ -106,6 +105,22 @@ impl Segment {
         frame
     }
 
+    /// Builds the message for the interface `target` that this segment's `frame` has found no host.
+    pub(super) fn unreachable(&self, frame: &[u8], target: HardwareAddress) -> Vec<u8> {
+        let ip = packet(self.destination.ip(), self.source.ip(), target);
+        let quoted = &frame[ETHERNET_START + Ethernet2Header::LEN..];
+        let mut answer = vec![0; ETHERNET_START];
+        let written = if self.source.is_ipv4() {
+            let kind = Icmpv4Type::DestinationUnreachable(DestUnreachableHeader::Host);
+            ip.icmpv4(kind).write(&mut answer, quoted)
+        } else {
+            let kind = Icmpv6Type::DestinationUnreachable(DestUnreachableCode::Address);
+            ip.icmpv6(kind).write(&mut answer, quoted)
+        };
+        written.expect("a vector takes any data");
+        answer
+    }
+
     /// Puts the acknowledgement and the window of `latest` into this segment's frame, because a
     /// receiver discards a segment with a very old acknowledgement. A veth verifies no checksum.
     pub(super) fn refresh(&self, frame: &mut [u8], latest: &Self) {
@@ -113,5 +128,15 @@ impl Segment {
             frame[self.start + 8..][..4].copy_from_slice(&acknowledged.to_be_bytes());
             frame[self.start + 14..][..2].copy_from_slice(&latest.window.to_be_bytes());
         }
+    }
+}
+
+fn packet(from: IpAddr, to: IpAddr, target: HardwareAddress) -> PacketBuilderStep<IpHeaders> {
+    const HOPS: u8 = 64;
+    let ethernet = PacketBuilder::ethernet2(HardwareAddress::CONFIGURED.0, target.0);
+    match (from, to) {
+        (IpAddr::V4(from), IpAddr::V4(to)) => ethernet.ipv4(from.octets(), to.octets(), HOPS),
+        (IpAddr::V6(from), IpAddr::V6(to)) => ethernet.ipv6(from.octets(), to.octets(), HOPS),
+        _ => unreachable!("both addresses are from one packet"),
     }
 }

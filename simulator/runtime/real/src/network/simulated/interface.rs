@@ -14,7 +14,7 @@ use crate::network::{Additions, ip, neighbours};
 use crate::nsenter::OpenNamespaces;
 
 /// The settings below `/proc/sys/net`.
-const SETTINGS: [(&str, &str); 20] = [
+const SETTINGS: [(&str, &str); 21] = [
     // The timers that repeat a segment, or that give a connection up. The preload library reports
     // 106 retries as the usual 6.
     ("ipv4/tcp_early_retrans", "0"),
@@ -42,6 +42,8 @@ const SETTINGS: [(&str, &str); 20] = [
     ("ipv6/conf/all/accept_dad", "0"),
     ("ipv6/conf/default/accept_dad", "0"),
     ("ipv6/conf/default/router_solicitations", "0"),
+    // A segment to an address that has moved to its own node arrives there from outside.
+    ("ipv4/conf/all/accept_local", "1"),
     ("ipv4/ip_unprivileged_port_start", "0"),
 ];
 

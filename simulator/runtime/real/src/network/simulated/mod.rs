@@ -44,6 +44,17 @@ use tcp::{Action, Tcp};
 const LATENCY: Duration = Duration::from_micros(50);
 const JITTER: Duration = Duration::from_micros(200);
 
+/// Something that has happened on a node, and would have gone otherwise on a real one.
+#[derive(Clone, Copy, Debug)]
+pub enum Departure {
+    /// The node has sent more frames than could be received.
+    LostFrames,
+    /// A `close` still waits, although its time of `SO_LINGER` is over.
+    LongLinger,
+    /// A socket that the preload library does not know has got a reset in place of a timeout.
+    UntoldTimeout,
+}
+
 /// The network stack of a node that has power.
 #[derive(Debug)]
 struct Kernel {
@@ -67,8 +78,7 @@ pub struct SimulatedNetwork {
     timeouts: File,
     /// Whether the frames that are sent now take no time.
     pub is_instant: bool,
-    /// The first node that has sent more frames than could be received, and when.
-    pub overflow: Option<(Duration, NodeId)>,
+    pub departures: Vec<(Duration, NodeId, Departure)>,
 }
 
 impl SimulatedNetwork {
@@ -84,7 +94,7 @@ impl SimulatedNetwork {
             last_arrivals: BTreeMap::new(),
             timeouts,
             is_instant: false,
-            overflow: None,
+            departures: Vec::new(),
         }
     }
 
@@ -134,8 +144,8 @@ impl SimulatedNetwork {
     }
 
     /// Takes note of the options of a program's socket.
-    pub fn describe(&mut self, node: NodeId, connection: Connection) {
-        self.tcp.describe(node, connection);
+    pub fn describe(&mut self, node: NodeId, connection: Connection, now: Duration) {
+        self.tcp.describe(node, connection, now);
     }
 
     #[must_use]
@@ -163,7 +173,7 @@ impl SimulatedNetwork {
                 .ring
                 .read(|frame| frames.push((node, frame.to_vec())));
             if !is_complete {
-                self.overflow.get_or_insert((now, node));
+                self.departures.push((now, node, Departure::LostFrames));
             }
         }
         for (node, frame) in frames {
@@ -199,7 +209,10 @@ impl SimulatedNetwork {
         for action in std::mem::take(&mut self.tcp.actions) {
             match action {
                 Action::Send(node, frame) => self.send(node, frame, now),
-                Action::Explain(line) => self.timeouts.write_all(line.as_bytes())?,
+                Action::Explain(inode) => {
+                    self.timeouts.write_all(format!("{inode}\n").as_bytes())?
+                }
+                Action::Depart(node, how) => self.departures.push((now, node, how)),
                 Action::Inject(node, frame) => self.switch.ports[&node].send(&frame),
             }
         }
@@ -229,7 +242,9 @@ impl SimulatedNetwork {
                 content,
             ) {
                 (Some(holder), _) => HardwareAddress::of(holder).make_target(frame),
-                (None, Content::Segment(segment)) => return self.tcp.unrouted(from, &segment, now),
+                (None, Content::Segment(segment)) => {
+                    return self.tcp.unrouted(from, &segment, frame, now);
+                }
                 (None, _) => return,
             }
         }

@@ -47,7 +47,8 @@ impl Neighbours {
         let known = known.map(|(holder, _)| holder).into_iter();
         let holder = known.chain(kernels.keys().copied()).find(|&node| {
             let has_it = |its: &Kernel| its.tables.has_address(ends.destination);
-            kernels.get(&node).is_some_and(has_it)
+            node != from
+                && kernels.get(&node).is_some_and(has_it)
                 && switch.permits(from, node, Some(ends))
                 && switch.permits(node, from, Some(ends))
         })?;

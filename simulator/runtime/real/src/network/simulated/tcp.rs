@@ -17,6 +17,7 @@ use quorate_random::Rng;
 use quorate_scenario::NodeId;
 use quorate_scenario::log::{LogEvent, Record};
 
+use super::Departure;
 use super::frame::Segment;
 use super::tables::Tables;
 use crate::network::switch::HardwareAddress;
@@ -43,8 +44,9 @@ type Key = (NodeId, u16, SocketAddr);
 pub(super) enum Action {
     /// Send this frame from the node.
     Send(NodeId, Vec<u8>),
-    /// Append this line to the file of timeouts.
-    Explain(String),
+    /// Append this inode to the file of timeouts.
+    Explain(u32),
+    Depart(NodeId, Departure),
     /// Give this frame to the node, whatever the faults.
     Inject(NodeId, Vec<u8>),
 }
@@ -72,6 +74,8 @@ struct End {
     is_window_closed: bool,
     /// Whether data may be waiting for that window.
     has_unsent: bool,
+    /// Whether the SYN waits for an answer to ARP, and so keeps its route.
+    awaits_neighbour: bool,
     heard_at: Duration,
     /// Since when the socket has waited for an acknowledgement or for a window.
     waiting_since: Duration,
@@ -96,6 +100,12 @@ enum Expiry {
 impl End {
     fn begin_wait(&mut self, now: Duration) {
         (self.waiting_since, self.tried_at, self.attempts) = (now, now, 0);
+    }
+
+    /// Returns whether data or a FIN waits for a peer that does not answer or read.
+    fn is_stuck(&self) -> bool {
+        let is_held = self.attempts > 0 && !self.unacknowledged.is_empty();
+        is_held || (self.is_window_closed && self.has_unsent && !self.has_closed)
     }
 
     fn timer(&self, timeouts: Timeouts) -> Option<(Duration, Expiry)> {
@@ -182,6 +192,8 @@ pub(super) struct Tcp {
     /// What the preload library has reported of the sockets. Others have the kernel's defaults.
     reported: BTreeMap<Key, Connection>,
     timers: BTreeSet<(Duration, Key)>,
+    /// When the calls of `close` that wait by `SO_LINGER` must have returned.
+    lingering: BTreeSet<(Duration, Key)>,
     pub(super) actions: Vec<Action>,
     pub(super) log: Vec<Record>,
 }
@@ -195,7 +207,12 @@ impl Tcp {
     }
 
     pub(super) fn next(&self) -> Option<Duration> {
-        self.timers.first().map(|(at, _)| *at)
+        let firsts = self
+            .timers
+            .first()
+            .into_iter()
+            .chain(self.lingering.first());
+        firsts.map(|(at, _)| *at).min()
     }
 
     pub(super) fn remove(&mut self, node: NodeId) {
@@ -204,8 +221,12 @@ impl Tcp {
         self.timers.retain(|(_, key)| key.0 != node);
     }
 
-    pub(super) fn describe(&mut self, node: NodeId, connection: Connection) {
+    pub(super) fn describe(&mut self, node: NodeId, connection: Connection, now: Duration) {
         let key = (node, connection.port, connection.peer);
+        if connection.linger > 0 {
+            let limit = Duration::from_secs(connection.linger.into());
+            self.lingering.insert((now + limit, key));
+        }
         self.reported.insert(key, connection);
         self.confirm(key);
         self.arm(key);
@@ -281,6 +302,7 @@ impl Tcp {
             has_peer_closed: false,
             is_window_closed: false,
             has_unsent: true,
+            awaits_neighbour: false,
             heard_at: now,
             waiting_since: now,
             tried_at: now,
@@ -317,7 +339,7 @@ impl Tcp {
         if count > 0 && (end.state == State::Open || is_handshake) {
             let was_held = end.attempts > 0;
             end.unacknowledged.drain(..count);
-            end.state = State::Open;
+            (end.state, end.awaits_neighbour) = (State::Open, false);
             end.begin_wait(now);
             if was_held {
                 self.actions.extend(end.repetitions(node));
@@ -332,18 +354,38 @@ impl Tcp {
     }
 
     /// Records that no node has the address to which a segment goes.
-    pub(super) fn unrouted(&mut self, node: NodeId, segment: &Segment, now: Duration) {
+    pub(super) fn unrouted(
+        &mut self,
+        node: NodeId,
+        segment: &Segment,
+        frame: &[u8],
+        now: Duration,
+    ) {
         let key = (node, segment.source.port(), segment.destination);
-        let is_over = |end: &End| {
-            end.state == State::Connecting && now >= end.waiting_since + UNREACHABLE_AFTER
+        let Some(end) = self
+            .ends
+            .get_mut(&key)
+            .filter(|it| it.state == State::Connecting)
+        else {
+            return;
         };
-        if self.ends.get(&key).is_some_and(is_over) {
-            self.abort(key, libc::EHOSTUNREACH, "finds no host", now);
+        end.awaits_neighbour = true;
+        if now >= end.waiting_since + UNREACHABLE_AFTER {
+            let answer = segment.unreachable(frame, HardwareAddress::of(node));
+            self.actions.push(Action::Inject(node, answer));
+            self.record(key, "finds no host", now);
         }
     }
 
     /// Runs the timers that are due.
     pub(super) fn expire(&mut self, now: Duration, tables: impl Fn(NodeId) -> Tables) {
+        while let Some(&(at, key)) = self.lingering.first().filter(|(at, _)| *at <= now) {
+            self.lingering.remove(&(at, key));
+            if self.ends.get(&key).is_some_and(End::is_stuck) {
+                self.actions
+                    .push(Action::Depart(key.0, Departure::LongLinger));
+            }
+        }
         let mut sockets = BTreeMap::new();
         while let Some(&(_, key)) = self.timers.first().filter(|(at, _)| *at <= now) {
             let timeouts = self.timeouts(key);
@@ -371,6 +413,16 @@ impl Tcp {
             };
             (end.tried_at, end.attempts) = (now, end.attempts + 1);
             match expiry {
+                // The peer's address has moved to this node, so the answer will not show.
+                Expiry::Repeat | Expiry::Probe
+                    if !end.awaits_neighbour && tables(key.0).has_address(key.2.ip()) =>
+                {
+                    let first = end.unacknowledged.pop_front();
+                    let mut frame = first.map_or_else(|| end.probe(), |(_, frame)| frame);
+                    HardwareAddress::of(key.0).make_target(&mut frame);
+                    self.actions.push(Action::Inject(key.0, frame));
+                    self.forget(key);
+                }
                 Expiry::Repeat => {
                     self.actions.extend(end.repetitions(key.0));
                     if end.attempts == 1 && end.state != State::Accepting {
@@ -380,7 +432,7 @@ impl Tcp {
                 Expiry::Probe => self.actions.push(Action::Send(key.0, end.probe())),
                 // The socket may exist, and only wait for `accept`.
                 Expiry::GiveUp if end.state == State::Accepting => self.forget(key),
-                Expiry::GiveUp => self.abort(key, libc::ETIMEDOUT, "has timed out", now),
+                Expiry::GiveUp => self.time_out(key, now),
                 Expiry::Forget => {
                     self.actions.push(end.reset(key.0));
                     self.forget(key);
@@ -390,11 +442,13 @@ impl Tcp {
         }
     }
 
-    fn abort(&mut self, key: Key, error: i32, change: &str, now: Duration) {
-        let explain = |it: &Connection| Action::Explain(format!("{} {error}\n", it.inode));
-        self.actions.extend(self.reported.get(&key).map(explain));
+    fn time_out(&mut self, key: Key, now: Duration) {
+        self.actions.push(match self.reported.get(&key) {
+            Some(connection) => Action::Explain(connection.inode),
+            None => Action::Depart(key.0, Departure::UntoldTimeout),
+        });
         self.actions.push(self.ends[&key].reset(key.0));
-        self.record(key, change, now);
+        self.record(key, "has timed out", now);
         self.forget(key);
     }
 
