@@ -31,9 +31,9 @@
 //! which Rust permits only for frames without destructors. `support::cleanup` has handlers in their
 //! place.
 //!
-//! **The library uses its own descriptors by direct system calls.** ThreadSanitizer intercepts the
-//! C library's functions. It would report races between threads that only the turns order, and
-//! allocate while its allocator reads the clock.
+//! **Clocks, waits and turns use the library's own descriptors by direct system calls.**
+//! ThreadSanitizer intercepts the C library's functions. It would report races between threads that
+//! only the turns order, and allocate while its allocator reads the clock.
 //!
 //! **An interposed function behaves like its original**: it is a cancellation point if the original
 //! is, and leaves `errno` unchanged on success.
