@@ -11,7 +11,7 @@ PATH=$PATH:/usr/sbin
 refuse() { echo "run.sh: $*" >&2; exit 64; }
 
 [[ "${1:-} ${2:-}" =~ ^a?sync\ (partition|search)$ ]] || refuse 'usage: run.sh async|sync partition|search [OPTION...]'
-[ "$(id -u)" = 0 ] || refuse 'this example needs root: the nodes of an ordinary user have no account but root, and PostgreSQL refuses that one'
+[ "$(id -u)" = 0 ] || refuse 'this example needs root: its agent switches to the account postgres, and the nodes of an ordinary user have only root'
 
 missing=
 need() { compgen -G "$1" > /dev/null || missing+=" $2"; }
