@@ -397,19 +397,20 @@ fn with_c_path<T>(path: &Path, call: impl FnOnce(&CStr) -> T) -> Option<T> {
 }
 
 /// Returns whether the path refers to this open file, and is not a symbolic link.
-#[inline(never)]
 pub(crate) fn is_at(file: &File, path: &Path) -> bool {
+    lstat(path).is_some_and(|found| {
+        fstat(file).is_ok_and(|file| (file.st_dev, file.st_ino) == (found.st_dev, found.st_ino))
+    })
+}
+
+/// Like [`stat`], but does not follow a symbolic link at the end of the path.
+#[inline(never)]
+pub(crate) fn lstat(path: &Path) -> Option<libc::stat> {
     let mut found = MaybeUninit::<libc::stat>::uninit();
-    // SAFETY: the name is terminated and `found` is writable.
-    let result = with_c_path(path, |name| unsafe {
-        libc::lstat(name.as_ptr(), found.as_mut_ptr())
-    });
-    if result != Some(0) {
-        return false;
-    }
-    // SAFETY: lstat has succeeded, and so has initialized `found`.
-    let found = unsafe { found.assume_init() };
-    fstat(file).is_ok_and(|file| (file.st_dev, file.st_ino) == (found.st_dev, found.st_ino))
+    // SAFETY: the name is terminated; `found` is writable, and initialized if the call succeeds.
+    with_c_path(path, |name| unsafe {
+        (libc::lstat(name.as_ptr(), found.as_mut_ptr()) == 0).then(|| found.assume_init())
+    })?
 }
 
 /// Returns whether a file exists. [`Path::exists`] would call `statx`, which corosync's libraries

@@ -52,6 +52,18 @@ fn check(node: u32, command: &str) -> String {
     "}
 }
 
+/// There the libraries cannot tell the daemon's user, and accept only files below /dev/shm.
+#[quorate_testkit::test("user-namespaces unshare")]
+fn program_connects_from_user_namespace_of_its_own() {
+    let status = format!("unshare --map-user=1 {:?} status", executable());
+    let shell = with_script("true", &format!("private = []\n{}", check(1, &status)));
+    printed(&finish(spawn(&mut on_scenario(
+        &shell,
+        Command::new(executable()),
+        "run --quiet",
+    ))));
+}
+
 #[quorate_testkit::test("setpriv")]
 fn invalid_keys_are_refused() {
     for (keys, message) in [

@@ -61,7 +61,12 @@ fn daemon_of_unknown_user_cannot_name_files_of_program() {
     let shm = Scratch::in_shm("trap");
     let link = shm.path().join("link");
     symlink(home.path(), &link).unwrap();
+    let entries = Scratch::in_shm("entry");
+    let entry = entries.path();
+    fs::remove_dir(entry).unwrap();
+    symlink(home.path(), entry).unwrap();
     let bases = [
+        entry.join("qb-entry"),
         home.path().join("db"),
         home.path().join("qb-db"),
         link.join("qb-linked"),

@@ -37,16 +37,22 @@ pub(super) fn open(field: &[u8], suffix: &str, daemon: Daemon) -> Result<(File, 
         if !is_file || !is_trusted_owner(meta.st_uid) {
             return Err(Error::Untrusted("a connection's file is not this user's"));
         }
-        // Any user may be behind an unknown daemon, and could name this user's own files. The
-        // device is checked because a symbolic link can lead out of `/dev/shm`.
-        let name = path.file_name().unwrap_or_default().as_encoded_bytes();
-        let is_in_shm = || sys::stat(c"/dev/shm").is_some_and(|shm| shm.st_dev == meta.st_dev);
-        let is_of_libqb = || name.starts_with(b"qb-") && path.starts_with(SHM) && is_in_shm();
-        if daemon == Daemon::UnknownUser && !is_of_libqb() {
+        // Any user may be behind an unknown daemon, and could name this user's own files.
+        if daemon == Daemon::UnknownUser && !is_of_libqb(&path, &meta) {
             return Err(Error::Untrusted("a connection's file is not libqb's"));
         }
     }
     Ok((file, path))
+}
+
+/// Returns whether a file that was opened at `path` has a name of libqb, and lies below `/dev/shm`.
+fn is_of_libqb(path: &Path, file: &libc::stat) -> bool {
+    let name = path.file_name().unwrap_or_default().as_encoded_bytes();
+    // A symbolic link can lead out of `/dev/shm`, so the devices must match. An entry there can be
+    // a mount point, as the cluster's directory is on a private node.
+    let is_entry = |it: &&Path| it.parent() == Some(Path::new(SHM));
+    let entry = path.ancestors().find(is_entry).and_then(sys::lstat);
+    name.starts_with(b"qb-") && entry.is_some_and(|entry| entry.st_dev == file.st_dev)
 }
 
 /// When the client unlinks a connection's files. The daemon needs the files' names only to unlink
