@@ -112,6 +112,24 @@ case_close_that_lingers_to_the_end_leaves_no_verdict() {
     has 'node 1 waited in close beyond SO_LINGER'
 }
 
+case_close_of_duplicate_does_not_linger() {
+    scenario shared_linger 'partition = [[1], [2, 3]]' 'heal = true'
+    observes '' 'answer: x'
+}
+
+case_burst_above_backlog_is_served() {
+    scenario burst
+    observes '' 'echo: 0123456789abcdefghij'{,,,,,}
+}
+
+case_confined_thread_of_ended_main_thread_connects() {
+    cc -pthread confined.c -o confined
+    scenario addresses
+    sed -i 's/^program = .*/program = [{ command = "exec python3 observer.py addresses", nodes = 2 }]/; /^step/,$d' s.toml
+    passes quorate run -q --scenario s.toml -- sh -c 'sleep 1; exec ./confined 192.0.2.2'
+    has 'echo: x'
+}
+
 case_static_program_finds_no_host() {
     cc -static caller.c -o caller
     printf 'own_network = true\ncluster.config = "corosync.conf"\nexpect.allow = ["no-connection"]\n' > s.toml

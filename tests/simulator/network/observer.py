@@ -246,6 +246,45 @@ def lingering():
     observe("close", peer.close)
 
 
+def shared_linger():
+    """Closing one of two descriptors does not wait."""
+    peer = connect()
+    peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 1))
+    exchange("ready", "broken")
+    peer.send(b"x")
+    peer.dup().close()
+    time.sleep(2)
+    exchange("waiting", "repaired")
+    observe("answer", lambda: peer.recv(1).decode())
+
+
+def serve_slowly():
+    listener = socket.create_server(("", PORT), backlog=2)
+    (SHARED / "listening").touch()
+    while True:
+        with listener.accept()[0] as peer:
+            time.sleep(0.01)
+            peer.sendall(peer.recv(20, socket.MSG_WAITALL))
+
+
+def burst():
+    """More clients than the backlog holds connect at one moment, and each sends two segments."""
+
+    def call(peer):
+        peer.setblocking(True)
+        peer.sendall(b"0123456789")
+        peer.sendall(b"abcdefghij")
+        observe("echo", lambda: peer.recv(20, socket.MSG_WAITALL).decode())
+
+    await_file("listening")
+    peers = [socket.socket() for _ in range(6)]
+    for peer in peers:
+        peer.setblocking(False)
+        peer.connect_ex(("192.0.2.3", PORT))
+    for caller in [start(call, peer) for peer in peers]:
+        caller.join()
+
+
 def time_wait():
     exchange("ready", "broken")
     connect(own_port=900).close()
@@ -305,6 +344,8 @@ if NODE == 2:
     serve()
 if NODE == 3 and sys.argv[1] == "moving":
     take_over()
+if NODE == 3 and sys.argv[1] == "burst":
+    serve_slowly()
 if NODE == 1:
     await_file("serving")
     globals()[sys.argv[1]]()

@@ -46,7 +46,7 @@ static OWN_NETWORK: AtomicI8 = AtomicI8::new(-1);
 /// Returns whether this process is on a node's own network, in which no live node can be.
 pub(crate) fn has_own_network() -> bool {
     if OWN_NETWORK.load(Relaxed) < 0 && run_dir().is_some() {
-        let own = namespace(c"/proc/self/ns/net");
+        let own = namespace(c"/proc/thread-self/ns/net");
         let line = Text::new(format_args!("network net:[{own}]"));
         OWN_NETWORK.store((ADDRESSES.has_any(&[line]) == Ok(true)).into(), Relaxed);
     }
@@ -66,19 +66,19 @@ pub(super) fn add_port(protocol: Protocol, address: SocketAddr) {
 /// Formats a line of the list of ports: `NAMESPACE PROTOCOL ADDRESS:PORT`, with this process's
 /// network namespace.
 fn port_line(protocol: Protocol, address: SocketAddr) -> Text {
-    let network = namespace(c"/proc/self/ns/net");
+    let network = namespace(c"/proc/thread-self/ns/net");
     Text::new(format_args!("{network} {} {address}", protocol.name()))
 }
 
 /// Returns whether this process is in the PID namespace of the process that runs the cluster, where
 /// a `reboot` would hit the real machine. Also returns true if that cannot be determined.
 pub(super) fn is_in_namespace_of_machine() -> bool {
-    let own = namespace(c"/proc/self/ns/pid");
+    let own = namespace(c"/proc/thread-self/ns/pid");
     own == 0 || ADDRESSES.has_any(&[Text::new(format_args!("machine {own}"))]) != Ok(false)
 }
 
-/// Returns the inode number of the namespace at `path` in `/proc/self/ns`, or 0 if it cannot be
-/// read.
+/// Returns the inode number of the namespace at `path`, or 0 if it cannot be read, as below
+/// `/proc/self` once the main thread has exited.
 fn namespace(path: &CStr) -> u64 {
     // SAFETY: all zeros is a valid `stat`, and `path` is a NUL-terminated string.
     keeping_errno(|| unsafe {

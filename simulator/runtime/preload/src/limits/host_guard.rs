@@ -171,7 +171,7 @@ fn by_descriptor(file: c_int) -> Option<&'static str> {
             return Some(WATCHDOG);
         }
     }
-    let link = Text::new(format_args!("/proc/self/fd/{file}"));
+    let link = Text::new(format_args!("/proc/thread-self/fd/{file}"));
     by_name(read_link(&link, &mut target))
 }
 

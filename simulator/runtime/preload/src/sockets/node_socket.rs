@@ -93,7 +93,7 @@ fn is_trusted(dir: c_int) -> bool {
 }
 
 /// Connects `fd` to the socket `name` in the directory that is open as `handle`. If the directory's
-/// path is too long for a socket address, the address goes through `/proc/self/fd`.
+/// path is too long for a socket address, the address goes through `/proc`.
 fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]) -> c_int {
     let mut path = SocketPath {
         // SAFETY: `sockaddr_un` consists of integers, so all zeros is a valid value.
@@ -106,7 +106,7 @@ fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]
         path.push(dir.to_bytes());
         path.push(above);
     } else {
-        path.push(b"/proc/self/fd/");
+        path.push(b"/proc/thread-self/fd/");
         path.push_number(handle as u32);
     }
     path.push(b"/");

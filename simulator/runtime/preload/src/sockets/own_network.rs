@@ -133,6 +133,10 @@ pub(crate) unsafe fn bind_any_port(
 /// Prepares a socket that is about to connect or send to `peer`.
 pub(crate) fn before_sending(fd: c_int, peer: SocketAddr) {
     let mut own = raw_address_of(fd);
+    // A seccomp filter may forbid `bind`, so such a socket is described after `connect`.
+    if own.0.sin6_port == 0 && has_filter() {
+        return;
+    }
     if own.0.sin6_port == 0
         && bind_next_port(fd, own).is_none()
         && protocol_of(fd) == Some(Protocol::Tcp)

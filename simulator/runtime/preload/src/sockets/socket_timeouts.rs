@@ -25,6 +25,7 @@ use crate::descriptors::awaited;
 use crate::files::read;
 use crate::limits::addresses::has_used_own_network;
 use crate::limits::network::refuse_or_report;
+use crate::processes::environment::has_filter;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, kernel_poll, poll_result};
 use crate::sockets::inet::protocol_of;
@@ -92,6 +93,7 @@ impl TimedCall {
         let may_be_long = (direction == Send || flags & libc::MSG_WAITALL != 0)
             && has_used_own_network()
             && turns::are_enabled()
+            && !has_filter()
             && protocol_of(fd) == Some(Protocol::Tcp);
         if !(may_be_long || HAS_TIMEOUTS.load(Ordering::Relaxed))
             || flags & (libc::MSG_DONTWAIT | special) != 0

@@ -53,7 +53,7 @@ fn is_ring(fd: c_int) -> bool {
     let Some(run_dir) = run_dir() else {
         return false;
     };
-    let link = Text::new(format_args!("/proc/self/fd/{}", fd.unsigned_abs()));
+    let link = Text::new(format_args!("/proc/thread-self/fd/{}", fd.unsigned_abs()));
     let link = link.as_c_str().as_ptr();
     let mut path = [0_u8; 512];
     // SAFETY: `link` is a NUL-terminated string, and the call is limited to the length of `path`.

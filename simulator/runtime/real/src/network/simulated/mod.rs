@@ -231,6 +231,14 @@ impl SimulatedNetwork {
 
     fn deliver(&mut self, from: NodeId, frame: &mut [u8], now: Duration) {
         let content = Content::of(frame);
+        if let Content::Segment(segment) = &content
+            && self
+                .kernels
+                .keys()
+                .any(|to| self.tcp.is_early(*to, segment))
+        {
+            return;
+        }
         let is_floating = |ends: &Endpoints| {
             HardwareAddress::target(frame) == Some(HardwareAddress::CONFIGURED)
                 && !self.switch.ports[&from].peers.contains(&ends.destination)

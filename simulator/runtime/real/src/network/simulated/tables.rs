@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use procfs::net::TcpNetEntry;
+use procfs::net::{TcpNetEntry, TcpState};
 use procfs::process::Process;
 
 /// The kernel's tables for the network namespace of the process with this id.
@@ -22,6 +22,14 @@ impl Tables {
             IpAddr::V6(address) => table("if_inet6")
                 .is_ok_and(|text| text.contains(&format!("{:032x}", address.to_bits()))),
         }
+    }
+
+    /// Returns whether the TCP socket with these ports waits until its peer has its FIN.
+    pub(super) fn is_closing(self, port: u16, peer_port: u16) -> bool {
+        let states = [TcpState::FinWait1, TcpState::Closing, TcpState::LastAck];
+        self.sockets()
+            .get(&(port, peer_port))
+            .is_some_and(|socket| states.contains(&socket.state))
     }
 
     /// Returns the TCP sockets, by their port and their peer's.

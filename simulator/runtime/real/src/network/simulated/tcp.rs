@@ -84,6 +84,8 @@ struct End {
     /// The number of repetitions or probes that have had no success.
     attempts: u32,
     first_retry: Duration,
+    /// When the time of `SO_LINGER` ends for the latest `close` of one of the socket's descriptors.
+    lingers_until: Option<Duration>,
     /// The end's entry in `Tcp::timers`.
     due: Option<Duration>,
 }
@@ -223,9 +225,12 @@ impl Tcp {
 
     pub(super) fn describe(&mut self, node: NodeId, connection: Connection, now: Duration) {
         let key = (node, connection.port, connection.peer);
-        if connection.linger > 0 {
-            let limit = Duration::from_secs(connection.linger.into());
-            self.lingering.insert((now + limit, key));
+        if connection.linger > 0
+            && let Some(end) = self.ends.get_mut(&key)
+        {
+            let limit = now + Duration::from_secs(connection.linger.into());
+            end.lingers_until = Some(limit);
+            self.lingering.insert((limit, key));
         }
         self.reported.insert(key, connection);
         self.confirm(key);
@@ -308,9 +313,24 @@ impl Tcp {
             tried_at: now,
             attempts: 0,
             first_retry: FIRST_RETRY + Rng::new(self.seed ^ now.as_nanos() as u64).below(SLACK),
+            lingers_until: None,
             due: self.ends.get(&key).and_then(|old| old.due),
         };
         self.ends.insert(key, end);
+    }
+
+    /// Returns whether a segment must wait for its repetition, because a listener with a full
+    /// backlog has ignored the first one. The kernel would take it for a false SYN cookie, and reset
+    /// the connection.
+    pub(super) fn is_early(&self, node: NodeId, segment: &Segment) -> bool {
+        let key = (node, segment.destination.port(), segment.source);
+        self.ends.get(&key).is_some_and(|end| {
+            end.state == State::Accepting
+                && end.latest.source == segment.destination
+                && end.latest.acknowledged != Some(segment.sequence)
+                && !segment.is_syn
+                && !segment.is_reset
+        })
     }
 
     /// Records a segment that a node has received.
@@ -381,7 +401,11 @@ impl Tcp {
     pub(super) fn expire(&mut self, now: Duration, tables: impl Fn(NodeId) -> Tables) {
         while let Some(&(at, key)) = self.lingering.first().filter(|(at, _)| *at <= now) {
             self.lingering.remove(&(at, key));
-            if self.ends.get(&key).is_some_and(End::is_stuck) {
+            let is_overdue = |end: &End| end.lingers_until == Some(at) && end.is_stuck();
+            // Only the `close` of the last descriptor waits.
+            if self.ends.get(&key).is_some_and(is_overdue)
+                && tables(key.0).is_closing(key.1, key.2.port())
+            {
                 self.actions
                     .push(Action::Depart(key.0, Departure::LongLinger));
             }
