@@ -122,15 +122,14 @@ Exit status:
   123  an expectation or a property did not hold, a quorum invariant was
        violated, two runs differed, or the simulation cannot reproduce
        the recording
-  125  quorate itself failed, the machine lacks memory, descriptors or
-       disk, or the event log is incomplete
+  125  no verdict: something was not tested, quorate itself failed, the
+       machine lacks memory, descriptors or disk, or the event log is
+       incomplete
   126  a program cannot be executed
   127  a program was not found
   If signal N interrupts the run before it has checked all expectations,
-  you get 128 + N. Any other check that could not be made causes a
-  warning, and appears as skipped in the reports. When the run ends,
-  Quorate terminates all its processes, including daemons in the
-  background.
+  you get 128 + N. When the run ends, Quorate terminates all its
+  processes, including daemons in the background.
 
 Replay:
   A recording shows what the programs of one node saw. It does not tell

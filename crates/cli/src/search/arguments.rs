@@ -158,8 +158,8 @@ Exit status:
    64  an argument is invalid, or a program or property cannot be
        executed
   123  a run failed, or a stored find still fails or cannot run
-  125  Quorate itself failed, cannot write an output, or lacks memory,
-       descriptors or disk space
+  125  something was not tested, or Quorate itself failed, cannot write
+       an output, or lacks memory, descriptors or disk space
   130  Ctrl-C ended the search before a run failed; the summary and the
        reports were written
 
