@@ -153,10 +153,10 @@ case_seed_varies_time_of_frames() {
     scenario latency
     for seed in 1 2 3 4; do
         passes quorate run -q --scenario s.toml --seed $seed
-        cat observed >> times
+        cat observed >> latencies
     done
-    test "$(sort -u times | wc -l)" -gt 1
-    awk '$1 < 100 { exit 1 }' times
+    test "$(sort -u latencies | wc -l)" -gt 1
+    awk '$1 < 100 { exit 1 }' latencies
 }
 
 case_power_cut_loses_frames_under_way() {
