@@ -316,7 +316,13 @@ pub(crate) fn replay(cx: Context<'_>, found: &FailedRun) -> Result<Replays, Sear
     let failures = AtomicUsize::new(0);
     // No attempt yields a value, so all `runs` take place.
     parallel::first(cx.for_failure(found), runs, |_, is_obsolete| {
-        let failed = fails_like(cx, &found.history, &[], found, is_obsolete)?;
+        // A replay that a busy machine has made time out says nothing about the failure.
+        let verdict = if found.hangs() {
+            cx.runner.run_once(&found.history, &[], is_obsolete)?
+        } else {
+            cx.runner.run(&found.history, is_obsolete)?
+        };
+        let failed = found.recurrence(&found.history, verdict);
         failures.fetch_add(failed.is_some().into(), Relaxed);
         progress.advance(Activity::Replaying(runs));
         Ok(None::<()>)

@@ -80,3 +80,15 @@ fn program_that_exits_right_after_handshake_has_connected() {
     assert!(shell.read("trace").contains("DELAYED"));
     assert_eq!(shell.read("errors"), "");
 }
+
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
+fn slow_replay_runs_again_alone() {
+    let shell = shell();
+    // Shrinking takes fewer than eight runs, so the eighth is a replay.
+    shell.write(
+        "slow",
+        "echo >> runs; while [ $(wc -l < runs) = 8 ]; do :; done; exit 3",
+    );
+    let search = "quorate search --jobs 1 --seed 7 --steps 1 --timeout 3 -- sh slow";
+    shell.expect(search, 123, &["10 of 10 replays failed"]);
+}
