@@ -101,23 +101,39 @@ fn refused_reload_has_same_effect() {
             .map(|file| fs::read_to_string(file).expect("text"));
         let texts: Vec<String> = texts.collect();
         let mut printed = String::new();
-        for (name, from, to) in [IGNORED].into_iter().chain(REFUSED) {
+        let run = |script: &str| {
+            // A pipe of the script's own is buffered as without Quorate.
+            let output = cluster.run(1, &["sh", "-c", &format!("{{ {script}; }} 2>&1 | cat")]);
+            without_date_and_ring(&String::from_utf8_lossy(&output.stdout))
+        };
+        let mut reloads = 0;
+        let mut reload = |edit: &dyn Fn(&str) -> String| {
             for (file, text) in files.iter().zip(&texts) {
+                fs::write(file, edit(text)).expect("it can be written");
+            }
+            let output = run("corosync-cfgtool -R; echo status $?");
+            reloads += 1;
+            // The tool waits only for node 1. If node 2 reads its file during the next edit, it
+            // finds no node list, and drops its link for good.
+            if let AnyCluster::Real(cluster) = cluster {
+                cluster.node(2).wait_reloads(reloads);
+            }
+            output
+        };
+        for (name, from, to) in [IGNORED].into_iter().chain(REFUSED) {
+            let answer = reload(&|text| {
                 assert!(text.contains(from), "{text}");
                 // The loss of `two_node` shows whether any part of the file was applied.
-                let text = text.replace(from, to).replace("two_node: 1", "");
-                fs::write(file, text).expect("it can be written");
+                text.replace(from, to).replace("two_node: 1", "")
+            });
+            if name == IGNORED.0 {
+                // The quorum changes only when votequorum's next message has gone around the ring.
+                cluster.wait_status(1, &["Quorum:           2"]);
             }
-            // A pipe of the script's own is buffered as without Quorate.
-            let script = "{ corosync-cfgtool -R; echo status $?; corosync-quorumtool -s; \
-                corosync-cmapctl | grep -E '^(totem|nodelist|quorum)' | grep -v bindnetaddr; } 2>&1 | cat";
-            let output = cluster.run(1, &["sh", "-c", script]);
-            let output = without_date_and_ring(&String::from_utf8_lossy(&output.stdout));
-            printed += &format!("{name}:\n{output}");
-            for (file, text) in files.iter().zip(&texts) {
-                fs::write(file, text).expect("it can be written");
-            }
-            cluster.run(1, &["corosync-cfgtool", "-R"]);
+            let state = run("corosync-quorumtool -s; \
+                corosync-cmapctl | grep -E '^(totem|nodelist|quorum)' | grep -v bindnetaddr");
+            printed += &format!("{name}:\n{answer}{state}");
+            reload(&str::to_owned);
         }
         printed
     };

@@ -169,6 +169,21 @@ impl Node {
         });
     }
 
+    /// Waits until the daemon has finished this many reloads, accepted or not.
+    ///
+    /// # Panics
+    ///
+    /// After a timeout.
+    pub fn wait_reloads(&self, reloads: usize) {
+        wait_until(&format!("node {}: reload {reloads}", self.id), || {
+            match self.log().matches("Config reload requested").count() >= reloads {
+                // The line precedes the reading of the file, but the daemon answers only afterwards.
+                true => self.state(),
+                false => Err(self.tail()),
+            }
+        });
+    }
+
     /// Starts the daemon and returns immediately.
     ///
     /// # Panics
