@@ -182,7 +182,7 @@ case_default_limits_expire_in_virtual_time() {
 
 case_seed_repeats_burst_and_long_send() {
     scenario stream
-    observes --check-determinism 'echoed: 9830400' 'equal: True'
+    observes --check-determinism 'echoed: 9830400' AF_INET{,6}': equal: True, joined: True'
 }
 
 case_lost_frame_leaves_no_verdict() {

@@ -323,14 +323,20 @@ def stream():
     for peer in peers:
         peer.sendall(bytes(1 << 15))
     note(f"echoed: {sum(len(peer.recv(1 << 15, socket.MSG_WAITALL)) for peer in peers)}")
-    data, peer, digest = bytes(range(251)) * 40_000, peers[-1], hashlib.sha256()
-    start(peer.sendall, data)
-    rest = len(data)
-    while rest:
-        digest.update(part := peer.recv(1 << 20))
-        rest -= len(part)
-        print(peer.getsockname()[1], len(part))
-    note(f"equal: {digest.digest() == hashlib.sha256(data).digest()}")
+    data = bytes(range(251)) * 40_000
+    for peer in peers[-1], connect("2001:db8::2"):
+        start(peer.sendall, data)
+        rest, digest, before = len(data), hashlib.sha256(), received_frames()
+        while rest:
+            digest.update(part := peer.recv(1 << 20))
+            rest -= len(part)
+            print(peer.getsockname()[1], len(part))
+        is_joined = received_frames() - before < len(data) / 1500 / 4
+        note(f"{peer.family.name}: equal: {digest.digest() == hashlib.sha256(data).digest()}, joined: {is_joined}")
+
+
+def received_frames():
+    return int(Path("/proc/net/dev").read_text().split("eth0:")[1].split()[1])
 
 
 def flood():

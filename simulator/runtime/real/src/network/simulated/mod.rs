@@ -7,12 +7,13 @@
 //! * `tcp` repeats segments, sends probes, and ends connections that get no answer.
 //! * `neighbours` finds the node that has a floating address.
 //!
-//! `interface` configures the kernel for that, `ring` receives the frames, `frame` parses them, and
-//! `tables` reads what they do not show.
+//! `interface` configures the kernel for that, `ring` receives the frames, `frame` parses them,
+//! `offload` joins those of a stream, and `tables` reads what they do not show.
 
 mod frame;
 mod interface;
 mod neighbours;
+mod offload;
 #[allow(unsafe_code, reason = "memory that is shared with the kernel")]
 mod ring;
 mod tables;
@@ -226,7 +227,9 @@ impl SimulatedNetwork {
         let arrival = self.last_arrivals.entry(from).or_default();
         *arrival = (now + latency).max(*arrival);
         let batch = self.in_flight.entry((*arrival, from)).or_default();
-        batch.push(frame);
+        if !(batch.last_mut()).is_some_and(|last| offload::join(last, &frame)) {
+            batch.push(frame);
+        }
     }
 
     fn deliver(&mut self, from: NodeId, frame: &mut [u8], now: Duration) {
