@@ -28,6 +28,15 @@ fn documented_example_succeeds() {
     }
 }
 
+#[quorate_testkit::test("build cc")]
+fn stop_in_handler_of_atexit_gives_verdict() {
+    let program = CProgram::new("at_exit").source("tests/simulator/libquorate/at_exit.c");
+    let mut command = Command::new(program.ours().link("quorate").build());
+    run_with(&mut command, Library::Ours);
+    let output = command.output().expect("it starts");
+    assert_eq!(command::printed(&output), "0 ''\n");
+}
+
 /// A private daemon with one vote stands for the machine's. Nothing is preloaded.
 #[quorate_testkit::test("user-namespaces build cc corosync ip corosync/votequorum.h")]
 fn use_node_keeps_test_from_machines_corosync() {

@@ -20,7 +20,7 @@
 
 use std::any::Any;
 use std::cell::RefCell;
-use std::mem::needs_drop;
+use std::mem::{ManuallyDrop, needs_drop};
 use std::ptr;
 
 use quorate_ffi::{Panicked, Step};
@@ -82,12 +82,24 @@ struct Suspended {
 }
 
 thread_local! {
-    static SUSPENDED: RefCell<Suspended> = RefCell::default();
+    /// This has no destructor, because handlers of atexit(3) run after those, and may call us.
+    static SUSPENDED: RefCell<ManuallyDrop<Suspended>> = RefCell::default();
+    static THREAD_END: ThreadEnd = const { ThreadEnd };
+}
+
+/// Drops the saved states when the thread ends.
+struct ThreadEnd;
+
+impl Drop for ThreadEnd {
+    fn drop(&mut self) {
+        drop(ManuallyDrop::into_inner(SUSPENDED.take()));
+    }
 }
 
 /// Runs `body` once. `after` is the wait that has just ended, if any, whose saved state becomes
 /// available to [`advance_or_suspend`].
 pub(crate) fn resume<T>(after: Option<Wait>, body: impl FnOnce() -> T) -> T {
+    let _ = THREAD_END.try_with(|_| {});
     SUSPENDED.with_borrow_mut(|suspended| {
         let waiting = &mut suspended.waiting;
         let at = after.and_then(|wait| waiting.iter().position(|(id, _)| *id == wait.id));
