@@ -69,11 +69,13 @@ typedef struct NCS_POOL_INFO NCS_POOL_INFO;
  * Members == 0 means that this node is leaving the cluster. The program deregisters and polls
  * NCS_Register() until it is accepted.
  *
- * [OURS] The epoch counts in this way on every node that keeps quorum. It never goes back: after all
- * registrations have ended, it jumps to 16 times the ring's sequence number. See ncssdk_overview(3).
+ * [OURS] The epoch counts in this way on every node that keeps quorum. After all registrations have
+ * ended, it jumps to 16 times the ring's sequence number. It is no fencing token, and can repeat or go
+ * back in the cases that ncssdk_overview(3) lists.
  *
  * [OURS] Node N has the bit 1 << (N - 1). A node is in the cluster while its partition has quorum. With
- * corosync 3.1 a node that was shut down counts as failed. The first callback shows the current state.
+ * two_node, a lone node must also know that the other node is down. With corosync 3.1 a node that was
+ * shut down counts as failed. The first callback shows the current state.
  *
  * [OURS] A thread of the library runs the callbacks, one at a time and in order, unless ncs_fd_get() was
  * called. Any function of the SDK may be called in a callback; no other node waits for it. See
@@ -377,7 +379,8 @@ extern "C" {
  * @param Handle receives the handle, on success only
  *
  * @return NCS_SUCCESS; NCS_NOT_MEMBER [OURS]: this node is not in the cluster now, because
- * corosync does not run or has no quorum; NCS_NOT_SUPPORTED: a node id is above MAX_NODES;
+ * corosync does not run or has no quorum, or because with two_node the other node is absent and
+ * not known to be down; NCS_NOT_SUPPORTED: a node id is above MAX_NODES;
  * NCS_BAD_PARAMETER: a pointer is NULL, the name is empty, or QUORATE_TIMEOUT_MS is not a number;
  * NCS_NO_RESOURCES: no descriptor, thread or space in /dev/shm is left, or 128 processes of the
  * cluster are registered; NCS_ALLOC_ERROR: corosync or the kernel has no memory for a connection
@@ -494,8 +497,9 @@ NCS_RETURN ncs_timed_lock(NCS_HANDLE Handle, NCS_KEY Key, UINT32 KeyLength, UINT
  * @param KeyLen the name's length, 1 to 32
  * @param Holder receives the bit of the node that holds the lock, with NCS_TRYLOCK_HELD only
  *
- * @return NCS_SUCCESS; NCS_TRYLOCK_HELD: the lock is held, [OURS] possibly by the same handle;
- * otherwise as NCS_Lock(); NCS_BAD_PARAMETER also: `Holder` is NULL
+ * @return NCS_SUCCESS; NCS_TRYLOCK_HELD: the lock is held, [OURS] possibly by the same handle, or
+ * this node waits for the fencing of the other of two nodes; otherwise as NCS_Lock();
+ * NCS_BAD_PARAMETER also: `Holder` is NULL
  *
  * # Safety
  *

@@ -269,7 +269,7 @@ quorate_error_t quorate_up(quorate_t *cluster, uint32_t node);
 
 /**
  * Kills corosync on a node, as SIGKILL does. The connections of the node's programs are closed,
- * and the other nodes notice the failure after the token timeout.
+ * and the other nodes form a new ring after the token and consensus timeouts.
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is down
  */
@@ -335,7 +335,7 @@ quorate_error_t quorate_start_program(quorate_t *cluster, uint32_t node, const c
 
 /**
  * Suspends corosync on a node, as SIGSTOP does. Connections to the node stay open, but requests
- * get no reply. The other nodes continue without the node after the token timeout.
+ * get no reply. The other nodes continue without it after the token and consensus timeouts.
  *
  * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not up
  */

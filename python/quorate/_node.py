@@ -74,7 +74,7 @@ class Node:
     def spawn(self, args: Word | Sequence[Word], **options: Any) -> Process:
         """Starts a program as `subprocess.Popen` does, and returns when it has blocked for the first time.
 
-        The program is killed when the node is powered off or the cluster stops.
+        The program is killed when the node is powered off, and gets SIGTERM when the cluster stops.
         """
         process = Process(self._server, self.id, args, **options)
         self._processes.append(process)

@@ -59,11 +59,13 @@ typedef struct NCS_POOL_INFO NCS_POOL_INFO;
  * Members == 0 means that this node is leaving the cluster. The program deregisters and polls
  * NCS_Register() until it is accepted.
  *
- * [OURS] The epoch counts in this way on every node that keeps quorum. It never goes back: after all
- * registrations have ended, it jumps to 16 times the ring's sequence number. See ncssdk_overview(3).
+ * [OURS] The epoch counts in this way on every node that keeps quorum. After all registrations have
+ * ended, it jumps to 16 times the ring's sequence number. It is no fencing token, and can repeat or go
+ * back in the cases that ncssdk_overview(3) lists.
  *
  * [OURS] Node N has the bit 1 << (N - 1). A node is in the cluster while its partition has quorum. With
- * corosync 3.1 a node that was shut down counts as failed. The first callback shows the current state.
+ * two_node, a lone node must also know that the other node is down. With corosync 3.1 a node that was
+ * shut down counts as failed. The first callback shows the current state.
  *
  * [OURS] A thread of the library runs the callbacks, one at a time and in order, unless ncs_fd_get() was
  * called. Any function of the SDK may be called in a callback; no other node waits for it. See

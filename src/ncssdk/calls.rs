@@ -33,7 +33,8 @@ use std::time::Duration;
 /// @param Handle receives the handle, on success only
 ///
 /// @return NCS_SUCCESS; NCS_NOT_MEMBER [OURS]: this node is not in the cluster now, because
-/// corosync does not run or has no quorum; NCS_NOT_SUPPORTED: a node id is above MAX_NODES;
+/// corosync does not run or has no quorum, or because with two_node the other node is absent and
+/// not known to be down; NCS_NOT_SUPPORTED: a node id is above MAX_NODES;
 /// NCS_BAD_PARAMETER: a pointer is NULL, the name is empty, or QUORATE_TIMEOUT_MS is not a number;
 /// NCS_NO_RESOURCES: no descriptor, thread or space in /dev/shm is left, or 128 processes of the
 /// cluster are registered; NCS_ALLOC_ERROR: corosync or the kernel has no memory for a connection
@@ -218,8 +219,9 @@ pub unsafe extern "C-unwind" fn ncs_timed_lock(
 /// @param KeyLen the name's length, 1 to 32
 /// @param Holder receives the bit of the node that holds the lock, with NCS_TRYLOCK_HELD only
 ///
-/// @return NCS_SUCCESS; NCS_TRYLOCK_HELD: the lock is held, [OURS] possibly by the same handle;
-/// otherwise as NCS_Lock(); NCS_BAD_PARAMETER also: `Holder` is NULL
+/// @return NCS_SUCCESS; NCS_TRYLOCK_HELD: the lock is held, [OURS] possibly by the same handle, or
+/// this node waits for the fencing of the other of two nodes; otherwise as NCS_Lock();
+/// NCS_BAD_PARAMETER also: `Holder` is NULL
 ///
 /// # Safety
 ///

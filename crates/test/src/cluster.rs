@@ -33,12 +33,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// # Panics
 ///
-/// Dropping the cluster panics, and so fails the test, in these cases:
-///
-/// * An expectation of the cluster's scenario did not hold.
-/// * A quorum invariant was violated.
-/// * A program has crashed, or a sanitizer has reported an error in it, and the test has not
-///   received a failing exit status of that program.
+/// Dropping the cluster panics, and so fails the test, if a program is broken, an expectation or a
+/// quorum invariant did not hold, or something was not tested. THE VERDICT in quorate(1) has the
+/// rules, and [`Builder::allow`](crate::Builder::allow) excuses a behaviour.
 #[derive(Debug)]
 pub struct Cluster {
     pub(crate) connection: Connection,

@@ -15,7 +15,7 @@ pub(super) enum Command {
     Leave(Nodes),
     /// Kills and restarts corosync on nodes before the others notice
     Restart(Nodes),
-    /// Kills corosync and the scenario's programs on nodes at one instant; programs of exec and env continue to run
+    /// Kills corosync and the scenario's programs on nodes at one instant; programs of env continue to run, as do those of exec unless the node is private
     PowerOff(Nodes),
     /// Starts corosync and the scenario's programs on nodes
     PowerOn(Nodes),

@@ -115,8 +115,10 @@ Pace:
 
 Exit status:
   If a program fails, you get that program's exit status, or 128 + N if
-  signal N killed it. A program has not failed if a step or the end of
-  the run terminated it, or if the scenario expects its exit status.
+  signal N killed it. A program has not failed if the final SIGTERM has
+  ended it, or if the scenario expects its exit status. A step may end a
+  program, but the main program only with --stop-at-end. THE VERDICT in
+  quorate(1) has all rules.
     0  all programs and expectations succeeded
    64  invalid arguments
   123  an expectation or a property did not hold, a quorum invariant was

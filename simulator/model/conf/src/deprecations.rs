@@ -18,8 +18,8 @@ pub(super) fn notes(keys: &Keys, settings: &[Setting]) -> Vec<Advice> {
         let (reason, change) = match (&path[..], &setting.value[..]) {
             ("totem.transport", "udpu") => (
                 "deprecated; corosync's main branch refuses it unless it is built with --enable-udpu. \
-                 With udpu, a node whose firewall also blocks its packets to itself stays quorate \
-                 and keeps its locks, so exempt the loopback interface when you test a failover",
+                 With udpu, a node whose firewall also blocks its packets to itself stays quorate, \
+                 so exempt the loopback interface when you test a failover",
                 "set the transport to knet",
             ),
             ("totem.transport", "udp") => (

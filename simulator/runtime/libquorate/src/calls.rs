@@ -75,7 +75,7 @@ pub extern "C-unwind" fn quorate_up(cluster: *mut quorate_t, node: u32) -> quora
 }
 
 /// Kills corosync on a node, as SIGKILL does. The connections of the node's programs are closed,
-/// and the other nodes notice the failure after the token timeout.
+/// and the other nodes form a new ring after the token and consensus timeouts.
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is down
 #[unsafe(no_mangle)]
@@ -209,7 +209,7 @@ unsafe fn read_target(node: u32, program: *const c_char) -> Result<Target, Error
 }
 
 /// Suspends corosync on a node, as SIGSTOP does. Connections to the node stay open, but requests
-/// get no reply. The other nodes continue without the node after the token timeout.
+/// get no reply. The other nodes continue without it after the token and consensus timeouts.
 ///
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: the node is not up
 #[unsafe(no_mangle)]
