@@ -183,8 +183,13 @@ impl SimulatedNetwork {
                 Content::Chatter => false,
                 Content::Claim(_) | Content::Question(_) | Content::Other => true,
             };
-            if passes {
-                self.send(node, frame, now);
+            if !passes {
+                continue;
+            }
+            // Repetitions stay apart, because a firewall may have dropped the joined frame.
+            let batch = self.batch(node, now);
+            if !(batch.last_mut()).is_some_and(|last| offload::join(last, &frame)) {
+                batch.push(frame);
             }
         }
     }
@@ -209,7 +214,7 @@ impl SimulatedNetwork {
         self.tcp.expire(now, |node| self.kernels[&node].tables);
         for action in std::mem::take(&mut self.tcp.actions) {
             match action {
-                Action::Send(node, frame) => self.send(node, frame, now),
+                Action::Send(node, frame) => self.batch(node, now).push(frame),
                 Action::Explain(inode) => {
                     self.timeouts.write_all(format!("{inode}\n").as_bytes())?
                 }
@@ -220,16 +225,14 @@ impl SimulatedNetwork {
         Ok(true)
     }
 
-    fn send(&mut self, from: NodeId, frame: Vec<u8>, now: Duration) {
+    /// Returns the frames with which those that a node sends now will arrive.
+    fn batch(&mut self, from: NodeId, now: Duration) -> &mut Vec<Vec<u8>> {
         // The frames of one moment arrive together, however many calls have collected them.
         let mut rng = Rng::new(self.seed ^ now.as_nanos() as u64 ^ u64::from(from.0) << 48);
         let latency = (LATENCY + rng.below(JITTER)) * u32::from(!self.is_instant);
         let arrival = self.last_arrivals.entry(from).or_default();
         *arrival = (now + latency).max(*arrival);
-        let batch = self.in_flight.entry((*arrival, from)).or_default();
-        if !(batch.last_mut()).is_some_and(|last| offload::join(last, &frame)) {
-            batch.push(frame);
-        }
+        self.in_flight.entry((*arrival, from)).or_default()
     }
 
     fn deliver(&mut self, from: NodeId, frame: &mut [u8], now: Duration) {
