@@ -1,6 +1,6 @@
 #!/bin/bash
 # The programs' own network behaves in the simulation as it does on real daemons.
-# requires: ip
+# requires: ip nft
 TOTEM='token: 1000' NODE='ring0_addr: 192.0.2.%;ring1_addr: 2001:db8::%' corosync_conf 1 2 3 > corosync.conf
 
 # scenario CASE [FAULT [REPAIR]]
@@ -183,6 +183,16 @@ case_default_limits_expire_in_virtual_time() {
 case_seed_repeats_burst_and_long_send() {
     scenario stream
     observes --check-determinism 'echoed: 9830400' AF_INET{,6}': equal: True, joined: True'
+}
+
+case_stream_passes_firewall_that_drops_large_frames() {
+    scenario filtered
+    both_observe 'echoed: 10000'
+}
+
+case_stream_passes_node_that_forwards_it() {
+    scenario forwarded
+    both_observe 'echoed: 5000'
 }
 
 case_lost_frame_leaves_no_verdict() {

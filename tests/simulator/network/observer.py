@@ -339,6 +339,36 @@ def received_frames():
     return int(Path("/proc/net/dev").read_text().split("eth0:")[1].split()[1])
 
 
+def firewall(kind, hook, rule):
+    script = f"table ip t {{ chain {hook} {{ type {kind} hook {hook} priority 0; {rule}; }}; }}"
+    subprocess.run(["nft", script], check=True)
+
+
+def echoed(host, size, count):
+    peer = connect(host, 60, {socket.TCP_NODELAY: 1})
+    for _ in range(count):
+        peer.sendall(bytes(size), socket.MSG_EOR)
+    return len(peer.makefile("rb").read(size * count))
+
+
+def filtered():
+    firewall("filter", "input", "meta length gt 1500 drop")
+    observe("echoed", lambda: echoed("n2", 10_000, 1))
+
+
+def forward():
+    """Node 3 passes connections on to node 2, as a load balancer does."""
+    Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
+    firewall("nat", "prerouting", f"tcp dport {PORT} dnat to 192.0.2.2")
+    firewall("nat", "postrouting", f"tcp dport {PORT} masquerade")
+    (SHARED / "forwarding").touch()
+
+
+def forwarded():
+    await_file("forwarding")
+    observe("echoed", lambda: echoed("n3", 10, 500))
+
+
 def flood():
     peer = socket.socket(type=socket.SOCK_DGRAM)
     subprocess.run(["ip", "link", "set", "wire", "mtu", "9000"], check=True)
@@ -352,6 +382,8 @@ if NODE == 3 and sys.argv[1] == "moving":
     take_over()
 if NODE == 3 and sys.argv[1] == "burst":
     serve_slowly()
+if NODE == 3 and sys.argv[1] == "forwarded":
+    forward()
 if NODE == 1:
     await_file("serving")
     globals()[sys.argv[1]]()

@@ -286,8 +286,16 @@ impl Tcp {
             end.has_closed |= segment.is_fin;
             end.unacknowledged.push_back((*segment, frame.to_vec()));
         }
-        // After a loss, new data waits for the next repetition.
-        let passes = segment.length == 0 || (is_new && end.attempts == 0);
+        // A node that forwards a connection may have missed a segment, and then passes on its
+        // repetition.
+        let is_kept = |(own, _): &(Segment, _)| {
+            !is_after(own.sequence, segment.sequence) && is_after(own.end(), segment.sequence)
+        };
+        let passes = match is_new {
+            // After a loss, new data waits for the next repetition.
+            true => end.attempts == 0,
+            false => segment.length == 0 || !end.unacknowledged.iter().any(is_kept),
+        };
         self.arm(key);
         passes
     }
