@@ -86,7 +86,7 @@ fn search_examines_outputs_first() {
         );
     }
     shell.expect(
-        "quorate search --runs 1 -o old.toml --keep kept --check true -- sh -c 'quorate status; exec sleep 1d'",
+        "quorate search --seed 1 --runs 1 -o old.toml --keep kept --check true -- sh -c 'quorate status; exec sleep 1d'",
         0,
         &[],
     );
