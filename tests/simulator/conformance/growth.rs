@@ -109,7 +109,7 @@ fn refused_reload_has_same_effect() {
         let mut reloads = 0;
         let mut reload = |edit: &dyn Fn(&str) -> String| {
             for (file, text) in files.iter().zip(&texts) {
-                fs::write(file, edit(text)).expect("it can be written");
+                fs::write(file, edit(text)).expect("corosync.conf can be written");
             }
             let output = run("corosync-cfgtool -R; echo status $?");
             reloads += 1;

@@ -33,7 +33,7 @@ fn stop_in_handler_of_atexit_gives_verdict() {
     let program = CProgram::new("at_exit").source("tests/simulator/libquorate/at_exit.c");
     let mut command = Command::new(program.ours().link("quorate").build());
     run_with(&mut command, Library::Ours);
-    let output = command.output().expect("it starts");
+    let output = command.output().expect("at_exit starts");
     assert_eq!(command::printed(&output), "0 ''\n");
 }
 

@@ -176,11 +176,11 @@ impl Node {
     /// After a timeout.
     pub fn wait_reloads(&self, reloads: usize) {
         wait_until(&format!("node {}: reload {reloads}", self.id), || {
-            match self.log().matches("Config reload requested").count() >= reloads {
-                // The line precedes the reading of the file, but the daemon answers only afterwards.
-                true => self.state(),
-                false => Err(self.tail()),
+            if self.log().matches("Config reload requested").count() < reloads {
+                return Err(self.tail());
             }
+            // The line precedes the reading of the file, but the daemon answers only afterwards.
+            self.state()
         });
     }
 

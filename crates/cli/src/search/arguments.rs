@@ -114,8 +114,8 @@ pub(crate) struct Arguments {
 const HELP: &str = "\
 With --scenario, the random steps follow the scenario's own steps, and the scenario's expectations \
 apply to every run. Your program runs in virtual time, with empty standard input. After the last \
-step it receives SIGTERM, and must either die of that signal or exit with 0. It may exit earlier \
-only if the scenario has exit_code = 0.
+step it receives SIGTERM, and must either die of that signal or exit with 0. If it may finish \
+earlier by itself, put exit_code = 0 into the scenario's [expect].
 
 The seed also decides the order of your programs' threads. The search \
 aims failures at the programs' calls and events, and repairs the cluster at the end of each \

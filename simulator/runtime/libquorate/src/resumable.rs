@@ -99,6 +99,7 @@ impl Drop for ThreadEnd {
 /// Runs `body` once. `after` is the wait that has just ended, if any, whose saved state becomes
 /// available to [`advance_or_suspend`].
 pub(crate) fn resume<T>(after: Option<Wait>, body: impl FnOnce() -> T) -> T {
+    // The first access registers the destructor.
     let _ = THREAD_END.try_with(|_| {});
     SUSPENDED.with_borrow_mut(|suspended| {
         let waiting = &mut suspended.waiting;

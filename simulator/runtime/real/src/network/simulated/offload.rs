@@ -27,9 +27,10 @@ pub(super) fn join(frame: &mut Vec<u8>, next: &[u8]) -> bool {
     else {
         return false;
     };
-    let (kind, ip_header) = match first.source.is_ipv4() {
-        true => (GSO_TCP_V4, Ipv4Header::MIN_LEN),
-        false => (GSO_TCP_V6, Ipv6Header::LEN),
+    let (kind, ip_header) = if first.source.is_ipv4() {
+        (GSO_TCP_V4, Ipv4Header::MIN_LEN)
+    } else {
+        (GSO_TCP_V6, Ipv6Header::LEN)
     };
     let (tcp, data) = (
         HEADERS + ip_header,

@@ -291,10 +291,11 @@ impl Tcp {
         let is_kept = |(own, _): &(Segment, _)| {
             !is_after(own.sequence, segment.sequence) && is_after(own.end(), segment.sequence)
         };
-        let passes = match is_new {
+        let passes = if is_new {
             // After a loss, new data waits for the next repetition.
-            true => end.attempts == 0,
-            false => segment.length == 0 || !end.unacknowledged.iter().any(is_kept),
+            end.attempts == 0
+        } else {
+            segment.length == 0 || !end.unacknowledged.iter().any(is_kept)
         };
         self.arm(key);
         passes
