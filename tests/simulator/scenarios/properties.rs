@@ -1,5 +1,7 @@
 //! `invariant` and `eventually`.
 
+use std::collections::BTreeSet;
+
 use indoc::indoc;
 use quorate_testkit::command::{errors, printed};
 
@@ -286,12 +288,56 @@ fn property_runs_on_all_nodes_with_power() {
         printed(&run_scenario(&shell, &[]));
         let seen = shell.read("kept/shared/seen");
         assert_eq!(
-            String::from_iter(std::collections::BTreeSet::from_iter(seen.lines())),
+            String::from_iter(BTreeSet::from_iter(seen.lines())),
             expected
         );
     }
     let shell = with_scenario(&["progress = { command = 'true', nodes = 4 }\n", SERVICE]);
     assert_fails(&run_scenario(&shell, &[]), 64, "s.toml:1:12");
+}
+
+#[quorate_testkit::test("cc corosync/cpg.h")]
+fn property_fails_on_any_node_with_program() {
+    let starts = [
+        (SERVICE, ""),
+        (THREE, "--node all -- ./service"),
+        (THREE, "--node 2,3 -- ./service"),
+        (THREE, "--on 3 -- ./service -- ./service"),
+    ];
+    for option in ["--invariant", "--eventually"] {
+        for (scenario, start) in starts {
+            let shell = with_scenario(&[scenario, &steps(&["heal = true"])]);
+            let mut arguments = vec!["--stop-at-end", option, "test $QUORATE_NODE != 3"];
+            arguments.extend(start.split_whitespace());
+            let failure = format!("node 3: {} test", option.trim_start_matches('-'));
+            assert_fails(&run_scenario(&shell, &arguments), 123, &failure);
+        }
+    }
+}
+
+#[quorate_testkit::test("cc corosync/cpg.h")]
+fn property_skips_further_nodes_without_program_or_power() {
+    let shell = with_scenario(&[indoc! {"
+        invariant = 'echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/seen'
+        expect.allow = ['untested']
+        [cluster]
+        nodes = 5
+        [[setup]]
+        power_off = [1, 2]
+        [[program]]
+        nodes = [1, 2, 3]
+        command = ['./service']
+        [[program]]
+        nodes = 4
+        command = ['sleep', '999']
+        client = true
+    "}]);
+    printed(&run_scenario(&shell, &[]));
+    let seen = shell.read("kept/shared/seen");
+    assert_eq!(
+        BTreeSet::from_iter(seen.lines()),
+        BTreeSet::from(["1", "3"])
+    );
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]

@@ -168,7 +168,8 @@ pub struct Property {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum PropertyNodes {
     /// The scenario names no nodes. `progress` then runs on all nodes. `invariant` and `eventually`
-    /// run on the main program's node, even if that node is powered off.
+    /// run on the main program's node, even if that node is powered off, and on the other nodes
+    /// that have power and a program under test.
     #[default]
     Default,
     /// `nodes = "all"`: the command runs on every node that is not powered off.

@@ -108,8 +108,8 @@ pub struct Scenario {
     /// must have had by the end of the run. Any other number fails the run. `None` turns this check
     /// off.
     pub violations: Option<usize>,
-    /// The node on which the scenario's shell commands (`check`, `invariant` and so on) run if they
-    /// name no node, and the table `[main]` names none either.
+    /// The node on which a `check` runs if it names no node, and the table `[main]` names none
+    /// either. An `invariant` or `eventually` without nodes runs there too.
     pub default_node: Option<NodeId>,
     /// Whether the scenario file itself says how many quorum violations (such as two quorate
     /// partitions) it expects, with the key `violations`. If false, that number is the default.

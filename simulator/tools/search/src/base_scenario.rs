@@ -107,9 +107,9 @@ pub fn set_main(table: &mut Table, main: Option<&Main>) {
     }
 }
 
-/// Sets the key `default_node`, which says where checks and properties run. The key is removed
-/// instead where it is needless: if `node` is the cluster's first node, or if `has_main` says that
-/// a table `[main]` names the node.
+/// Sets the key `default_node`, which says where checks run. The key is removed instead where it is
+/// needless: if `node` is the cluster's first node, or if `has_main` says that a table `[main]`
+/// names the node.
 pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, has_main: bool) {
     table.remove("default_node");
     if !has_main && scenario.nodes().first() != Some(&node) {

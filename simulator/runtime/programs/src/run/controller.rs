@@ -230,8 +230,8 @@ impl<'a, 'b> Run<'a, 'b> {
         Self {
             scenario,
             options,
+            properties: Properties::new(scenario, options, programs, testbed),
             programs,
-            properties: Properties::new(scenario, options, testbed),
             signals,
             console,
             phase: Phase::Running(Part::Steps),

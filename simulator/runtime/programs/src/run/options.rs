@@ -5,8 +5,7 @@ use quorate_scenario::NodeId;
 /// The options that say when a run ends, and what it examines.
 #[derive(Clone, Copy, Debug)]
 pub struct RunOptions {
-    /// The node of the main program, on which checks, invariants and `eventually` run unless they
-    /// name other nodes.
+    /// The node of the main program, on which checks run unless they name another node.
     pub node: NodeId,
     /// Whether the main program is sent SIGTERM when the scenario is over.
     pub stops_at_end: bool,

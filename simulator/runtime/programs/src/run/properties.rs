@@ -6,7 +6,7 @@
 //! A command starts while virtual time stands still and all programs are blocked, so it sees one
 //! moment of the cluster. Time passes only if the command itself waits.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::time::Duration;
 
@@ -56,19 +56,15 @@ struct Task<'a> {
     /// The goal to which the property belongs, or `None` for an invariant.
     goal: Option<Goal>,
     node: NodeId,
+    /// Whether this is the main program's node, and the property an `invariant` or `eventually`
+    /// that names no nodes. Such a task needs no power, so that a record is examined even while
+    /// the whole cluster is off.
+    is_on_main_node: bool,
 }
 
 impl Task<'_> {
-    /// Returns whether the command runs on the main program's node by default, as `invariant` and
-    /// `eventually` do. `progress` defaults to all nodes.
-    fn is_on_main_node(&self) -> bool {
-        self.property.nodes == PropertyNodes::Default && self.goal != Some(Goal::Progress)
-    }
-
     /// Returns whether the command should run on its node now, and not be skipped. `progress` runs
-    /// only where corosync is up and has quorum, and the programs do not stay absent. Other
-    /// commands run on any node that has power, and always if they default to the main program's
-    /// node.
+    /// only where corosync is up and has quorum, and the programs do not stay absent.
     fn applies(&self, programs: &Supervisor<'_>, testbed: &Testbed<'_>) -> bool {
         let (nodes, node) = (testbed.nodes(), self.node);
         if self.goal == Some(Goal::Progress) {
@@ -85,7 +81,7 @@ impl Task<'_> {
                     .votequorum(node)
                     .is_some_and(|status| status.quorate && status.members.iter().all(agrees));
         }
-        self.is_on_main_node()
+        self.is_on_main_node
             || (nodes.daemon_state(node).is_some() && !programs.is_powered_off(node))
     }
 }
@@ -96,6 +92,8 @@ impl Task<'_> {
 pub(super) struct Properties<'a> {
     scenario: &'a Scenario,
     options: RunOptions,
+    /// The nodes with a program under test, apart from the main program's node.
+    further_nodes: BTreeSet<NodeId>,
     invariant_times: InvariantTimes,
     /// The invariants that are to run now.
     due: VecDeque<Task<'a>>,
@@ -137,7 +135,17 @@ struct RunningTask<'a> {
 }
 
 impl<'a> Properties<'a> {
-    pub(super) fn new(scenario: &'a Scenario, options: &RunOptions, testbed: &Testbed<'_>) -> Self {
+    pub(super) fn new(
+        scenario: &'a Scenario,
+        options: &RunOptions,
+        programs: &Supervisor<'_>,
+        testbed: &Testbed<'_>,
+    ) -> Self {
+        let further_nodes = programs
+            .iter()
+            .map(|program| &program.spec)
+            .filter(|spec| !spec.is_client && spec.node != options.node)
+            .map(|spec| spec.node);
         let all = &scenario.properties;
         let goals = [
             (!all.progress.is_empty()).then_some(Goal::Progress),
@@ -146,6 +154,7 @@ impl<'a> Properties<'a> {
         Self {
             scenario,
             options: *options,
+            further_nodes: further_nodes.collect(),
             invariant_times: InvariantTimes::new(scenario, testbed),
             due: VecDeque::new(),
             goals: goals.into_iter().flatten().collect(),
@@ -218,15 +227,19 @@ impl<'a> Properties<'a> {
     /// invariants.
     fn tasks(&self, goal: Option<Goal>) -> VecDeque<Task<'a>> {
         let of_property = |property: &'a Property| {
-            let nodes = match &property.nodes {
-                PropertyNodes::Default if goal != Some(Goal::Progress) => vec![self.options.node],
-                PropertyNodes::Default | PropertyNodes::All => self.scenario.nodes(),
-                PropertyNodes::Listed(nodes) => nodes.clone(),
+            let (main_node, nodes) = match &property.nodes {
+                PropertyNodes::Default if goal != Some(Goal::Progress) => (
+                    Some(self.options.node),
+                    self.further_nodes.iter().copied().collect(),
+                ),
+                PropertyNodes::Default | PropertyNodes::All => (None, self.scenario.nodes()),
+                PropertyNodes::Listed(nodes) => (None, nodes.clone()),
             };
-            nodes.into_iter().map(move |node| Task {
+            main_node.into_iter().chain(nodes).map(move |node| Task {
                 property,
                 goal,
                 node,
+                is_on_main_node: main_node == Some(node),
             })
         };
         self.list(goal).iter().flat_map(of_property).collect()
@@ -396,7 +409,7 @@ impl<'a> Properties<'a> {
             key: task.goal.map_or("invariant", Goal::key).to_owned(),
             command: task.property.command.clone(),
         });
-        if !task.is_on_main_node() {
+        if !task.is_on_main_node {
             name = format!("node {}: {name}", task.node);
         }
         testbed.add_check(Check {
