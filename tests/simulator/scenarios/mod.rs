@@ -9,6 +9,7 @@ mod private;
 mod process;
 mod programs;
 mod properties;
+mod property_nodes;
 mod qdevice;
 mod received;
 mod service;

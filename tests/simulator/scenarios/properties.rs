@@ -1,7 +1,5 @@
 //! `invariant` and `eventually`.
 
-use std::collections::BTreeSet;
-
 use indoc::indoc;
 use quorate_testkit::command::{errors, printed};
 
@@ -269,75 +267,6 @@ fn progress_without_quorate_node_is_not_examined() {
             "no verdict: s.toml:1: progress false: none of its nodes was quorate",
         );
     }
-}
-
-#[quorate_testkit::test("cc corosync/cpg.h")]
-fn property_runs_on_all_nodes_with_power() {
-    let command = "echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/seen";
-    for (nodes, expected) in [("'all'", "13"), ("[2, 3]", "3")] {
-        let invariant = format!("invariant = {{ command = '{command}', nodes = {nodes} }}\n");
-        let shell = with_scenario(&[
-            UNTESTED,
-            &invariant,
-            SERVICE,
-            indoc! {"
-                [[setup]]
-                power_off = 2
-            "},
-        ]);
-        printed(&run_scenario(&shell, &[]));
-        let seen = shell.read("kept/shared/seen");
-        assert_eq!(
-            String::from_iter(BTreeSet::from_iter(seen.lines())),
-            expected
-        );
-    }
-    let shell = with_scenario(&["progress = { command = 'true', nodes = 4 }\n", SERVICE]);
-    assert_fails(&run_scenario(&shell, &[]), 64, "s.toml:1:12");
-}
-
-#[quorate_testkit::test("cc corosync/cpg.h")]
-fn property_fails_on_any_node_with_program() {
-    let starts = [
-        (SERVICE, ""),
-        (THREE, "--node all -- ./service"),
-        (THREE, "--node 2,3 -- ./service"),
-        (THREE, "--on 3 -- ./service -- ./service"),
-    ];
-    for option in ["--invariant", "--eventually"] {
-        for (scenario, start) in starts {
-            let shell = with_scenario(&[scenario, &steps(&["heal = true"])]);
-            let mut arguments = vec!["--stop-at-end", option, "test $QUORATE_NODE != 3"];
-            arguments.extend(start.split_whitespace());
-            let failure = format!("node 3: {} test", option.trim_start_matches('-'));
-            assert_fails(&run_scenario(&shell, &arguments), 123, &failure);
-        }
-    }
-}
-
-#[quorate_testkit::test("cc corosync/cpg.h")]
-fn property_skips_further_nodes_without_program_or_power() {
-    let shell = with_scenario(&[indoc! {"
-        invariant = 'echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/seen'
-        expect.allow = ['untested']
-        [cluster]
-        nodes = 5
-        [[setup]]
-        power_off = [1, 2]
-        [[program]]
-        nodes = [1, 2, 3]
-        command = ['./service']
-        [[program]]
-        nodes = 4
-        command = ['sleep', '999']
-        client = true
-    "}]);
-    printed(&run_scenario(&shell, &[]));
-    let seen = shell.read("kept/shared/seen");
-    assert_eq!(
-        BTreeSet::from_iter(seen.lines()),
-        BTreeSet::from(["1", "3"])
-    );
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]

@@ -294,7 +294,9 @@ impl<'a, 'b> Run<'a, 'b> {
             has_properties: !self.scenario.properties.is_empty(),
             has_invariants: !self.scenario.properties.invariants.is_empty(),
             stops_at_end: self.options.stops_at_end,
-            is_examining: self.properties.is_busy(),
+            is_examining: self.properties.is_busy()
+                || (self.phase.part() == Part::Concluding
+                    && self.properties.is_busy_in_background()),
             awaits_restart: self.programs.iter().any(Program::awaits_restart_after_step),
             // The three reasons to cut the run short.
             is_abandoned: self.is_abandoned(),
@@ -328,7 +330,7 @@ impl<'a, 'b> Run<'a, 'b> {
                 self.repair_programs(testbed, goal)?;
                 self.properties.attempt(testbed.now());
             }
-            Part::Concluding => self.properties.examine_invariants(),
+            Part::Concluding => self.properties.conclude(),
             Part::Terminating => {
                 self.judge_usage(testbed, true);
                 self.termination = Some(Termination::begin(self.programs, testbed.now()));
@@ -595,20 +597,15 @@ impl<'a, 'b> Run<'a, 'b> {
         if self.programs.wake_next(testbed)? {
             return Ok(Duration::ZERO);
         }
-        let was_running = self
-            .properties
-            .command()
-            .and_then(RunningCommand::process)
-            .is_some();
+        let commands_before = self.commands().len();
         self.properties.act(self.programs, testbed)?;
         let is_retried = self.properties.is_unmet() && !self.properties.is_busy();
         match self.phase.part() {
             Part::Awaiting(goal) if is_retried => self.repair_programs(testbed, goal)?,
             _ => {}
         }
-        let command = self.properties.command().and_then(RunningCommand::process);
-        let is_awaited =
-            !was_running && command.is_some() && testbed.scheduler().pace() == Pace::Idle;
+        let has_started = self.commands().len() > commands_before;
+        let is_awaited = has_started && testbed.scheduler().pace() == Pace::Idle;
         Ok(if is_awaited {
             COMMAND_TIME
         } else {
@@ -687,8 +684,8 @@ impl<'a, 'b> Run<'a, 'b> {
         Ok(())
     }
 
-    /// Returns the running commands: at most one of a step's `check`, and one of a property.
+    /// Returns the running commands: at most one of a step's `check`, and two of properties.
     fn running_commands(&self) -> impl Iterator<Item = &RunningCommand> {
-        self.command.iter().chain(self.properties.command())
+        self.command.iter().chain(self.properties.commands())
     }
 }

@@ -7,8 +7,9 @@
 //! The other modules serve the run while the loop turns:
 //!
 //! * `controller` implements the loop's hooks, and carries out each phase.
-//! * `properties` runs `invariant`, `progress` and `eventually`. `invariant_times` chooses when the
-//!   invariants are due, and `repairs` undoes the scenario's faults before the other two.
+//! * `properties` runs `invariant`, `progress` and `eventually`, on the nodes that `property_task`
+//!   chooses. `invariant_times` chooses when the invariants are due, and `repairs` undoes the
+//!   scenario's faults before the other two.
 //! * `command` runs the shell command of a check or a property, and `check_delay` postpones it
 //!   until the programs have reacted.
 //! * `timeout` and `interrupt` end a run early, after `--timeout` or a signal.
@@ -23,6 +24,7 @@ mod invariant_times;
 mod lifecycle;
 mod options;
 mod properties;
+mod property_task;
 mod repairs;
 mod supervised_exits;
 mod termination;

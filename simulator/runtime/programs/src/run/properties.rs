@@ -5,22 +5,26 @@
 //!
 //! A command starts while virtual time stands still and all programs are blocked, so it sees one
 //! moment of the cluster. Time passes only if the command itself waits.
+//!
+//! Commands run one after another, so one that waits delays the others. The invariants of the
+//! [further nodes](super::property_task) therefore run in the *background*: they start only while
+//! no other command runs, and no other command waits for them. With more nodes, the main node is
+//! thus examined as often, and a goal still fails when `within` is over.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::Duration;
 
 use quorate_event_loop::Testbed;
 use quorate_event_loop::evidence::crash_of;
 use quorate_scenario::COMMAND_TIMEOUT;
-use quorate_scenario::{
-    Check, CommandResult, DaemonState, Failure, NodeId, Property, PropertyNodes, Scenario,
-};
+use quorate_scenario::{Check, CommandResult, Failure, Property, Scenario};
 
 use super::check_delay::CheckDelay;
 use super::command::RunningCommand;
 use super::invariant_times::InvariantTimes;
 use super::options::RunOptions;
+use super::property_task::{Coverage, CoveredNodes, Task};
 use crate::supervisor::Supervisor;
 
 /// The first interval between attempts of a goal. Later intervals are longer.
@@ -48,61 +52,23 @@ impl Goal {
     }
 }
 
-/// One pending run of a property's command on one node. A property that covers three nodes gives
-/// three tasks.
-#[derive(Clone, Copy, Debug)]
-struct Task<'a> {
-    property: &'a Property,
-    /// The goal to which the property belongs, or `None` for an invariant.
-    goal: Option<Goal>,
-    node: NodeId,
-    /// Whether this is the main program's node, and the property an `invariant` or `eventually`
-    /// that names no nodes. Such a task needs no power, so that a record is examined even while
-    /// the whole cluster is off.
-    is_on_main_node: bool,
-}
-
-impl Task<'_> {
-    /// Returns whether the command should run on its node now, and not be skipped. `progress` runs
-    /// only where corosync is up and has quorum, and the programs do not stay absent.
-    fn applies(&self, programs: &Supervisor<'_>, testbed: &Testbed<'_>) -> bool {
-        let (nodes, node) = (testbed.nodes(), self.node);
-        if self.goal == Some(Goal::Progress) {
-            // Members of one ring can disagree about quorum after expected votes were changed. No
-            // program can be expected to make progress then.
-            let agrees = |member: &u32| {
-                nodes
-                    .votequorum(NodeId(*member))
-                    .is_none_or(|it| it.quorate)
-            };
-            return nodes.daemon_state(node) == Some(DaemonState::Up)
-                && !programs.stays_absent(node, nodes)
-                && nodes
-                    .votequorum(node)
-                    .is_some_and(|status| status.quorate && status.members.iter().all(agrees));
-        }
-        self.is_on_main_node
-            || (nodes.daemon_state(node).is_some() && !programs.is_powered_off(node))
-    }
-}
-
-/// Runs the commands of a scenario's properties, one at a time, and records whether each has
-/// succeeded in time.
+/// Runs the commands of a scenario's properties, and records whether each has succeeded in time.
 #[derive(Debug)]
 pub(super) struct Properties<'a> {
     scenario: &'a Scenario,
     options: RunOptions,
-    /// The nodes with a program under test, apart from the main program's node.
-    further_nodes: BTreeSet<NodeId>,
+    nodes: CoveredNodes,
     invariant_times: InvariantTimes,
     /// The invariants that are to run now.
     due: VecDeque<Task<'a>>,
+    due_in_background: VecDeque<Task<'a>>,
     /// The goals that the run has not begun to try.
     goals: VecDeque<Goal>,
     /// The tasks of the present goal that have not held yet.
     unmet: VecDeque<Task<'a>>,
     attempts: Attempts,
     running: Option<RunningTask<'a>>,
+    running_in_background: Option<RunningTask<'a>>,
     /// The earliest virtual time at which the next command may start. It is moved ahead while
     /// threads are ready, so that the command does not see a half-finished reaction.
     not_before: Duration,
@@ -141,11 +107,6 @@ impl<'a> Properties<'a> {
         programs: &Supervisor<'_>,
         testbed: &Testbed<'_>,
     ) -> Self {
-        let further_nodes = programs
-            .iter()
-            .map(|program| &program.spec)
-            .filter(|spec| !spec.is_client && spec.node != options.node)
-            .map(|spec| spec.node);
         let all = &scenario.properties;
         let goals = [
             (!all.progress.is_empty()).then_some(Goal::Progress),
@@ -154,13 +115,15 @@ impl<'a> Properties<'a> {
         Self {
             scenario,
             options: *options,
-            further_nodes: further_nodes.collect(),
+            nodes: CoveredNodes::new(options.node, scenario.nodes(), programs),
             invariant_times: InvariantTimes::new(scenario, testbed),
             due: VecDeque::new(),
+            due_in_background: VecDeque::new(),
             goals: goals.into_iter().flatten().collect(),
             unmet: VecDeque::new(),
             attempts: Attempts::default(),
             running: None,
+            running_in_background: None,
             not_before: testbed.now(),
             check_delay: CheckDelay::default(),
             ended: None,
@@ -179,21 +142,29 @@ impl<'a> Properties<'a> {
         self.examined.values().any(|has_run| *has_run)
     }
 
-    pub(super) fn command(&self) -> Option<&RunningCommand> {
-        Some(&self.running.as_ref()?.command)
+    pub(super) fn commands(&self) -> impl Iterator<Item = &RunningCommand> {
+        let running = self.running.iter().chain(&self.running_in_background);
+        running.map(|running| &running.command)
     }
 
     /// Reads a command's exit status if its launcher has sent it. Does not block.
     pub(super) fn collect(&mut self) {
-        let running = self.running.iter_mut().map(|running| &mut running.command);
-        running
+        self.running
+            .iter_mut()
+            .chain(&mut self.running_in_background)
+            .map(|running| &mut running.command)
             .chain(&mut self.ended)
             .for_each(RunningCommand::receive);
     }
 
-    /// Returns whether the command of a property is running, or an invariant is due.
+    /// Returns whether the command of a property is running, or an invariant is due. The background
+    /// does not count.
     pub(super) fn is_busy(&self) -> bool {
         self.running.is_some() || !self.due.is_empty()
+    }
+
+    pub(super) fn is_busy_in_background(&self) -> bool {
+        self.running_in_background.is_some() || !self.due_in_background.is_empty()
     }
 
     pub(super) fn is_unmet(&self) -> bool {
@@ -226,28 +197,26 @@ impl<'a> Properties<'a> {
     /// Returns a task for each command of `goal` on each of its nodes. `None` selects the
     /// invariants.
     fn tasks(&self, goal: Option<Goal>) -> VecDeque<Task<'a>> {
-        let of_property = |property: &'a Property| {
-            let (main_node, nodes) = match &property.nodes {
-                PropertyNodes::Default if goal != Some(Goal::Progress) => (
-                    Some(self.options.node),
-                    self.further_nodes.iter().copied().collect(),
-                ),
-                PropertyNodes::Default | PropertyNodes::All => (None, self.scenario.nodes()),
-                PropertyNodes::Listed(nodes) => (None, nodes.clone()),
-            };
-            main_node.into_iter().chain(nodes).map(move |node| Task {
-                property,
-                goal,
-                node,
-                is_on_main_node: main_node == Some(node),
-            })
-        };
+        let of_property = |property: &'a Property| self.nodes.tasks(property, goal);
         self.list(goal).iter().flat_map(of_property).collect()
     }
 
-    /// Queues all invariants to run now.
-    pub(super) fn examine_invariants(&mut self) {
-        self.due = self.tasks(None);
+    /// Queues all invariants to run now. A task that still waits in the background keeps its
+    /// place, so that each node gets its turn.
+    fn examine_invariants(&mut self) {
+        for task in self.tasks(None) {
+            if !task.is_in_background() {
+                self.due.push_back(task);
+            } else if !self.due_in_background.contains(&task) {
+                self.due_in_background.push_back(task);
+            }
+        }
+    }
+
+    /// Queues the last examination of the invariants.
+    pub(super) fn conclude(&mut self) {
+        self.invariant_times.next = None;
+        self.examine_invariants();
     }
 
     /// Queues the tasks of the next goal, and starts its `within`. They are scheduled for the end
@@ -270,6 +239,11 @@ impl<'a> Properties<'a> {
         if self.ends_run {
             return None;
         }
+        let times = [self.next_action(now), self.next_background_action(now)];
+        times.into_iter().flatten().min()
+    }
+
+    fn next_action(&self, now: Duration) -> Option<Duration> {
         let attempt = self.is_unmet().then_some(self.attempts.next);
         let next = match &self.running {
             Some(running) => return Some(running.poll),
@@ -279,16 +253,39 @@ impl<'a> Properties<'a> {
         Some(next.max(self.not_before))
     }
 
-    /// Collects the result of the running command, or starts the next command. All programs must be
+    fn next_background_action(&self, now: Duration) -> Option<Duration> {
+        if let Some(running) = &self.running_in_background {
+            return Some(running.poll);
+        }
+        let can_start = self.running.is_none() && !self.due_in_background.is_empty();
+        can_start.then(|| now.max(self.not_before))
+    }
+
+    /// Collects the result of a running command, or starts the next command. All programs must be
     /// blocked.
     pub(super) fn act(
         &mut self,
         programs: &mut Supervisor<'_>,
         testbed: &mut Testbed<'_>,
     ) -> io::Result<()> {
-        match self.running.take() {
+        if self.ends_run {
+            return Ok(());
+        }
+        let now = testbed.now();
+        let background = self
+            .running_in_background
+            .take_if(|running| running.poll <= now);
+        match background.or_else(|| self.running.take()) {
             Some(running) => self.poll_command(running, programs, testbed),
             None => self.start_next_command(programs, testbed),
+        }
+    }
+
+    fn keep_running(&mut self, running: RunningTask<'a>) {
+        if running.task.is_in_background() {
+            self.running_in_background = Some(running);
+        } else {
+            self.running = Some(running);
         }
     }
 
@@ -307,7 +304,7 @@ impl<'a> Properties<'a> {
         if result.is_none() && now < deadline {
             let interval = FIRST_POLL.max(now - running.since);
             running.poll = deadline.min(now + interval);
-            self.running = Some(running);
+            self.keep_running(running);
             return Ok(());
         }
         let task = running.task;
@@ -333,9 +330,7 @@ impl<'a> Properties<'a> {
             self.examine_invariants();
             self.invariant_times.choose(now);
         }
-        // Invariants go first. A goal's task stays in its queue until it has held.
-        let retry = self.unmet.front().filter(|_| self.attempts.next <= now);
-        let Some(task) = self.due.pop_front().or(retry.copied()) else {
+        let Some(task) = self.take_next_task(now) else {
             return Ok(());
         };
         // While a search shrinks a history, it may skip the invariants of the first steps.
@@ -362,13 +357,27 @@ impl<'a> Properties<'a> {
             Some(command) => command,
             None => RunningCommand::start_repeatable(environments, testbed, node, text)?,
         };
-        self.running = Some(RunningTask {
+        self.keep_running(RunningTask {
             task,
             command,
             since: now,
             poll: now,
         });
         Ok(())
+    }
+
+    /// Invariants go first, and the background last. A goal's task stays in its queue until it has
+    /// held.
+    fn take_next_task(&mut self, now: Duration) -> Option<Task<'a>> {
+        if !self.due.is_empty() {
+            self.due.pop_front()
+        } else if self.is_unmet() && self.attempts.next <= now {
+            self.unmet.front().copied()
+        } else if self.running_in_background.is_none() {
+            self.due_in_background.pop_front()
+        } else {
+            None
+        }
     }
 
     /// Returns whether the run should end now that `task` has held or was skipped.
@@ -409,7 +418,7 @@ impl<'a> Properties<'a> {
             key: task.goal.map_or("invariant", Goal::key).to_owned(),
             command: task.property.command.clone(),
         });
-        if !task.is_on_main_node {
+        if task.coverage != Coverage::MainNode {
             name = format!("node {}: {name}", task.node);
         }
         testbed.add_check(Check {

@@ -56,7 +56,7 @@ impl Supervisor<'_> {
         has_successor && votes >= status.quorum
     }
 
-    fn programs_on(&self, node: NodeId) -> impl Iterator<Item = &Program> {
+    pub(super) fn programs_on(&self, node: NodeId) -> impl Iterator<Item = &Program> {
         self.all.iter().filter(move |it| it.spec.node == node)
     }
 }

@@ -222,6 +222,12 @@ impl<'a> Supervisor<'a> {
         with_descendants(self.running()).into_iter().any(is_held)
     }
 
+    /// Returns whether a program under test has ever been started on `node`.
+    pub(crate) fn has_started_on(&self, node: NodeId) -> bool {
+        self.programs_on(node)
+            .any(|program| !program.spec.is_client && program.starts > 0)
+    }
+
     pub(crate) fn is_powered_off(&self, node: NodeId) -> bool {
         self.powered_off.contains(&node)
     }
