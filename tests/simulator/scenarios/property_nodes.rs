@@ -157,3 +157,13 @@ fn run_ends_only_after_waiting_invariants_of_further_nodes() {
     ]);
     assert_fails(&run_scenario(&shell, &[]), 123, "node 3: invariant");
 }
+
+#[quorate_testkit::test("cc corosync/cpg.h")]
+fn invariant_is_excused_if_further_node_loses_power_meanwhile() {
+    let shell = with_scenario(&[
+        "invariant = 'test $QUORATE_NODE != 2 || { sleep 2; quorate status; }'\n",
+        SERVICE,
+        &steps(&["heal = true", "after = '1s'\npower_off = 2"]),
+    ]);
+    printed(&run_scenario(&shell, &[]));
+}

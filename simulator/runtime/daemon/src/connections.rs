@@ -65,7 +65,7 @@ impl SimDaemons {
             number,
             client,
             process,
-            is_check: self.counters.belongs_to_check(process),
+            caller: self.counters.caller_of(process),
             is_internal: is_opened_by_ncssdk(info),
             is_probe: info.requested_size == PROBE_MESSAGE_SIZE,
             awaits_multicasts: library == Some(Vendor::Quorate),

@@ -14,7 +14,7 @@ use quorate_scenario::log::Epoch;
 use quorate_scenario::{Behaviour, Counts, Coverage};
 
 use crate::coverage_feedback::Behaviours;
-use crate::{Connection, SimDaemons};
+use crate::{Caller, Connection, SimDaemons};
 
 /// The library and the event name under which libncssdk's membership callbacks (epochs) are
 /// counted.
@@ -39,14 +39,14 @@ pub(crate) struct CallCounts {
     /// The hashes of the short sequences of calls, errors and events that programs have gone
     /// through, or `None` unless a search has asked for them.
     behaviours: Option<Behaviours>,
-    /// Tells from a process id whether the process belongs to a check or property.
-    /// [`SimDaemons::ignore_checks`] sets it.
-    is_check: Option<fn(u32) -> bool>,
+    /// Tells from a process id what the process belongs to. [`SimDaemons::ignore_checks`] sets it.
+    caller_of: Option<fn(u32) -> Caller>,
 }
 
 impl CallCounts {
-    pub(crate) fn belongs_to_check(&self, process: u32) -> bool {
-        self.is_check.is_some_and(|is_check| is_check(process))
+    pub(crate) fn caller_of(&self, process: u32) -> Caller {
+        self.caller_of
+            .map_or(Caller::Program, |caller_of| caller_of(process))
     }
 
     pub(crate) fn call(&mut self, connection: Connection, function: Function) {
@@ -132,7 +132,7 @@ impl CallCounts {
 impl SimDaemons {
     /// Runs `count` on the coverage counters, unless the connection belongs to a check or property.
     pub(crate) fn count(&mut self, connection: Connection, count: impl FnOnce(&mut CallCounts)) {
-        if !connection.is_check {
+        if connection.caller == Caller::Program {
             count(&mut self.counters);
         }
     }
@@ -140,8 +140,8 @@ impl SimDaemons {
     /// Sets the test by which the daemons recognize, from a process id, the commands of checks and
     /// properties. Their calls are left out of [`Self::coverage`] and [`Self::behaviours`], and
     /// neither slow starts nor the rate limit of queries hold them up.
-    pub fn ignore_checks(&mut self, is_check: fn(u32) -> bool) {
-        self.counters.is_check = Some(is_check);
+    pub fn ignore_checks(&mut self, caller_of: fn(u32) -> Caller) {
+        self.counters.caller_of = Some(caller_of);
     }
 
     pub fn record_behaviours(&mut self) {

@@ -22,7 +22,7 @@ use quorate_proto::{CsError, status};
 use quorate_scenario::fault::{Action, Call, Function, connect_errno};
 use quorate_scenario::log::LogEvent;
 
-use crate::{Connection, DaemonError, SimDaemons};
+use crate::{Caller, Connection, DaemonError, SimDaemons};
 use quorate_cluster::Cluster;
 
 /// What the daemons must remember to inject faults, and the queue of delayed requests.
@@ -98,6 +98,13 @@ impl FaultInjector {
     }
 }
 
+impl Connection {
+    /// Returns whether faults and `on_call` steps ignore the calls on this connection.
+    pub(crate) fn escapes_faults(&self) -> bool {
+        self.is_probe || self.caller == Caller::Invariant
+    }
+}
+
 /// Returns the index and the action of the fault that hits this call, and logs the hit under the
 /// connection number `client`. Also counts the call, because a fault may apply only to certain
 /// calls in a series.
@@ -159,7 +166,7 @@ impl SimDaemons {
     /// queries of checks and properties are free.
     fn charge_query(&mut self, conn: ConnId, bytes: &[u8]) -> Option<Duration> {
         let connection = self.connections.get(&conn)?;
-        let is_free = connection.is_check || !self.retries.are_delayed;
+        let is_free = connection.caller != Caller::Program || !self.retries.are_delayed;
         let function = Function::of_request(connection.service, bytes)?;
         if is_free || !function.is_query() {
             return None;
@@ -188,7 +195,7 @@ impl SimDaemons {
         let Some(function) = Function::of_request(connection.service, bytes) else {
             return self.handle_or_queue(conn, bytes);
         };
-        if connection.is_probe {
+        if connection.escapes_faults() {
             return self.handle_or_queue(conn, bytes);
         }
         let node = connection.node;

@@ -136,6 +136,17 @@ pub struct Client {
     pub pid: u32,
 }
 
+/// What a client's process belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Caller {
+    Program,
+    /// The command of a step's `check`, of `progress` or of `eventually`.
+    Check,
+    /// The command of an invariant. It runs at random moments, so faults and `on_call` steps ignore
+    /// its calls: it would take those that the scenario's author has meant for a program.
+    Invariant,
+}
+
 #[derive(Clone, Copy, Debug)]
 struct Connection {
     node: NodeId,
@@ -146,8 +157,7 @@ struct Connection {
     client: Option<ClientId>,
     /// The client's process id, or 0 if the client is in another PID namespace.
     process: u32,
-    /// Whether the client is the command of a check or property.
-    is_check: bool,
+    caller: Caller,
     /// Whether libncssdk has opened the connection for its own use, without the program knowing of
     /// it.
     is_internal: bool,

@@ -22,7 +22,7 @@ use quorate_engine::NodeId;
 use quorate_ipc::peer_credentials;
 use quorate_scenario::fault::Call;
 
-use crate::{DaemonError, SimDaemons, fault_injection};
+use crate::{Caller, DaemonError, SimDaemons, fault_injection};
 use quorate_cluster::Cluster;
 
 /// The watched functions, their sockets, and the callers that wait for permission to begin a call.
@@ -105,6 +105,11 @@ impl SimDaemons {
         let Some((call, caller)) = self.sdk_calls.undecided.pop_front() else {
             return Ok(false);
         };
+        let peer = peer_credentials(caller.as_fd());
+        if peer.is_ok_and(|peer| self.counters.caller_of(peer.pid as u32) == Caller::Invariant) {
+            self.sdk_calls.decided = Some((caller, None));
+            return Ok(true);
+        }
         // Record what the program has done before this call, ahead of any step that the call
         // triggers.
         self.handle_ncs_reports();

@@ -19,7 +19,7 @@ use quorate_scenario::log::LogEvent;
 
 use crate::access_control::check_access;
 use crate::connections::{is_opened_by_ncssdk, with_repeatable_probe_name};
-use crate::{DaemonError, SimDaemons, fault_injection};
+use crate::{Caller, DaemonError, SimDaemons, fault_injection};
 use quorate_cluster::Cluster;
 
 /// How long to wait in real time, after one connection has closed, for the kernel to close the
@@ -179,7 +179,7 @@ impl SimDaemons {
 
     /// Counts a client's call, lets `on_call` run the steps that it triggers, and sends clients the
     /// resulting replies and events. Skips unknown requests (`function` is `None`), and the
-    /// connections on which libncssdk only tests that the ring works.
+    /// connections that escape faults.
     fn before_call<E: From<DaemonError>>(
         &mut self,
         conn: ConnId,
@@ -187,7 +187,7 @@ impl SimDaemons {
         on_call: &mut impl FnMut(&mut Cluster, &Call) -> Result<(), E>,
     ) -> Result<(), E> {
         let connection = self.connections.get(&conn);
-        let connection = connection.filter(|connection| !connection.is_probe);
+        let connection = connection.filter(|connection| !connection.escapes_faults());
         if let (Some(&connection), Some(function)) = (connection, function) {
             let node = connection.node;
             self.count(connection, |counts| counts.call(connection, function));
@@ -214,7 +214,7 @@ impl SimDaemons {
             let process = client.credentials.pid as u32;
             // A slow start refuses only programs under test, but any attempt to connect ends it.
             let is_slow = self.slow_starts.is_starting(*node, cluster.now())
-                && !self.counters.belongs_to_check(process);
+                && self.counters.caller_of(process) == Caller::Program;
             self.slow_starts.end(*node);
             let admission = match &mut services.ready_since {
                 Some(since) if is_slow => {
@@ -240,8 +240,10 @@ impl SimDaemons {
             admission?;
             self.libraries.admit(client);
             self.processes.admit(process);
-            // Faults do not apply to the connection on which libncssdk tests the ring.
-            if client.requested_size == PROBE_MESSAGE_SIZE {
+            // See `Connection::escapes_faults`.
+            if client.requested_size == PROBE_MESSAGE_SIZE
+                || self.counters.caller_of(process) == Caller::Invariant
+            {
                 return Ok(());
             }
             // Admit the client, unless an injected fault refuses it with an errno.

@@ -15,7 +15,7 @@ use quorate_schedule::{Findings as _, Pace};
 
 use crate::node_environments::NodeEnvironments;
 use crate::output::{Console, Mode, ProgramOutput};
-use crate::run::is_check;
+use crate::run::caller_of;
 use crate::shared_log;
 use crate::supervisor::{Spec, Supervisor};
 use crate::syslog::Syslog;
@@ -120,7 +120,7 @@ fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, NodeEnvironments), Driv
     if setup.allows_users {
         daemons.allow_other_users()?;
     }
-    daemons.ignore_checks(is_check);
+    daemons.ignore_checks(caller_of);
     daemons.record_client_processes(quorate_schedule::process::ancestors_in_run);
     let environments = NodeEnvironments::new(scenario, daemons.server().runtime_dir(), None, keep)?;
     Ok((Box::new(Simulated(daemons)), environments))

@@ -12,6 +12,7 @@ use std::os::unix::process::ExitStatusExt as _;
 
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sys::memfd::{MFdFlags, memfd_create};
+use quorate_daemon::Caller;
 use quorate_event_loop::Testbed;
 use quorate_real::Child;
 use quorate_scenario::CommandResult;
@@ -30,8 +31,15 @@ const REPETITIONS: u32 = 3;
 /// taken for programs under test.
 const CHECK: &str = "QUORATE_CHECK";
 
-pub(crate) fn is_check(process: u32) -> bool {
-    quorate_schedule::process::variable(process, CHECK).is_some()
+/// The value of [`CHECK`] in the processes of an invariant.
+const INVARIANT: &str = "invariant";
+
+pub(crate) fn caller_of(process: u32) -> Caller {
+    match quorate_schedule::process::variable(process, CHECK) {
+        None => Caller::Program,
+        Some(value) if value == INVARIANT => Caller::Invariant,
+        Some(_) => Caller::Check,
+    }
 }
 
 fn shell_words(command: &str) -> [OsString; 3] {
@@ -39,14 +47,24 @@ fn shell_words(command: &str) -> [OsString; 3] {
 }
 
 /// Describes the start of the command line `words` on `node` as a check or a property.
-fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> Start<'a> {
+fn start_of<'a>(
+    testbed: &Testbed<'_>,
+    node: NodeId,
+    caller: Caller,
+    words: &'a [OsString],
+) -> Start<'a> {
+    let mark = if caller == Caller::Invariant {
+        INVARIANT
+    } else {
+        "1"
+    };
     Start {
         options: launch::Options::default(),
         node,
         words,
         output: None,
         repeat: None,
-        variables: vec![(CHECK, "1".into())],
+        variables: vec![(CHECK, mark.into())],
         role: Role::Check,
         // No program has this index, so a check gets random numbers of its own.
         program_key: u64::MAX,
@@ -58,6 +76,7 @@ fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> S
 #[derive(Debug)]
 pub(super) struct RunningCommand {
     node: NodeId,
+    caller: Caller,
     command: String,
     /// How many times the command has been started again because its node has lost power.
     repetitions: u32,
@@ -75,9 +94,10 @@ impl RunningCommand {
         environments: &mut NodeEnvironments,
         testbed: &mut Testbed<'_>,
         node: NodeId,
+        caller: Caller,
         command: &str,
     ) -> io::Result<Self> {
-        Self::launch(environments, testbed, node, command, None)
+        Self::launch(environments, testbed, node, caller, command, None)
     }
 
     /// Starts a command under a launcher that stays alive to [run later commands](Self::reuse). The
@@ -87,17 +107,25 @@ impl RunningCommand {
         environments: &mut NodeEnvironments,
         testbed: &mut Testbed<'_>,
         node: NodeId,
+        caller: Caller,
         command: &str,
     ) -> io::Result<Self> {
         // A launcher on a private node cannot be reused, because it dies whenever the node loses
         // power.
         if environments.is_private(node) {
-            return Self::start(environments, testbed, node, command);
+            return Self::start(environments, testbed, node, caller, command);
         }
         let (socket, other) = UnixStream::pair()?;
         socket.set_nonblocking(true)?;
         testbed.watch_fd(socket.as_fd()).map_err(io::Error::other)?;
-        let mut running = Self::launch(environments, testbed, node, command, Some(other.into()))?;
+        let mut running = Self::launch(
+            environments,
+            testbed,
+            node,
+            caller,
+            command,
+            Some(other.into()),
+        )?;
         running.socket = Some(socket);
         Ok(running)
     }
@@ -106,6 +134,7 @@ impl RunningCommand {
         environments: &mut NodeEnvironments,
         testbed: &mut Testbed<'_>,
         node: NodeId,
+        caller: Caller,
         command: &str,
         repeat: Option<OwnedFd>,
     ) -> io::Result<Self> {
@@ -114,11 +143,12 @@ impl RunningCommand {
         let start = Start {
             output: Some([output.try_clone()?.into(), output.try_clone()?.into()]),
             repeat,
-            ..start_of(testbed, node, &words)
+            ..start_of(testbed, node, caller, &words)
         };
         let child = environments.spawn(testbed, start)?;
         Ok(Self {
             node,
+            caller,
             command: command.to_owned(),
             repetitions: 0,
             child,
@@ -135,6 +165,7 @@ impl RunningCommand {
         environments: &mut NodeEnvironments,
         testbed: &mut Testbed<'_>,
         node: NodeId,
+        caller: Caller,
         command: &str,
     ) -> Option<Self> {
         if environments.is_private(node) {
@@ -145,10 +176,11 @@ impl RunningCommand {
         self.output.set_len(0).ok()?;
         self.output.rewind().ok()?;
         let words = shell_words(command);
-        let job = environments.prepare_job(testbed, &start_of(testbed, node, &words));
+        let job = environments.prepare_job(testbed, &start_of(testbed, node, caller, &words));
         let job = serde_json::to_vec(&job.ok()?).ok()?;
         self.socket.as_ref()?.write_all(&job).ok()?;
         self.node = node;
+        self.caller = caller;
         self.command = command.to_owned();
         Some(self)
     }
@@ -188,7 +220,7 @@ impl RunningCommand {
         let lost_power = status.signal().is_some() && environments.is_private(self.node);
         if lost_power && self.repetitions < REPETITIONS {
             let repetitions = self.repetitions + 1;
-            *self = Self::start(environments, testbed, self.node, &self.command)?;
+            *self = Self::start(environments, testbed, self.node, self.caller, &self.command)?;
             self.repetitions = repetitions;
             return Ok(None);
         }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 use quorate_cluster::player::{Due, Reaction};
+use quorate_daemon::Caller;
 use quorate_event_loop::{DriverError, EventLoop, HangDetector, Programs, Stop, Testbed, findings};
 use quorate_scenario::{Check, Operation, Scenario, Timeliness};
 use quorate_schedule::{Influence, POLL, Pace};
@@ -665,6 +666,7 @@ impl<'a, 'b> Run<'a, 'b> {
             environments,
             testbed,
             node,
+            Caller::Check,
             &check.command,
         )?);
         Ok(true)

@@ -39,7 +39,7 @@ use quorate_scenario::{Schedule, Verdict};
 
 use crate::debugger::{Debugger, Debugging};
 use crate::supervisor::Supervisor;
-pub(crate) use command::is_check;
+pub(crate) use command::caller_of;
 use controller::Run;
 pub use options::RunOptions;
 pub(crate) use termination::Termination;

@@ -311,7 +311,10 @@ impl<'a> Properties<'a> {
         if result.is_some() {
             self.ended = Some(running.command);
         }
-        self.judge(testbed, task, result);
+        // A further node may have lost power while its command was waiting.
+        if !task.is_in_background() || task.applies(programs, testbed) {
+            self.judge(testbed, task, result);
+        }
         Ok(())
     }
 
@@ -351,11 +354,14 @@ impl<'a> Properties<'a> {
         }
         // Start the command, with the previous command's launcher if possible.
         let (node, text) = (task.node, task.property.command.as_str());
+        let caller = task.caller();
         let ended = self.ended.take();
         let environments = &mut programs.environments;
-        let command = match ended.and_then(|ended| ended.reuse(environments, testbed, node, text)) {
+        let command = match ended
+            .and_then(|ended| ended.reuse(environments, testbed, node, caller, text))
+        {
             Some(command) => command,
-            None => RunningCommand::start_repeatable(environments, testbed, node, text)?,
+            None => RunningCommand::start_repeatable(environments, testbed, node, caller, text)?,
         };
         self.keep_running(RunningTask {
             task,

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_daemon::Caller;
 use quorate_event_loop::Testbed;
 use quorate_scenario::{DaemonState, NodeId, Property, PropertyNodes};
 
@@ -102,6 +103,13 @@ impl Task<'_> {
             Coverage::FurtherNode => has_power && !is_lost && programs.has_started_on(node),
             Coverage::AllNodes => has_power && !is_lost,
             Coverage::ListedNode => has_power,
+        }
+    }
+
+    pub(super) fn caller(&self) -> Caller {
+        match self.goal {
+            None => Caller::Invariant,
+            Some(_) => Caller::Check,
         }
     }
 
