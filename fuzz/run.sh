@@ -1,9 +1,8 @@
 #!/bin/bash
 # Runs fuzz targets with libFuzzer. usage: fuzz/run.sh short | long SECONDS [TARGET...]
 #
-# "short" runs the committed inputs and a fixed number of new ones with the default toolchain. "long" runs
-# each target for SECONDS, with AddressSanitizer if there is a nightly toolchain, and stores new inputs in
-# fuzz/findings.
+# "short" runs the committed inputs and a fixed number of new ones. "long" runs each target for
+# SECONDS, with AddressSanitizer, and stores new inputs in fuzz/findings.
 set -eu
 cd "$(dirname "$0")"
 
@@ -23,13 +22,9 @@ flags="--cfg fuzzing -Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-leve
     -Cllvm-args=-sanitizer-coverage-pc-table -Cllvm-args=-sanitizer-coverage-trace-compares"
 target=target
 if [ "$mode" = long ]; then
-    if rustup run nightly rustc --version >/dev/null 2>&1; then
-        cargo="rustup run nightly cargo"
-        flags="$flags -Zsanitizer=address"
-        target=target/address
-    else
-        echo "skipped: AddressSanitizer while fuzzing: no nightly toolchain"
-    fi
+    export RUSTC_BOOTSTRAP=1
+    flags="$flags -Zsanitizer=address"
+    target=target/address
 fi
 unset RUSTC RUSTDOC
 RUSTFLAGS=$(echo $flags) $cargo build --quiet --release --target "$host" --target-dir $target

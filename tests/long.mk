@@ -112,6 +112,6 @@ check-other-releases: test-programs
 	tests/dropin/other_releases.sh trixie sid
 
 FUZZ_SECONDS ?= 600
-# Fuzz each target for FUZZ_SECONDS, with AddressSanitizer if there is a nightly toolchain.
+# Fuzz each target for FUZZ_SECONDS, with AddressSanitizer.
 fuzz:
 	fuzz/run.sh long $(FUZZ_SECONDS)

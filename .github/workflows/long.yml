@@ -38,6 +38,7 @@ jobs:
         with:
           fetch-depth: 0 # cargo and pip install from this repository
       - run: git config --system --add safe.directory '*' # the checkout is another user's
+      - run: rustup component add rust-src
       - run: rustup toolchain install nightly --profile minimal --component miri,rust-src
       - run: echo core > /proc/sys/kernel/core_pattern # a test opens a core dump
       - run: make deps

@@ -1,8 +1,8 @@
-//! Tests that build the crates again: for fuzzing, for loom, or with a nightly compiler. Each has its own
+//! Tests that build the crates again: for fuzzing, for loom, with sanitizers or for Miri. Each has its own
 //! directory in cargo's target directory. `make check-instrumented` runs them.
 
 use std::env;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use quorate_testkit::suite::Outcome;
@@ -10,31 +10,6 @@ use quorate_testkit::{Suite, source_root};
 
 fn main() -> ExitCode {
     Suite::declared().run()
-}
-
-#[quorate_testkit::test]
-fn address_finds_no_error() -> Outcome {
-    nightly(None, "address", address)
-}
-
-#[quorate_testkit::test]
-fn thread_finds_no_error() -> Outcome {
-    let Some(source) = env::var_os("QUORATE_RUST_SOURCE") else {
-        return nightly(Some("rust-src"), "thread", thread);
-    };
-    // The installed compiler must build the standard library, whose source is of its own version.
-    let mut cargo = cargo();
-    cargo
-        .env("RUSTC_BOOTSTRAP", "1")
-        .env("__CARGO_TESTS_ONLY_SRC_ROOT", source_root().join(source))
-        .env("CARGO_TARGET_DIR", target("thread"));
-    thread(cargo);
-    Outcome::Passed
-}
-
-#[quorate_testkit::test]
-fn miri_finds_no_error() -> Outcome {
-    nightly(Some("miri"), "miri", miri)
 }
 
 /// Runs a command that must succeed and returns its output.
@@ -98,30 +73,15 @@ fn loom() {
     println!("{} models", passed(&report));
 }
 
-/// Runs a test with the nightly toolchain, if it is installed with the component.
-fn nightly(component: Option<&str>, name: &str, test: fn(Command)) -> Outcome {
-    let mut list = Command::new("rustup");
-    list.args(["component", "list", "--installed", "--toolchain", "nightly"]);
-    let installed = match list.output() {
-        Ok(output) if output.status.success() => output.stdout,
-        _ => return Outcome::NoToolchain("no nightly toolchain".into()),
-    };
-    let installed = String::from_utf8_lossy(&installed).into_owned();
-    if let Some(component) = component
-        && !installed.lines().any(|line| line.starts_with(component))
-    {
-        let why = format!("the nightly toolchain has no component {component}");
-        return Outcome::NoToolchain(why);
-    }
-    let mut command = in_sources("rustup");
-    command
-        .args(["run", "nightly", "cargo"])
+/// Cargo with a sanitizer, which is an unstable option of the compiler that builds the product.
+fn cargo_with_sanitizer(name: &str) -> Command {
+    let mut cargo = cargo();
+    cargo
+        .env("RUSTC_BOOTSTRAP", "1")
+        .env("RUSTFLAGS", format!("-Zsanitizer={name}"))
         .env("CARGO_TARGET_DIR", target(name))
-        .env("CARGO_INCREMENTAL", "0")
-        .env_remove("CARGO")
-        .env_remove("RUSTUP_TOOLCHAIN");
-    test(command);
-    Outcome::Passed
+        .env("CARGO_INCREMENTAL", "0");
+    cargo
 }
 
 fn host() -> String {
@@ -132,8 +92,9 @@ fn host() -> String {
 
 /// Runs the crates with unsafe code under AddressSanitizer with leak detection. The static handle table is
 /// not reported as a leak.
-fn address(mut cargo: Command) {
-    let report = run(cargo
+#[quorate_testkit::test]
+fn address_finds_no_error() {
+    let report = run(cargo_with_sanitizer("address")
         .args([
             "test",
             "--target",
@@ -151,14 +112,26 @@ fn address(mut cargo: Command) {
             "hostile_client",
             "--test",
             "handshake",
-        ])
-        .env("RUSTFLAGS", "-Zsanitizer=address"));
+        ]));
     println!("{} tests", passed(&report));
 }
 
 /// The same under ThreadSanitizer, which requires an instrumented standard library.
-fn thread(mut cargo: Command) {
-    let report = run(cargo
+#[quorate_testkit::test]
+fn thread_finds_no_error() -> Outcome {
+    let sysroot = run(Command::new("rustc").args(["--print", "sysroot"]));
+    let source = match env::var_os("QUORATE_RUST_SOURCE") {
+        Some(source) => source_root().join(source),
+        None => Path::new(sysroot.trim_end()).join("lib/rustlib/src/rust/library"),
+    };
+    if !source.exists() {
+        return Outcome::NoToolchain(format!(
+            "{} is missing; add the component rust-src",
+            source.display()
+        ));
+    }
+    let report = run(cargo_with_sanitizer("thread")
+        .env("__CARGO_TESTS_ONLY_SRC_ROOT", source)
         .args(["test", "--target", &host(), "-Zbuild-std"])
         .args([
             "-p",
@@ -168,17 +141,28 @@ fn thread(mut cargo: Command) {
             "--lib",
             "--test",
             "service",
-        ])
-        .env("RUSTFLAGS", "-Zsanitizer=thread"));
+        ]));
     println!("{} tests", passed(&report));
+    Outcome::Passed
 }
 
 /// Runs the modules that make no system calls.
-fn miri(mut cargo: Command) {
-    let report = run(cargo
+#[quorate_testkit::test]
+fn miri_finds_no_error() -> Outcome {
+    let miri = || {
+        let mut command = in_sources("rustup");
+        command.args(["run", "nightly", "cargo", "miri"]);
+        command.env_remove("CARGO").env_remove("RUSTUP_TOOLCHAIN");
+        command
+    };
+    let version = miri().arg("--version").output();
+    if !version.is_ok_and(|output| output.status.success()) {
+        return Outcome::NoToolchain("no nightly toolchain with the component miri".into());
+    }
+    let report = run(miri()
         .args([
-            "miri",
             "test",
+            "--ignore-rust-version",
             "-p",
             "quorate",
             "-p",
@@ -186,6 +170,8 @@ fn miri(mut cargo: Command) {
             "--lib",
         ])
         .args(["--", "handles::", "corotypes::", "reply::", "event::"])
+        .env("CARGO_TARGET_DIR", target("miri"))
         .env("MIRIFLAGS", "-Zmiri-disable-isolation"));
     println!("{} tests", passed(&report));
+    Outcome::Passed
 }
