@@ -377,6 +377,20 @@ fn random_check() -> u32 {
 mod tests {
     use super::*;
 
+    /// The functions of the C library that Miri lacks. Both fail, which their callers tolerate.
+    #[cfg(miri)]
+    mod missing_in_miri {
+        #[unsafe(no_mangle)]
+        extern "C" fn getauxval(_: libc::c_ulong) -> libc::c_ulong {
+            0
+        }
+
+        #[unsafe(no_mangle)]
+        extern "C" fn pthread_getcpuclockid(_: libc::pthread_t, _: *mut libc::clockid_t) -> i32 {
+            libc::ENOENT
+        }
+    }
+
     fn insert<T>(handles: &'static Handles<T>, value: T) -> u64 {
         handles.insert(try_box(value).ok().unwrap()).ok().unwrap()
     }
@@ -384,7 +398,13 @@ mod tests {
     #[test]
     fn handle_has_slot_and_random_check() {
         static HANDLES: Handles<usize> = Handles::new();
-        let all: Vec<u64> = (0..1000).map(|n| insert(&HANDLES, n)).collect();
+        // Miri takes more than eight minutes for the larger number.
+        let count = if cfg!(miri) {
+            FIRST_SEGMENT_LEN + 10
+        } else {
+            1000
+        };
+        let all: Vec<u64> = (0..count).map(|n| insert(&HANDLES, n)).collect();
         for (n, handle) in all.iter().enumerate() {
             assert_eq!((handle & 0xffff_ffff) as usize, n);
             assert!((1..=0x7fff_ffff).contains(&(handle >> 32)));

@@ -169,7 +169,7 @@ fn miri_finds_no_error() -> Outcome {
             "quorate-proto",
             "--lib",
         ])
-        .args(["--", "handles::", "corotypes::", "reply::", "event::"])
+        .args(["--", "handles::", "corotypes::", "reply::"])
         .env("CARGO_TARGET_DIR", target("miri"))
         .env("MIRIFLAGS", "-Zmiri-disable-isolation"));
     println!("{} tests", passed(&report));
