@@ -32,3 +32,9 @@ votequorum_getinfo quorate status
 NCS_Register ./ncs_lock key true
 END
 }
+
+case_events_of_invariant_are_not_held() {
+    printf '%s\n' 'cluster.nodes = 1' 'invariant = "./ncs_lock key true"' 'step = [{ heal = true }]' \
+        'fault = [{ service = "cpg", hold_events = true }]' 'expect.allow = ["untested"]' > s.toml
+    passes quorate run --scenario s.toml
+}

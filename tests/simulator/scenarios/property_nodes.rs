@@ -158,12 +158,27 @@ fn run_ends_only_after_waiting_invariants_of_further_nodes() {
     assert_fails(&run_scenario(&shell, &[]), 123, "node 3: invariant");
 }
 
-#[quorate_testkit::test("cc corosync/cpg.h")]
-fn invariant_is_excused_if_further_node_loses_power_meanwhile() {
-    let shell = with_scenario(&[
-        "invariant = 'test $QUORATE_NODE != 2 || { sleep 2; quorate status; }'\n",
-        SERVICE,
-        &steps(&["heal = true", "after = '1s'\npower_off = 2"]),
-    ]);
-    printed(&run_scenario(&shell, &[]));
+#[quorate_testkit::test("cc corosync/cpg.h user-namespaces")]
+fn invariant_counts_only_if_it_ends_before_further_node_loses_power() {
+    for private in ["", "private = ['/run']\n"] {
+        for (seconds, status) in [("2.2", 123), ("3.5", 0), ("7", 0)] {
+            let first = "test $QUORATE_NODE = 2 && mkdir $QUORATE_SHARED_DIR/once || exit 0";
+            let shell = with_scenario(&[
+                &format!("invariant = '{first}; sleep {seconds}; false'\n"),
+                SERVICE,
+                private,
+                &steps(&[
+                    "heal = true",
+                    "after = '3s'\npower_off = 2",
+                    "after = '2s'\npower_on = 2",
+                ]),
+            ]);
+            let output = run_scenario(&shell, &[]);
+            assert_eq!(
+                output.status.code(),
+                Some(status),
+                "{seconds} {private} {output:?}"
+            );
+        }
+    }
 }

@@ -309,8 +309,13 @@ impl SimDaemons {
 
     /// Withholds or releases a connection's events, according to the faults that are switched on.
     pub(crate) fn hold_events_of(&mut self, conn: ConnId) {
-        if let Some(Connection { node, service, .. }) = self.connections.get(&conn) {
-            let hold = self.cluster.faults.holds_events(*node, *service);
+        if let Some(connection) = self.connections.get(&conn)
+            && connection.caller != Caller::Invariant
+        {
+            let hold = self
+                .cluster
+                .faults
+                .holds_events(connection.node, connection.service);
             self.server.hold_events(conn, hold);
         }
     }

@@ -202,6 +202,13 @@ impl RunningCommand {
         self.status.is_none().then(|| self.child.id())
     }
 
+    /// Finds out whether the command has exited by itself, and not by a power cut.
+    pub(super) fn poll_exit(&mut self) -> bool {
+        self.receive();
+        self.status.is_some()
+            || matches!(self.child.try_wait(), Ok(Some(status)) if status.signal().is_none())
+    }
+
     /// Returns the exit status and the output of the command, or `None` until it has ended. A
     /// command that a power cut has killed is started again, up to `REPETITIONS` times.
     pub(super) fn result(

@@ -582,7 +582,7 @@ impl<'a, 'b> Run<'a, 'b> {
         {
             self.programs.cancel_restarts_after_steps();
         }
-        self.properties.observe(testbed);
+        self.properties.observe(self.programs, testbed);
         Ok(())
     }
 

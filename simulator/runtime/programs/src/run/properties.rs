@@ -98,6 +98,8 @@ struct RunningTask<'a> {
     since: Duration,
     /// The virtual time at which the run next checks whether the command has ended.
     poll: Duration,
+    /// Whether the result does not count, because a further node has lost power under the command.
+    is_excused: bool,
 }
 
 impl<'a> Properties<'a> {
@@ -178,8 +180,13 @@ impl<'a> Properties<'a> {
     }
 
     /// Schedules a check of the invariants if a step has run or the membership has changed since
-    /// the last call.
-    pub(super) fn observe(&mut self, testbed: &Testbed<'_>) {
+    /// the last call, and excuses the command in the background if its node has lost power.
+    pub(super) fn observe(&mut self, programs: &Supervisor<'_>, testbed: &Testbed<'_>) {
+        if let Some(running) = &mut self.running_in_background
+            && !running.task.applies(programs, testbed)
+        {
+            running.is_excused |= !running.command.poll_exit();
+        }
         if !self.scenario.properties.invariants.is_empty() {
             self.invariant_times.observe(self.scenario, testbed);
         }
@@ -311,8 +318,7 @@ impl<'a> Properties<'a> {
         if result.is_some() {
             self.ended = Some(running.command);
         }
-        // A further node may have lost power while its command was waiting.
-        if !task.is_in_background() || task.applies(programs, testbed) {
+        if !running.is_excused {
             self.judge(testbed, task, result);
         }
         Ok(())
@@ -368,6 +374,7 @@ impl<'a> Properties<'a> {
             command,
             since: now,
             poll: now,
+            is_excused: false,
         });
         Ok(())
     }
