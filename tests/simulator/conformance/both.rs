@@ -108,7 +108,7 @@ fn agrees(directory: &Shell, scenario: &str, libraries: &[&str]) {
     let has_programs = scenario.contains("[[program]]");
     let scenario = match has_programs {
         true => scenario.to_owned(),
-        false => witness::added_to(scenario),
+        false => witness::added_to(directory, scenario),
     };
     let run = |directory: &Shell, daemons: &str, libraries: &str| {
         fs::write(directory.path("test.toml"), &scenario).expect("it can be written");

@@ -2,19 +2,35 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::fs;
 
 use indoc::formatdoc;
 use quorate_cluster::synchrony::{Checker, Error};
 use quorate_engine::{NodeId, RingId};
 use quorate_scenario::log::{LogEvent, Record};
+use quorate_scenario::{Operation, Scenario};
+use quorate_testkit::Shell;
 
 /// The check that ends a step. On a busy machine, a witness may need longer than `settle` to join. The wait ends before
 /// the 10 s that a check may take, because a node that a reload has added has no witness, and a paused one keeps its file.
 const MARK: &str = "end=$(($(date +%s) + 7)); \
     while ls $QUORATE_SHARED_DIR | grep -q incomplete && test $(date +%s) -lt $end; do sleep 0.2; done";
 
-/// The scenario with a witness on every node, and a mark before the first step and after each.
-pub(super) fn added_to(scenario: &str) -> String {
+/// The nodes on which a program starts. A node that a reload adds needs a `power_on` for that.
+fn nodes_with_programs(directory: &Shell, scenario: &str) -> Vec<u32> {
+    let read = |name: &str| fs::read(directory.path(name)).map_err(|error| error.to_string());
+    let scenario = Scenario::parse("test.toml", scenario, &read).expect("it is valid");
+    let starts = |node: &NodeId| {
+        let gets_power = |operation: &Operation| matches!(operation, Operation::PowerOn(nodes) if nodes.contains(node));
+        scenario.config.node(*node).is_some() || scenario.operations().any(gets_power)
+    };
+    let nodes = scenario.nodes().into_iter().filter(starts);
+    nodes.map(|node| node.0).collect()
+}
+
+/// The scenario with its witnesses, and a mark before the first step and after each.
+pub(super) fn added_to(directory: &Shell, scenario: &str) -> String {
+    let nodes = nodes_with_programs(directory, scenario);
     let marked = formatdoc! {"
         [[step]]
         check = '{MARK}'
@@ -26,6 +42,7 @@ pub(super) fn added_to(scenario: &str) -> String {
         {steps}
         [[program]]
         command = ['./witness']
+        nodes = {nodes:?}
     "}
 }
 
