@@ -101,6 +101,8 @@ fn resource_runs_afterwards(old: Config, new: Config, options: &str, procedure: 
     for node in 1..=new.0 {
         scenario += &check(node, "grep 'config_version: 9' /etc/corosync/corosync.conf");
     }
+    // Pacemaker records a harmless assertion by a child that aborts, as when all nodes stop at once.
+    scenario += "\n[expect]\nallow = ['abort']\n";
     shell.write("rows/followed.toml", scenario);
     let real = if is_long() { "--real" } else { "" };
     let shown = shell.expect(
