@@ -19,7 +19,7 @@ const MARK: &str = "end=$(($(date +%s) + 7)); \
 /// The nodes on which a program starts. A node that a reload adds needs a `power_on` for that.
 fn nodes_with_programs(directory: &Shell, scenario: &str) -> Vec<u32> {
     let read = |name: &str| fs::read(directory.path(name)).map_err(|error| error.to_string());
-    let scenario = Scenario::parse("test.toml", scenario, &read).expect("it is valid");
+    let scenario = Scenario::parse("test.toml", scenario, &read).expect("the scenario is valid");
     let starts = |node: &NodeId| {
         let gets_power = |operation: &Operation| matches!(operation, Operation::PowerOn(nodes) if nodes.contains(node));
         scenario.config.node(*node).is_some() || scenario.operations().any(gets_power)
