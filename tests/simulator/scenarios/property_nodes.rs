@@ -149,6 +149,22 @@ fn waiting_invariants_of_further_nodes_delay_no_other_command() {
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
+fn further_nodes_are_examined_while_main_node_is_always_busy() {
+    let is_broken = "test $QUORATE_NODE = 3 && date +%s | grep -qx '1.'";
+    for wait in ["test $QUORATE_NODE != 1 || sleep 3", "sleep 3"] {
+        let shell = with_scenario(&[
+            &formatdoc! {r#"
+                date = '1970-01-01'
+                invariant = "{is_broken} && exit 1; {wait}"
+            "#},
+            SERVICE,
+            &steps(&["after = '2s'\nheal = true"; 15]),
+        ]);
+        assert_fails(&run_scenario(&shell, &[]), 123, "node 3: invariant");
+    }
+}
+
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn run_ends_only_after_waiting_invariants_of_further_nodes() {
     let shell = with_scenario(&[
         "invariant = 'test $QUORATE_NODE = 1 || sleep 9; test $QUORATE_NODE != 3'\n",

@@ -335,10 +335,6 @@ impl<'a> Properties<'a> {
             self.not_before = later;
             return Ok(());
         }
-        if self.due.is_empty() && self.invariant_times.next.is_some_and(|next| next <= now) {
-            self.examine_invariants();
-            self.invariant_times.choose(now);
-        }
         let Some(task) = self.take_next_task(now) else {
             return Ok(());
         };
@@ -382,15 +378,27 @@ impl<'a> Properties<'a> {
     /// Invariants go first, and the background last. A goal's task stays in its queue until it has
     /// held.
     fn take_next_task(&mut self, now: Duration) -> Option<Task<'a>> {
+        if self.due.is_empty() && self.invariant_times.next.is_some_and(|next| next <= now) {
+            // An invariant that waits can be due again whenever it ends, so what is left of the
+            // last examination starts before the next one.
+            if let Some(task) = self.take_background_task() {
+                return Some(task);
+            }
+            self.examine_invariants();
+            self.invariant_times.choose(now);
+        }
         if !self.due.is_empty() {
             self.due.pop_front()
         } else if self.is_unmet() && self.attempts.next <= now {
             self.unmet.front().copied()
-        } else if self.running_in_background.is_none() {
-            self.due_in_background.pop_front()
         } else {
-            None
+            self.take_background_task()
         }
+    }
+
+    fn take_background_task(&mut self) -> Option<Task<'a>> {
+        let is_free = self.running_in_background.is_none();
+        self.due_in_background.pop_front_if(|_| is_free)
     }
 
     /// Returns whether the run should end now that `task` has held or was skipped.
