@@ -8,14 +8,17 @@ use std::process::Output;
 
 use indoc::indoc;
 use quorate_testkit::command::{errors, executable, printed, quorate};
-use quorate_testkit::{CProgram, Cluster};
+use quorate_testkit::{CProgram, Cluster, source_root};
 
 const SIMULATED: &str = "Total votes:      3";
 
 /// Sets the variables of the scripts, and hides the caches of the preload library that other tests use.
+/// The sources stay in view, because they may be below /var/tmp too.
 const PRELUDE: &str = r#"
-cd "$1"; quorate=$2; shift 2
+cd "$1"
 mount -t tmpfs -o mode=1777 tmpfs /var/tmp
+mount --mkdir --no-canonicalize --rbind . "$1"
+cd "$2"; quorate=$3; shift 3
 status='/usr/sbin/corosync-quorumtool -s'
 nobody='setpriv --reuid 65534 --regid 65534 --clear-groups'
 "#;
@@ -31,7 +34,8 @@ impl Machine {
     fn script(&self, script: &str, files: &[&Path]) -> Output {
         let mut command = self.0.node(1).command("sh");
         command.args(["-ec", &format!("{PRELUDE}{script}"), "sh"]);
-        command.arg(self.0.scratch().path()).arg(executable());
+        command.arg(source_root()).arg(self.0.scratch().path());
+        command.arg(executable());
         command.args(files).env("LC_ALL", "C");
         command.output().expect("it runs")
     }
