@@ -165,6 +165,16 @@ fn further_nodes_are_examined_while_main_node_is_always_busy() {
 }
 
 #[quorate_testkit::test("cc corosync/cpg.h")]
+fn quick_steps_cause_no_overlap_of_short_invariants() {
+    let shell = with_scenario(&[
+        "invariant = 'cd $QUORATE_SHARED_DIR; mkdir busy && sleep 0.1 && rmdir busy'\n",
+        SERVICE,
+        &steps(&["heal = true", "after = '50ms'\nheal = true"]),
+    ]);
+    printed(&run_scenario(&shell, &[]));
+}
+
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn run_ends_only_after_waiting_invariants_of_further_nodes() {
     let shell = with_scenario(&[
         "invariant = 'test $QUORATE_NODE = 1 || sleep 9; test $QUORATE_NODE != 3'\n",

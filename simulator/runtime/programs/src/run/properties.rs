@@ -32,6 +32,9 @@ const FIRST_RETRY: Duration = Duration::from_millis(500);
 /// The virtual time after which a command that has not ended is polled again. Later intervals are
 /// longer.
 const FIRST_POLL: Duration = Duration::from_millis(1);
+/// How long the background yields to new examinations, which never end if an invariant is due again
+/// whenever it has finished waiting. Until then, quick steps cause no overlap of commands.
+const BACKGROUND_PATIENCE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Goal {
@@ -62,6 +65,8 @@ pub(super) struct Properties<'a> {
     /// The invariants that are to run now.
     due: VecDeque<Task<'a>>,
     due_in_background: VecDeque<Task<'a>>,
+    /// The virtual time since which `due_in_background` has not been empty.
+    background_since: Duration,
     /// The goals that the run has not begun to try.
     goals: VecDeque<Goal>,
     /// The tasks of the present goal that have not held yet.
@@ -121,6 +126,7 @@ impl<'a> Properties<'a> {
             invariant_times: InvariantTimes::new(scenario, testbed),
             due: VecDeque::new(),
             due_in_background: VecDeque::new(),
+            background_since: testbed.now(),
             goals: goals.into_iter().flatten().collect(),
             unmet: VecDeque::new(),
             attempts: Attempts::default(),
@@ -379,9 +385,11 @@ impl<'a> Properties<'a> {
     /// held.
     fn take_next_task(&mut self, now: Duration) -> Option<Task<'a>> {
         if self.due.is_empty() && self.invariant_times.next.is_some_and(|next| next <= now) {
-            // An invariant that waits can be due again whenever it ends, so what is left of the
-            // last examination starts before the next one.
-            if let Some(task) = self.take_background_task() {
+            if self.due_in_background.is_empty() {
+                self.background_since = now;
+            } else if now >= self.background_since + BACKGROUND_PATIENCE
+                && let Some(task) = self.take_background_task()
+            {
                 return Some(task);
             }
             self.examine_invariants();
