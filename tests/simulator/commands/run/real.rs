@@ -244,9 +244,10 @@ fn node_without_power_runs_nothing() {
 /// It replays its find ten times, in real time.
 #[quorate_testkit::test(NEEDS, "long")]
 fn search_finds_failure() {
+    // The program crashes when corosync ends, but not at the final SIGTERM.
     let shell = with_scenario(indoc! {"
         [[program]]
-        command = ['corosync-quorumtool', '-m']"});
+        command = 'corosync-quorumtool -m; test $? = 143 || kill -ABRT $$'"});
     let output = run_as_nobody(
         &shell,
         "search --real --scenario test.toml --operations kill --steps 1 --runs 1 --seed 1",
