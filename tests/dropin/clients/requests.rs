@@ -65,7 +65,6 @@ fn reply(service: Service, request: &[u8]) -> Option<Vec<u8>> {
             _ => return None,
         },
         Service::Cpg => match cpg::Request::decode(request).ok()? {
-            cpg::Request::Membership { .. } => cpg::MembershipReply::message(&[]),
             cpg::Request::IterInit { .. } => HandleReply::new(cpg::reply_id::ITER_INIT, CS_OK, 77)
                 .as_bytes()
                 .to_vec(),

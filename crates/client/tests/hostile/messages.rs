@@ -4,6 +4,7 @@ use crate::leak_check::assert_no_leaks;
 use crate::sessions::{FUNCTIONS, Function, LONG, SHORT, assert_harmless, options};
 use quorate_client::{Error, IpcError};
 use quorate_ipc::Service;
+use quorate_proto::cpg::MembershipReply;
 use quorate_testkit::daemon::{FakeDaemon, Fault, FaultTime, IpcType, MessageType, serve_client};
 use quorate_testkit::random::{is_long, rounds};
 use quorate_testkit::{Random, Suite};
@@ -150,7 +151,10 @@ fn must_fail(
 ) -> bool {
     let original = |at: usize| u32::from_ne_bytes(message[at..at + 4].try_into().unwrap());
     let reply = message_type == MessageType::Reply;
+    let is_count = function.name == "join" && message.len() == MembershipReply::LEN;
     match fault {
+        // A join goes on if the daemon refuses to count the members.
+        Fault::Word(16, _) if is_count => false,
         // A refusal may come with the id of any.
         Fault::Word(at @ (0 | 16), value) => reply && original(16) == 1 && value != original(at),
         // Others may be shorter or longer than what they hold; a refusal needs no more than its header.

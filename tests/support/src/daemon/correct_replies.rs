@@ -85,6 +85,7 @@ impl CorrectReplies {
         use cpg::{Address, Event, Request, reply_id};
         Some(match Request::decode(request).ok()? {
             Request::LocalGet => reply(WordReply::new(reply_id::LOCAL_GET, CS_OK, 1).as_bytes()),
+            Request::Membership { .. } => reply(cpg::MembershipReply::message(&[])),
             Request::Join { group, pid, .. } => {
                 self.member = pid;
                 let joined = [Address::new(1, pid, 1)];
