@@ -24,8 +24,10 @@ PACKAGE_PROFILE := $(if $(filter 0,$(OPTIMIZE)),$(PROFILE),dropin)
 optimized:
 	$(if $(filter 0,$(OPTIMIZE)),,$(MAKE) all PROFILE=dropin)
 
-# Without checking build dependencies: Rust need not be installed as a package.
+# Without checking build dependencies: Rust need not be installed as a package. With the stamp of an
+# earlier build, debhelper would compile nothing, and pack that build's files.
 deb: ## build Debian packages in build/deb
+	rm -f debian/debhelper-build-stamp
 	mkdir -p build/deb
 	PACKAGE_DIR=build/deb $(if $(filter 0,$(shell id -u)),,fakeroot) debian/rules binary PROFILE=$(PACKAGE_PROFILE)
 

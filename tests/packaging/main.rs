@@ -10,6 +10,7 @@ mod bindings;
 mod callbacks_guide;
 mod command;
 mod crates;
+mod deb_rebuild;
 mod dependencies;
 mod dropin;
 mod headers;
