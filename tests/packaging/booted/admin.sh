@@ -47,6 +47,7 @@ until guest run 20 <<< 'test ! -e /run/old-boot'; do
     sleep 10
 done
 stage <<'END'
+check 'after a reboot, the other node is declared down' soon declare_other_node_down
 check 'after a reboot, the service has its lock' soon server_has_lock
 check 'after a reboot, the resource runs' soon resource_runs_here
 check 'after a reboot, all daemons have our libraries' uses quorate

@@ -68,6 +68,8 @@ END
 }
 
 start() { systemctl start corosync pacemaker dlm corosync-notifyd; }
+# The second node never boots, and libncssdk grants no lock until it is known to be down.
+declare_other_node_down() { corosync-quorumtool -e 1; }
 
 add_resource() {
     cibadmin --replace --scope configuration --xml-text '<configuration><crm_config><cluster_property_set id="options">
@@ -124,6 +126,7 @@ stack() {
     ! mountpoint -q /mnt || umount /mnt
     check "$1: corosync restarts" systemctl restart corosync
     check "$1: all services start" start
+    check "$1: the other node is declared down" declare_other_node_down
     [ -e /var/lib/resource-added ] || { soon add_resource 2> /dev/null && touch /var/lib/resource-added; }
     check "$1: a lockspace of the kernel is joined and left" lockspace
     check "$1: GFS2 mounts with lock_dlm" gfs2
