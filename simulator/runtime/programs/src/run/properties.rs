@@ -32,8 +32,9 @@ const FIRST_RETRY: Duration = Duration::from_millis(500);
 /// The virtual time after which a command that has not ended is polled again. Later intervals are
 /// longer.
 const FIRST_POLL: Duration = Duration::from_millis(1);
-/// How long the background yields to new examinations, which never end if an invariant is due again
-/// whenever it has finished waiting. Until then, quick steps cause no overlap of commands.
+/// How long the main node's invariants go before those in the background. Without a limit, one that
+/// is due again whenever it ends would starve the further nodes. With a limit of zero, two quick
+/// steps would make the commands of several nodes overlap.
 const BACKGROUND_PATIENCE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -381,8 +382,8 @@ impl<'a> Properties<'a> {
         Ok(())
     }
 
-    /// Invariants go first, and the background last. A goal's task stays in its queue until it has
-    /// held.
+    /// Invariants go first, and the background last, unless it has waited for
+    /// `BACKGROUND_PATIENCE`. A goal's task stays in its queue until it has held.
     fn take_next_task(&mut self, now: Duration) -> Option<Task<'a>> {
         if self.due.is_empty() && self.invariant_times.next.is_some_and(|next| next <= now) {
             if self.due_in_background.is_empty() {
