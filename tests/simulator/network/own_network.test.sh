@@ -123,6 +123,54 @@ case_served_cluster_cuts_programs_of_exec() {
     exits 124 "${call[@]}"
 }
 
+# with_ip COMMAND: lets the command precede each call of ip(8).
+with_ip() {
+    mkdir bin
+    printf '#!/bin/sh\n%s\nexec %s "$@"\n' "$1" "$(command -v ip)" > bin/ip
+    chmod +x bin/ip
+    PATH=$PWD/bin:$PATH
+}
+serve() { quorate serve --detach --name "network-$$" --owner $$ --scenario s.toml "$@"; }
+ctl() { quorate ctl --name "network-$$" "$@"; }
+on_node() { quorate exec --name "network-$$" --node "$1" -- "${@:2}"; }
+
+# is_entered_at_once KEYS: exec finds the network of node 3 after each kind of boot, however slow.
+is_entered_at_once() {
+    cat > s.toml << END
+cluster.nodes = 3
+expect.allow = ["no-connection", "untested"]
+step = [{ power_off = 3, after = "10s" }, { power_on = 3, after = "1s" }]
+$1
+END
+    show=(on_node 3 "$(command -v ip)" address)
+    with_ip 'sleep 0.2'
+    passes serve --pace manual
+    passes "${show[@]}"
+    has 192.0.0.3
+    passes ctl power-off 3
+    passes ctl power-on 3
+    passes "${show[@]}"
+    has 192.0.0.3
+    passes ctl advance 11s
+    passes "${show[@]}"
+    has 192.0.0.3
+}
+
+case_served_node_has_its_network_at_once() {
+    is_entered_at_once 'own_network = true'
+}
+
+case_served_private_node_has_its_namespaces_at_once() {
+    is_entered_at_once 'program = [{ command = "sleep infinity", private = [] }]'
+}
+
+case_detached_server_reports_failed_network() {
+    sed -i /eventually/d s.toml
+    with_ip 'echo Unknown device type >&2; exit 1'
+    breaks serve
+    has 'node 1: ip: Unknown device type'
+}
+
 case_libquorate_refuses_network_that_its_programs_would_miss() {
     sed -i /eventually/d s.toml
     quorate export sdk > /dev/null

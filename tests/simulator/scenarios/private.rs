@@ -334,7 +334,6 @@ fn exec_enters_namespaces() {
     assert!(errors(&exec("quorate exec --node 1 -- true")).contains("node 1: its namespaces"));
     assert!(errors(&quorate("env", &["2"])).contains("private paths"));
     printed(&quorate("ctl", &["power-off", "2"]));
-    printed(&quorate("ctl", &["status"]));
     assert!(errors(&exec("true")).contains("node 2: it has private paths, and no power"));
     printed(&quorate("ctl", &["stop"]));
 }

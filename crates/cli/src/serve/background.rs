@@ -56,7 +56,7 @@ pub(super) fn start(owner: Option<i32>) -> anyhow::Result<Exit> {
 
 /// Redirects the server's standard streams to `/dev/null`, which tells `start` that the cluster is
 /// ready.
-pub(super) fn close_standard_streams() -> anyhow::Result<()> {
+pub(super) fn close_standard_streams() -> std::io::Result<()> {
     let null = std::fs::OpenOptions::new()
         .read(true)
         .write(true)

@@ -222,18 +222,21 @@ fn serve(
         // A Python test uses this link to load libncssdk into its own process.
         std::os::unix::fs::symlink(library, directory.join(NCSSDK))?;
     }
-    // Standard output may be closed.
-    let _ = output::print(introduction(name, scenario));
-    if arguments.detached {
-        background::close_standard_streams()?;
-    }
+    let announce = || {
+        // Standard output may be closed.
+        let _ = output::print(introduction(name, scenario));
+        if arguments.detached {
+            background::close_standard_streams()?;
+        }
+        Ok(())
+    };
     events.set_owner(arguments.owner.map(i32::unsigned_abs));
     let options = ServeOptions {
         signals: &signals,
         owner: owner.as_ref().map(OwnedFd::as_fd),
         captures_syslog: arguments.owners_files.is_some(),
     };
-    let verdict = quorate_programs::serve(&mut events, &mut programs, options)?;
+    let verdict = quorate_programs::serve(&mut events, &mut programs, options, announce)?;
     print_verdict(&verdict);
     if let Some(shortage) = findings::shortage(&events.testbed) {
         bail!("{shortage}");

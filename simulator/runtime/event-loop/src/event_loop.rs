@@ -178,6 +178,7 @@ impl<'a> EventLoop<'a> {
                 self.pass(programs)?,
                 self.control.serve(&mut self.testbed, is_readable)?,
                 programs.follow(&mut self.testbed)?,
+                self.control.send_replies(),
                 self.explain_hangs(),
                 self.testbed.frame_timeout(),
             ];

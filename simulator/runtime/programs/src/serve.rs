@@ -171,11 +171,13 @@ impl Programs for Service<'_, '_> {
 }
 
 /// Runs the programs and serves the cluster until a control client or a signal stops it, or its
-/// owner exits.
+/// owner exits. Calls `announce` once `quorate exec` can enter the nodes, and before a program can
+/// inherit the standard streams.
 pub fn serve(
     event_loop: &mut EventLoop<'_>,
     programs: &mut Supervisor<'_>,
     options: ServeOptions<'_>,
+    announce: impl FnOnce() -> io::Result<()>,
 ) -> Result<Verdict> {
     let testbed = &mut event_loop.testbed;
     for fd in options.owner.into_iter().chain([options.signals.as_fd()]) {
@@ -184,12 +186,14 @@ pub fn serve(
     // Confine each program separately. The server has to reach the sockets of all programs, and so
     // cannot be confined with them.
     programs.environments.confines = testbed.backend.shares_network();
-    programs.begin(testbed)?;
+    programs.prepare(testbed)?;
     if options.captures_syslog {
         for node in testbed.nodes().ids() {
             programs.environments.capture_syslog(testbed, node)?;
         }
     }
+    announce()?;
+    programs.follow(testbed)?;
     let console = programs.output.borrow().console;
     let mut service = Service {
         programs,

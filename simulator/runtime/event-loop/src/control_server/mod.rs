@@ -30,6 +30,8 @@ pub(crate) struct ControlServer {
     /// The requests whose reply has to wait for virtual time or for programs, by the client's
     /// connection.
     waits: BTreeMap<ConnectionId, ClientWait>,
+    /// The replies that are held until [`Self::send_replies`].
+    replies: Vec<(ConnectionId, Reply)>,
     stage: StopStage,
     /// The id of the process that has first asked the cluster to stop, or 0 if no client has asked.
     requester: u32,
@@ -45,6 +47,7 @@ impl ControlServer {
             socket,
             name,
             waits: BTreeMap::new(),
+            replies: Vec::new(),
             stage: StopStage::Serving,
             requester: 0,
             stop_clients: Vec::new(),
@@ -99,9 +102,9 @@ impl ControlServer {
         self.waits.len() < before
     }
 
-    /// Replies to the control clients whose wait is over, and handles new requests. `is_readable`
-    /// says whether the control socket may have input. Returns the real time after which this
-    /// function must be called again.
+    /// Ends the waits that are over, and handles new requests. `is_readable` says whether the
+    /// control socket may have input. Returns the real time after which this function must be
+    /// called again.
     pub(crate) fn serve(
         &mut self,
         testbed: &mut Testbed<'_>,
@@ -116,7 +119,7 @@ impl ControlServer {
                 true
             }
             Polled::Over(reply) => {
-                self.socket.reply(client, &reply);
+                self.replies.push((client, reply));
                 false
             }
         });
@@ -124,7 +127,7 @@ impl ControlServer {
             match message {
                 Message::Request(request) => {
                     if let Some(reply) = self.handle(testbed, client, process, request)? {
-                        self.socket.reply(client, &reply);
+                        self.replies.push((client, reply));
                     }
                 }
                 Message::Judge(notes) => {
@@ -144,7 +147,17 @@ impl ControlServer {
             // The stop is about to begin its next wait.
             timeouts.push(Duration::ZERO);
         }
-        Ok(timeouts.into_iter().chain(self.socket.next_timeout()).min())
+        Ok(timeouts.into_iter().min())
+    }
+
+    /// Sends the replies of [`Self::serve`], and returns the real time after which that must be
+    /// called again. Call this once the nodes' namespaces and programs have followed the requests,
+    /// because a client may then enter a node at once.
+    pub(crate) fn send_replies(&mut self) -> Option<Duration> {
+        for (client, reply) in self.replies.drain(..) {
+            self.socket.reply(client, &reply);
+        }
+        self.socket.next_timeout()
     }
 }
 

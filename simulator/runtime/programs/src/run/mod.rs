@@ -98,6 +98,7 @@ fn start_programs<'a>(
     {
         daemons.slow_starts.enable();
     }
-    programs.begin(testbed)?;
+    programs.prepare(testbed)?;
+    programs.follow(testbed)?;
     Ok(debugger)
 }

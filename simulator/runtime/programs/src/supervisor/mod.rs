@@ -164,9 +164,10 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Opens the pipe through which the launchers report exits, and starts the programs. With a
-    /// seeded schedule the starts stay queued, and `wake_next` carries them out one by one.
-    pub(crate) fn begin(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
+    /// Opens the pipe through which the launchers report exits, and boots the nodes that have their
+    /// own network. The programs start with the first call of `follow`, or with a seeded schedule
+    /// one by one in `wake_next`.
+    pub(crate) fn prepare(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
         // The programs of a node wait for `power_on` if only a later corosync.conf lists the node,
         // or if the setup has powered it off.
         let is_absent = |spec: &Spec| {
@@ -195,7 +196,15 @@ impl<'a> Supervisor<'a> {
             }
         }
         self.register(testbed);
-        self.follow(testbed)
+        self.connect(testbed)
+    }
+
+    fn connect(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
+        // The step `up` gives a node power without starting its programs.
+        self.environments.connect(testbed, |testbed, node| {
+            !self.powered_off.contains(&node)
+                || testbed.nodes().daemon_state(node) != Some(DaemonState::Down)
+        })
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Program> {
@@ -328,11 +337,7 @@ impl<'a> Supervisor<'a> {
         for (target, action) in testbed.take_program_actions() {
             self.act_on(testbed, &target, action)?;
         }
-        // The step `up` gives a node power without starting its programs.
-        self.environments.connect(testbed, |testbed, node| {
-            !self.powered_off.contains(&node)
-                || testbed.nodes().daemon_state(node) != Some(DaemonState::Down)
-        })?;
+        self.connect(testbed)?;
         for (index, program) in self.all.iter_mut().enumerate() {
             let node = program.spec.node;
             let is_up = || testbed.nodes().daemon_state(node) == Some(DaemonState::Up);
