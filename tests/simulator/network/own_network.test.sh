@@ -171,6 +171,17 @@ case_detached_server_reports_failed_network() {
     has 'node 1: ip: Unknown device type'
 }
 
+case_private_node_that_never_had_power_is_not_entered() {
+    cat > s.toml << END
+cluster.nodes = 3
+setup = [{ power_off = 3 }]
+program = [{ command = "sleep infinity", private = ["/run"] }]
+END
+    passes serve
+    exits 1 on_node 3 true
+    has 'node 3: it has private paths, and no power'
+}
+
 case_libquorate_refuses_network_that_its_programs_would_miss() {
     sed -i /eventually/d s.toml
     quorate export sdk > /dev/null

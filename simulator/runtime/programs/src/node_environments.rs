@@ -174,6 +174,9 @@ impl NodeEnvironments {
     ) -> io::Result<()> {
         let run_dir = run_dir(cluster, node);
         std::fs::create_dir_all(&run_dir)?;
+        // Mark the node as private. Otherwise `quorate exec` on a node that has never had power
+        // would reach the machine's files and its corosync.
+        std::fs::write(run_dir.join(NAMESPACES), "")?;
         let syslog = Syslog::new(&run_dir, private_node::SYSLOG)?;
         self.syslogs.insert(node, syslog);
         let name = host_name(config, node);
@@ -191,11 +194,6 @@ impl NodeEnvironments {
         corosync: &Corosync,
     ) -> io::Result<RealCluster> {
         std::fs::write(cluster.join(real::MARK), "")?;
-        // Mark every node as private. Otherwise `quorate exec` on a node that has never had power
-        // would reach the machine's corosync.
-        for node in self.private.keys() {
-            std::fs::write(run_dir(cluster, *node).join(NAMESPACES), "")?;
-        }
         let agent = vec![std::env::current_exe()?.into(), "agent".into()];
         RealCluster::new(scenario, corosync.clone(), agent, &self.private)
     }
