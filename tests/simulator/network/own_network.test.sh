@@ -182,6 +182,18 @@ END
     has 'node 3: it has private paths, and no power'
 }
 
+case_node_that_a_reload_will_add_is_outside_the_network_of_the_machine() {
+    corosync_conf 1 2 > two.conf
+    corosync_conf 1 2 3 > three.conf
+    scenario "192.0.2.1 192.0.2.2 192.0.2.3" 'cluster.config = "two.conf"
+        step = [{ reload = "three.conf" }, { power_on = 3 }]'
+    sed -i /eventually/d s.toml
+    passes serve --pace manual
+    passes on_node 3 readlink /proc/self/ns/net
+    has net:
+    lacks "$(readlink /proc/self/ns/net)"
+}
+
 case_libquorate_refuses_network_that_its_programs_would_miss() {
     sed -i /eventually/d s.toml
     quorate export sdk > /dev/null

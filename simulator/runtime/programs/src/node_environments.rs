@@ -159,6 +159,10 @@ impl NodeEnvironments {
                 environments
                     .add_private_node(cluster, node, &private, &scenario.config)
                     .map_err(name_node(node))?;
+            } else if let Some(networks) = &mut environments.networks {
+                // Until this network exists, `quorate exec` would use that of the machine.
+                let network = networks.of(node, &run_dir(cluster, node));
+                network.map_err(name_node(node))?;
             }
         }
         Ok(environments)
