@@ -194,6 +194,20 @@ case_node_that_a_reload_will_add_is_outside_the_network_of_the_machine() {
     lacks "$(readlink /proc/self/ns/net)"
 }
 
+case_power_cut_leaves_no_process_if_exec_reaps_late() {
+    printf 'cluster.nodes = 1\nprogram = [{ command = "sleep infinity", private = [] }]' > s.toml
+    passes serve
+    read -r init _ <<< "$(cat "$(quorate env --name "network-$$" --directory)/node1/namespaces")"
+    quorate exec --name "network-$$" -- sh -c 'touch entered; exec sleep infinity' &
+    await test -e entered
+    kill -STOP $!
+    passes ctl power-off 1
+    kill -CONT $!
+    dies_of KILL wait $!
+    timeout 30 sh -c "while test -e /proc/$init; do sleep 0.02; done"
+    passes ctl power-on 1
+}
+
 case_libquorate_refuses_network_that_its_programs_would_miss() {
     sed -i /eventually/d s.toml
     quorate export sdk > /dev/null

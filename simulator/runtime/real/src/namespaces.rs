@@ -13,9 +13,10 @@
 //! exit statuses.
 
 use std::ffi::CString;
-use std::fs;
+use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::net::Shutdown;
+use std::os::fd::AsRawFd as _;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::Command;
@@ -25,6 +26,7 @@ use nix::errno::Errno;
 use nix::sched::CloneFlags;
 use nix::unistd::{Pid, getegid, geteuid};
 use parking_lot::Mutex;
+use procfs::process::{Stat, all_processes_with_root};
 
 use crate::child::Child;
 use crate::error::{Error, Stage};
@@ -33,7 +35,7 @@ use crate::nsenter::{Kind, OpenNamespaces, namespace, read_number};
 use crate::sys::{self, Call};
 
 /// How long to wait for the killed processes of a node to end. They take longer only if a process
-/// hangs in the kernel, or has a parent outside the node that has not reaped it.
+/// hangs in the kernel.
 const END_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The settings for the new [`Namespaces`] of a node. Their network starts with only the loopback
@@ -61,6 +63,8 @@ pub struct Namespaces {
     /// The processes that were started in the namespaces and may still run. They must be reaped,
     /// because the first process cannot end before that.
     children: Mutex<Vec<Child>>,
+    /// The node's own `/proc`, which stays readable while the first process ends.
+    processes: Option<File>,
 }
 
 impl Namespaces {
@@ -80,7 +84,9 @@ impl Namespaces {
         let kinds = Kind::ALL.iter();
         let kinds = kinds.filter(|(kind, ..)| !setup.privileged || *kind != Kind::User);
         let flags = kinds.map(|(.., flag)| *flag).collect();
-        Self::start(flags, flags, &calls, map_ids)
+        let mut namespaces = Self::start(flags, flags, &calls, map_ids)?;
+        namespaces.processes = File::open(format!("/proc/{}/root/proc", namespaces.id())).ok();
+        Ok(namespaces)
     }
 
     /// Starts a first process in the new namespaces `flags`, where it makes the `calls`. Other
@@ -101,6 +107,7 @@ impl Namespaces {
             control,
             opened: OpenNamespaces::default(),
             children: Mutex::default(),
+            processes: None,
         };
         if flags.contains(CloneFlags::CLONE_NEWUSER) {
             map_ids(first).map_err(Error::of_id_map)?;
@@ -174,7 +181,9 @@ impl Namespaces {
     /// Kills all processes of the node, as dropping this value does. Returns true if the node had
     /// already ended because one of them asked reboot(2) for a restart.
     #[must_use]
-    pub fn end(self) -> bool {
+    pub fn end(mut self) -> bool {
+        // Wait for the first process in any case, because its status has the answer.
+        self.processes = None;
         let mut first = self.first.clone();
         drop(self);
         let status = first.try_wait().ok().flatten();
@@ -195,8 +204,24 @@ impl Drop for Namespaces {
         while !children.is_empty() && start.elapsed() < END_TIMEOUT {
             std::thread::sleep(Duration::from_micros(200) + start.elapsed() / 8);
             children.retain_mut(|child| matches!(child.try_wait(), Ok(None)));
+            if children.len() == 1 && self.processes.as_ref().is_some_and(awaits_outside_parent) {
+                let mut first = self.first.clone();
+                let _ = std::thread::Builder::new().spawn(move || first.wait());
+                return;
+            }
         }
     }
+}
+
+/// Returns whether all that keeps the first process from ending is the zombie of a parent outside
+/// the node. That parent may be a test that waits for the power cut, or an init that never reaps.
+fn awaits_outside_parent(processes: &File) -> bool {
+    let root = format!("/proc/self/fd/{}", processes.as_raw_fd());
+    let all = all_processes_with_root(root).into_iter().flatten();
+    let states = all.filter_map(|process| process.ok()?.stat().ok());
+    let others = Vec::from_iter(states.filter(|it| it.pid != 1));
+    let is_unreaped = |it: &Stat| it.state == 'Z' && it.num_threads == 1 && it.ppid == 0;
+    !others.is_empty() && others.iter().all(is_unreaped)
 }
 
 /// Maps the caller's user and group to root in the user namespace of a process. If the caller is
