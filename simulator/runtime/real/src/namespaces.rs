@@ -63,8 +63,9 @@ pub struct Namespaces {
     /// The processes that were started in the namespaces and may still run. They must be reaped,
     /// because the first process cannot end before that.
     children: Mutex<Vec<Child>>,
-    /// The node's own `/proc`, which stays readable while the first process ends.
-    processes: Option<File>,
+    /// Whether the first process may be reaped later if only a zombie keeps it from ending. That
+    /// requires a `/proc` of the node's own.
+    may_end_later: bool,
 }
 
 impl Namespaces {
@@ -85,7 +86,7 @@ impl Namespaces {
         let kinds = kinds.filter(|(kind, ..)| !setup.privileged || *kind != Kind::User);
         let flags = kinds.map(|(.., flag)| *flag).collect();
         let mut namespaces = Self::start(flags, flags, &calls, map_ids)?;
-        namespaces.processes = File::open(format!("/proc/{}/root/proc", namespaces.id())).ok();
+        namespaces.may_end_later = true;
         Ok(namespaces)
     }
 
@@ -107,7 +108,7 @@ impl Namespaces {
             control,
             opened: OpenNamespaces::default(),
             children: Mutex::default(),
-            processes: None,
+            may_end_later: false,
         };
         if flags.contains(CloneFlags::CLONE_NEWUSER) {
             map_ids(first).map_err(Error::of_id_map)?;
@@ -182,8 +183,7 @@ impl Namespaces {
     /// already ended because one of them asked reboot(2) for a restart.
     #[must_use]
     pub fn end(mut self) -> bool {
-        // Wait for the first process in any case, because its status has the answer.
-        self.processes = None;
+        self.may_end_later = false;
         let mut first = self.first.clone();
         drop(self);
         let status = first.try_wait().ok().flatten();
@@ -194,6 +194,9 @@ impl Namespaces {
 
 impl Drop for Namespaces {
     fn drop(&mut self) {
+        // This path disappears when the first process begins to exit.
+        let path = format!("/proc/{}/root/proc", self.id());
+        let processes = File::open(path).ok().filter(|_| self.may_end_later);
         let _ = self.control.shutdown(Shutdown::Write);
         // The first process closes its end of the socket after it has killed the other processes.
         let _ = self.control.set_read_timeout(Some(END_TIMEOUT));
@@ -204,7 +207,7 @@ impl Drop for Namespaces {
         while !children.is_empty() && start.elapsed() < END_TIMEOUT {
             std::thread::sleep(Duration::from_micros(200) + start.elapsed() / 8);
             children.retain_mut(|child| matches!(child.try_wait(), Ok(None)));
-            if children.len() == 1 && self.processes.as_ref().is_some_and(awaits_outside_parent) {
+            if children.len() == 1 && processes.as_ref().is_some_and(awaits_outside_parent) {
                 let mut first = self.first.clone();
                 let _ = std::thread::Builder::new().spawn(move || first.wait());
                 return;
