@@ -70,7 +70,12 @@ fn java_keeps_time() {
 
 #[quorate_testkit::test("node")]
 fn node_keeps_time() {
-    assert_keeps_time(&["node".as_ref(), source("timers.js").as_ref()]);
+    // Without V8's background threads, no lock is contended once the worker runs.
+    assert_keeps_time(&[
+        "node".as_ref(),
+        "--single-threaded".as_ref(),
+        source("timers.js").as_ref(),
+    ]);
 }
 
 #[quorate_testkit::test]
