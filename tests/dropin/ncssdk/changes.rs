@@ -181,7 +181,8 @@ fn program_restart_keeps_epoch_and_master() {
 /// There is one program in the cluster. It moves to a node where none has run, and back.
 #[quorate_testkit::test("cluster dropin")]
 fn program_moved_to_new_node_sees_no_lower_epoch() {
-    let cluster = three_nodes();
+    // A lost token would raise the epoch between two of the moves.
+    let cluster = Cluster::on_any_transport().nodes(3).token(5000).start();
     let active = Member::start(cluster.node(1), Callbacks::Thread);
     settle(&[&active], 0x7);
     cluster.node(3).kill();

@@ -168,9 +168,13 @@ impl Lockers {
 
 #[quorate_testkit::test("cluster dropin")]
 fn no_two_holders_while_nodes_fail() {
-    let cluster = Cluster::on_any_transport().nodes(3).start();
+    let cluster = Cluster::on_any_transport().nodes(3).token(5000).start();
     let mut lockers: Vec<_> = cluster.nodes().iter().map(Lockers::start).collect();
     wait_until("every node to have had every lock", || {
+        for (lockers, node) in lockers.iter().zip(cluster.nodes()) {
+            let failure = fs::read_to_string(&lockers.printed).expect("text");
+            assert!(failure.is_empty(), "{failure}{}", node.log());
+        }
         let mut nodes_of_key: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
         for held in all_holders(&lockers) {
             nodes_of_key.entry(held.key).or_default().insert(held.node);

@@ -79,7 +79,7 @@ fn output_on(node: &Node, program: impl AsRef<Path>, argument: &str) -> String {
 /// The group has two places for looks. A witness in the group sees each of its sizes.
 #[quorate_testkit::test(NEEDS)]
 fn simultaneous_looks_never_overfill_group() {
-    let cluster = Cluster::on_any_transport().nodes(2).start();
+    let cluster = Cluster::on_any_transport().nodes(2).token(20_000).start();
     for _ in 0..4 {
         let result = output_on(cluster.node(1), program("ncs_crowd"), "31");
         assert_eq!(result, "31 accepted, 0 refused\n");
