@@ -1,6 +1,7 @@
 //! In the runtimes of other languages, two timers run side by side while a third waits for long.
 //!
-//! Each program in `runtimes/` prints the name of a timer and the elapsed seconds whenever it expires.
+//! Each program with timers in `runtimes/` prints the name of a timer and the elapsed seconds
+//! whenever it expires.
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -9,7 +10,7 @@ use std::process::Command;
 use quorate_testkit::command::{errors, finish, printed, spawn};
 use quorate_testkit::compile::rust_program;
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Outcome, Shell, source_root};
+use quorate_testkit::{CProgram, Outcome, Shell, source_root};
 
 use super::ways::{assert_reported, run, run_timed};
 
@@ -70,12 +71,30 @@ fn java_keeps_time() {
 
 #[quorate_testkit::test("node")]
 fn node_keeps_time() {
-    // Without V8's background threads, no lock is contended once the worker runs.
-    assert_keeps_time(&[
-        "node".as_ref(),
-        "--single-threaded".as_ref(),
-        source("timers.js").as_ref(),
-    ]);
+    assert_keeps_time(&["node".as_ref(), source("timers.js").as_ref()]);
+}
+
+/// Abseil, which is part of Node.js, needs the frequency of `rdtsc` at its first contended lock.
+#[quorate_testkit::test("c++ absl/synchronization/mutex.h")]
+fn contended_lock_of_abseil_takes_no_time() {
+    let program = CProgram::new("contention")
+        .compiler("c++")
+        .source(&format!("{DIRECTORY}/contention.cpp"))
+        .link("absl_synchronization")
+        .build();
+    assert_eq!(printed(&run(&[program])), "10\n");
+}
+
+#[cfg(target_arch = "x86_64")]
+#[quorate_testkit::test]
+fn frequency_of_rdtsc_is_the_real_one() {
+    // SAFETY: every x86-64 processor has this instruction.
+    let ticks = || unsafe { std::arch::x86_64::_rdtsc() };
+    let (start, first) = (std::time::Instant::now(), ticks());
+    let output = run(&["cat", "/sys/devices/system/cpu/cpu0/tsc_freq_khz"]);
+    let real = (ticks() - first) as f64 / start.elapsed().as_secs_f64() / 1e3;
+    let shown: f64 = printed(&output).trim_end().parse().expect("it is a number");
+    assert!((0.9..1.1).contains(&(shown / real)), "{shown}, {real}");
 }
 
 #[quorate_testkit::test]

@@ -4,12 +4,8 @@ const { Worker, isMainThread, workerData } = require("worker_threads");
 
 const start = isMainThread ? process.hrtime.bigint() : workerData;
 
-function elapsed() {
-  return Number(process.hrtime.bigint() - start) / 1e6;
-}
-
 function report(name) {
-  writeSync(1, `${name} ${(elapsed() / 1000).toFixed(1)}\n`);
+  writeSync(1, `${name} ${(Number(process.hrtime.bigint() - start) / 1e9).toFixed(1)}\n`);
 }
 
 if (isMainThread) {
@@ -24,9 +20,8 @@ if (isMainThread) {
   }, 1000);
   new Worker(__filename, { workerData: start });
 } else {
-  // The worker's start takes 255 ms if it meets a lock that is taken: Abseil then sleeps to measure rdtsc.
-  for (const timeout of [2300 - elapsed(), 2300, 2300]) {
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, timeout);
+  for (let i = 0; i < 3; i++) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2300);
     report("slow");
   }
 }
