@@ -4,7 +4,7 @@
 //! whenever it expires.
 
 use std::ffi::OsStr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use quorate_testkit::command::{errors, finish, printed, spawn};
@@ -85,16 +85,13 @@ fn contended_lock_of_abseil_takes_no_time() {
     assert_eq!(printed(&run(&[program])), "10\n");
 }
 
-#[cfg(target_arch = "x86_64")]
 #[quorate_testkit::test]
-fn frequency_of_rdtsc_is_the_real_one() {
-    // SAFETY: every x86-64 processor has this instruction.
-    let ticks = || unsafe { std::arch::x86_64::_rdtsc() };
-    let (start, first) = (std::time::Instant::now(), ticks());
-    let output = run(&["cat", "/sys/devices/system/cpu/cpu0/tsc_freq_khz"]);
-    let real = (ticks() - first) as f64 / start.elapsed().as_secs_f64() / 1e3;
-    let shown: f64 = printed(&output).trim_end().parse().expect("it is a number");
-    assert!((0.9..1.1).contains(&(shown / real)), "{shown}, {real}");
+fn only_abseil_finds_frequency_of_rdtsc() {
+    let file = "/sys/devices/system/cpu/cpu0/tsc_freq_khz";
+    assert_eq!(
+        run(&["cat", file]).status.success(),
+        Path::new(file).exists()
+    );
 }
 
 #[quorate_testkit::test]

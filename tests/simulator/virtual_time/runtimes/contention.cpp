@@ -4,6 +4,7 @@
 #include <thread>
 
 #include <absl/synchronization/mutex.h>
+#include <sys/resource.h>
 
 static absl::Mutex mutex;
 
@@ -17,7 +18,10 @@ int main()
 {
 	using namespace std::chrono;
 	const auto start = steady_clock::now();
+	// A sandbox may forbid the program to write any file.
+	const rlimit nothing = {};
 
+	setrlimit(RLIMIT_FSIZE, &nothing);
 	mutex.Lock();
 	std::thread first(pass), second(pass);
 	std::this_thread::sleep_for(10ms);

@@ -20,7 +20,7 @@ use crate::support::errno::{fail, keeping_errno};
 use crate::support::fd::close;
 use crate::support::interpose::interpose;
 use crate::time::clock::{Clock, Epoch};
-use crate::time::{boot, clock_gettime};
+use crate::time::{abseil, boot, clock_gettime};
 
 /// Lets the simulator save the content of a file that an open with `O_TRUNC` is about to empty. A
 /// power cut may have to restore it.
@@ -109,35 +109,21 @@ fn write_boot_id(_: c_int, text: &mut ProcText) -> Option<()> {
 
 /// Makes `fd` refer to a new file in memory that contains `text`, and keeps its close-on-exec flag.
 fn replace(fd: c_int, text: &ProcText) {
-    let Some(file) = memory_file(&text.get_ref()[..text.position() as usize], true) else {
-        return;
-    };
-    // SAFETY: these calls take no pointers.
+    // SAFETY: the name is a NUL-terminated string, and `size` is the length of the text within its
+    // buffer.
     unsafe {
-        let flags = if libc::fcntl(fd, libc::F_GETFD) == 0 {
-            0
-        } else {
-            libc::O_CLOEXEC
-        };
-        libc::dup3(file, fd, flags);
-    }
-    close(file);
-}
-
-/// Opens a new file in memory that contains `content`.
-pub(crate) fn memory_file(content: &[u8], closes_on_exec: bool) -> Option<c_int> {
-    let flags = if closes_on_exec { libc::MFD_CLOEXEC } else { 0 };
-    // SAFETY: the name is a NUL-terminated string.
-    let file = unsafe { libc::memfd_create(c"proc".as_ptr(), flags) };
-    if file < 0 {
-        return None;
-    }
-    // SAFETY: the write is limited to the length of `content`.
-    if unsafe { libc::pwrite(file, content.as_ptr().cast(), content.len(), 0) } <= 0 {
+        let file = libc::memfd_create(c"proc".as_ptr(), libc::MFD_CLOEXEC);
+        let size = text.position() as usize;
+        if libc::pwrite(file, text.get_ref().as_ptr().cast(), size, 0) > 0 {
+            let flags = if libc::fcntl(fd, libc::F_GETFD) == 0 {
+                0
+            } else {
+                libc::O_CLOEXEC
+            };
+            libc::dup3(file, fd, flags);
+        }
         close(file);
-        return None;
     }
-    Some(file)
 }
 
 /// Defines replacements for `open` and its variants.
@@ -160,9 +146,13 @@ macro_rules! interpose_opens {
                 // SAFETY: the program's arguments are valid for the original, so `path` is a string
                 // if the call succeeds.
                 let fd = unsafe { replace_proc_file(path, times::opening(directory, path, flags, old, || original($($dir,)? path, flags $(, $mode)?))) };
-                #[cfg(target_arch = "x86_64")]
-                // SAFETY: `path` and `errno` are still those of the call.
-                let fd = unsafe { crate::time::tsc::after_open(path, flags, fd) };
+                // SAFETY: `path` and `errno` are still those of the call, and only the path differs
+                // in the second one.
+                unsafe {
+                    if abseil::misses_frequency(path, flags, fd) {
+                        return Some(original($($dir,)? abseil::SUBSTITUTE.as_ptr(), flags $(, $mode)?));
+                    }
+                }
                 Some(after_opening(fd, flags))
             })*
         }

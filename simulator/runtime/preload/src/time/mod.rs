@@ -6,13 +6,12 @@
 //! * `ledger` translates the times with which the kernel stamps files and packets.
 //! * `cpu_time` simulates CPU time and the load average, so that a seed repeats them.
 //! * `busy_wait` detects a loop that spins on a clock, and lets virtual time pass for it.
-//! * `tsc` tells a program the frequency of `rdtsc`, which it cannot measure in virtual time.
+//! * `abseil` keeps that library from sleeping to measure `rdtsc`.
 
+pub(crate) mod abseil;
 pub(crate) mod boot;
 pub(crate) mod busy_wait;
 pub(crate) mod clock;
 pub(crate) mod clock_gettime;
 pub(crate) mod cpu_time;
 pub(crate) mod ledger;
-#[cfg(target_arch = "x86_64")]
-pub(crate) mod tsc;
