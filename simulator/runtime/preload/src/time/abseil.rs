@@ -4,12 +4,14 @@
 //! have. Without the file it sleeps ever longer, until two measurements agree. In virtual time they
 //! agree only by chance, so the thread would sleep for up to 255 ms.
 
-use std::ffi::{CStr, c_void};
-use std::slice;
+use std::ffi::CStr;
+use std::ops::Range;
 
-use libc::{c_char, c_int, dl_phdr_info};
+use libc::{c_char, c_int};
 
-use crate::support::errno::errno;
+use crate::support::errno::{errno, keeping_errno};
+use crate::support::fd::close;
+use crate::support::kernel::direct;
 use crate::time::clock::Clock;
 
 const FREQUENCY_FILE: &CStr = c"/sys/devices/system/cpu/cpu0/tsc_freq_khz";
@@ -35,26 +37,40 @@ pub(crate) unsafe fn misses_frequency(path: *const c_char, flags: c_int, fd: c_i
         // SAFETY: the kernel reports `ENOENT` only after it has read a string at `path`.
         && unsafe { CStr::from_ptr(path) } == FREQUENCY_FILE
         && Clock::current().is_some()
-        // SAFETY: `has_both` uses its last argument only as an address.
-        && unsafe { libc::dl_iterate_phdr(Some(has_both), path.cast_mut().cast()) } != 0
+        && keeping_errno(|| constants_around(path as usize)).is_some_and(|range| {
+            // SAFETY: the range is readable, and stays mapped while the caller uses `path` in it.
+            let constants = unsafe { std::slice::from_raw_parts(range.start as _, range.len()) };
+            memchr::memmem::find(constants, MARK).is_some()
+        })
 }
 
-/// Returns 1 if one segment of `object` contains both the address `path` and [`MARK`].
-unsafe extern "C" fn has_both(object: *mut dl_phdr_info, _: usize, path: *mut c_void) -> c_int {
-    // SAFETY: the dynamic linker passes a valid description of a loaded object. The only segment
-    // that is read is the one from which the kernel has just read `path`.
-    unsafe {
-        let object = &*object;
-        let address = (path as u64).wrapping_sub(object.dlpi_addr);
-        slice::from_raw_parts(object.dlpi_phdr, object.dlpi_phnum.into())
-            .iter()
-            .filter(|segment| segment.p_type == libc::PT_LOAD && segment.p_flags & libc::PF_W == 0)
-            .find(|segment| address.wrapping_sub(segment.p_vaddr) < segment.p_memsz)
-            .is_some_and(|segment| {
-                let start = object.dlpi_addr.wrapping_add(segment.p_vaddr) as *const u8;
-                let constants = slice::from_raw_parts(start, segment.p_memsz as usize);
-                memchr::memmem::find(constants, MARK).is_some()
-            })
-            .into()
+/// Returns the mapping that contains `address`, if it is read-only. Asking the dynamic linker would
+/// take a lock whose holder may be waiting for Abseil.
+fn constants_around(address: usize) -> Option<Range<usize>> {
+    let path = c"/proc/thread-self/maps".as_ptr();
+    // SAFETY: `path` is a NUL-terminated string.
+    let file = unsafe { direct!(SYS_openat(libc::AT_FDCWD, path, libc::O_CLOEXEC)) };
+    let (mut chunk, mut line, mut column, mut found) = ([0_u8; 512], [0_u8; 36], 0, None);
+    while found.is_none()
+        // SAFETY: the read is limited to the length of the local array `chunk`.
+        && let size @ 1.. = unsafe { direct!(SYS_read(file, chunk.as_mut_ptr(), chunk.len())) }
+    {
+        for &byte in &chunk[..size as usize] {
+            if byte == b'\n' {
+                found = found.or_else(|| read_only_range(&line).filter(|it| it.contains(&address)));
+                column = 0;
+            } else if let Some(place) = line.get_mut(column) {
+                (*place, column) = (byte, column + 1);
+            }
+        }
     }
+    close(file);
+    found
+}
+
+/// Parses the beginning of a line of `maps`, such as `400000-452000 r-xp`.
+fn read_only_range(line: &[u8]) -> Option<Range<usize>> {
+    let (range, _) = str::from_utf8(line).ok()?.split_once(" r-")?;
+    let (start, end) = range.split_once('-')?;
+    Some(usize::from_str_radix(start, 16).ok()?..usize::from_str_radix(end, 16).ok()?)
 }
