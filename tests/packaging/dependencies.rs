@@ -77,6 +77,7 @@ const LIBRARIES: [(&str, &str, &[&str]); 3] = [
         "",
         &[
             "libc",
+            "memchr",
             "proc-macro2",
             "quote",
             "syn",
