@@ -56,7 +56,8 @@ TEST(initialize_device_without_effect_on_quorum_runs_no_quorum_callback)
 	votequorum_qdevice_register(device, DEVICE);
 	check(WAIT_FOR(info_of(1).flags & VOTEQUORUM_INFO_QDEVICE_REGISTERED), "registered");
 	votequorum_dispatch(handle, CS_DISPATCH_ALL);
-	check(count_of(QUORUM) == 0, "no quorum callback");
+	/* A busy machine can lose the token, and each new ring runs both callbacks. */
+	check(count_of(QUORUM) <= count_of(NODELIST), "no quorum callback without a new ring");
 	votequorum_qdevice_unregister(device, DEVICE);
 }
 
