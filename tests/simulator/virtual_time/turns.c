@@ -630,6 +630,39 @@ static void daemon_of_fuse_sleeps(void)
 	await_success();
 }
 
+/* Holds `mutex` during most of its eleven calls. Eleven divides 100,001, the calls of the longest turn. */
+static void *hold_mostly(void *unused)
+{
+	static pthread_mutex_t inner = PTHREAD_MUTEX_INITIALIZER;
+
+	pthread_mutex_lock(&mutex);
+	noted = 1;
+	while (!flag) {
+		pthread_mutex_unlock(&mutex);
+		pthread_mutex_lock(&mutex);
+		for (int i = 0; i < 4; i++) {
+			pthread_mutex_lock(&inner);
+			pthread_mutex_unlock(&inner);
+		}
+		pthread_cond_signal(&condition);
+	}
+	pthread_mutex_unlock(&mutex);
+	return unused;
+}
+
+static void lock_is_seldom_free(void)
+{
+	pthread_t thread;
+
+	assert(pthread_create(&thread, NULL, hold_mostly, NULL) == 0);
+	while (!noted || pthread_mutex_trylock(&mutex) != 0) {
+		usleep(1);
+	}
+	flag = 1;
+	pthread_mutex_unlock(&mutex);
+	assert(pthread_join(thread, NULL) == 0);
+}
+
 #define WAY(function) {#function, function}
 
 static const struct {
@@ -641,7 +674,7 @@ static const struct {
 	WAY(kinds_of_mutexes), WAY(objects_of_two_processes), WAY(cancellation), WAY(handlers_during_waits),
 	WAY(reads_that_do_not_block), WAY(descriptors_are_closed), WAY(child_of_vfork_sleeps), WAY(threads_of_c11),
 	WAY(descriptors_end_their_waits), WAY(signalfd_ends_wait),
-}, unlisted[] = {WAY(time_of_locks), WAY(deadlock), WAY(daemon_of_fuse_sleeps)};
+}, unlisted[] = {WAY(time_of_locks), WAY(deadlock), WAY(daemon_of_fuse_sleeps), WAY(lock_is_seldom_free)};
 
 int main(int argc, char **argv)
 {

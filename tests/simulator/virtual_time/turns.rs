@@ -84,6 +84,11 @@ fn loop_of_yields_ends_on_busy_processor() {
     printed(&run_scenario("", &[], &program));
 }
 
+#[quorate_testkit::test("cc")]
+fn loop_does_not_always_yield_while_it_holds_lock() {
+    printed(&run_scenario("", &[], &[&PROGRAM, "lock_is_seldom_free"]));
+}
+
 #[quorate_testkit::test("cc /usr/bin/python3")]
 fn seed_alone_decides_order() {
     let _busy = keep_processors_busy();

@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use quorate_preload_protocol::waits::{WaitKind, WaitReply};
 use quorate_preload_protocol::{ANY_TURN, NEVER, NO_TURNS};
+use quorate_random::Rng;
 
 use crate::scheduling::connection::{self, Connection};
 use crate::scheduling::wait::{self, Wait};
@@ -30,6 +31,11 @@ use crate::tools::debugger;
 /// The most stall points, such as lock operations, that a thread may pass in one turn. A thread
 /// that polls a variable under a mutex would otherwise keep out the thread that changes it.
 const LONGEST_TURN: u32 = 100_000;
+
+/// The turn after such a turn is shorter by a varying number of points below this one. With equal
+/// turns, a loop could always yield at the same call, such as one at which it holds Python's
+/// interpreter lock.
+const VARIATION: u32 = 256;
 
 /// The number of stall points that a poll counts for. Python's process pool polls a readable pipe
 /// until another thread has run.
@@ -48,6 +54,8 @@ thread_local! {
     static POINTS: Cell<u32> = const { Cell::new(0) };
     /// The number of stall points that the thread has passed in this turn.
     static PASSED: Cell<u32> = const { Cell::new(0) };
+    /// The number of this thread's turns that have lasted too long.
+    static LONG_TURNS: Cell<u64> = const { Cell::new(0) };
     static IS_UNSCHEDULED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -180,6 +188,8 @@ pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
     } else if PASSED.replace(PASSED.get().saturating_add(1)) >= LONGEST_TURN {
         PASSED.set(0);
         ask(WaitKind::Yield, call);
+        LONG_TURNS.update(|count| count + 1);
+        PASSED.set(Rng::new(LONG_TURNS.get()).below(VARIATION));
     }
     Some(clock)
 }
