@@ -58,7 +58,7 @@ fn find_has_last_line_of_aborted_program() {
 fn own_files_keep_their_buffering() {
     let shell = inputs(DAEMON);
     shell.write("lose.py", "import os; print(1); os._exit(0)");
-    for schedule in ["", "schedule = 'seeded'"] {
+    for schedule in ["schedule = 'plain'", "schedule = 'seeded'"] {
         shell.write(
             "own.toml",
             format!("{schedule}\ncluster.nodes = 3\nexpect.allow = ['no-connection']"),

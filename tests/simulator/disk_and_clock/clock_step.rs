@@ -54,9 +54,10 @@ fn only_waits_for_dates_follow_step() {
         let program = build(source, &format!("{source}_by_date"), &[]);
         let list = printed(&finish(spawn(Command::new(&program).arg("--list"))));
         for way in list.lines() {
-            let seconds = [("", "-1s"), ("schedule = 'seeded'", "+1s")].map(|(head, by)| {
+            let seconds = [("plain", "-1s"), ("seeded", "+1s")].map(|(schedule, by)| {
+                let head = format!("schedule = '{schedule}'");
                 let output = run_scenario(
-                    &with_scenario(head, &step("500ms", &clock_step(by))),
+                    &with_scenario(&head, &step("500ms", &clock_step(by))),
                     &["-q", "--", &program, way],
                 );
                 let text = String::from_utf8_lossy(&output.stdout);

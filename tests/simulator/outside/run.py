@@ -29,7 +29,7 @@ GLIB = """asyncqueue cancellable cond contexts fileutils gsubprocess io-channel 
     spawn-singlethread task thread thread-pool timeout timer unix unix-fd"""
 GLIB_DIRECTORY = Path("/usr/libexec/installed-tests/glib")
 
-SCHEDULES = {"plain": "", "seeded": "schedule = 'seeded'"}
+SCHEDULES = {"plain": "schedule = 'plain'", "seeded": "schedule = 'seeded'"}
 AS_NOBODY = 'ip link set lo up; setpriv --reuid 65534 --regid 65534 --clear-groups "$@"; exit'
 ISOLATED = ["unshare", "--net", "--pid", "--ipc", "--mount-proc", "--kill-child", "sh", "-ec", AS_NOBODY, "sh"]
 LIMIT_SECONDS = 300
