@@ -650,17 +650,40 @@ static void *hold_mostly(void *unused)
 	return unused;
 }
 
-static void lock_is_seldom_free(void)
+static void *poll_under_lock(void *unused)
+{
+	struct pollfd output = { STDOUT_FILENO, POLLOUT, 0 };
+
+	for (noted = 1; !flag;) {
+		pthread_mutex_lock(&mutex);
+		poll(&output, 1, -1);
+		pthread_cond_signal(&condition);
+		pthread_mutex_unlock(&mutex);
+	}
+	return unused;
+}
+
+static void take_lock_from(void *(*holder)(void *))
 {
 	pthread_t thread;
 
-	assert(pthread_create(&thread, NULL, hold_mostly, NULL) == 0);
+	assert(pthread_create(&thread, NULL, holder, NULL) == 0);
 	while (!noted || pthread_mutex_trylock(&mutex) != 0) {
 		usleep(1);
 	}
 	flag = 1;
 	pthread_mutex_unlock(&mutex);
 	assert(pthread_join(thread, NULL) == 0);
+}
+
+static void lock_is_seldom_free(void)
+{
+	take_lock_from(hold_mostly);
+}
+
+static void lock_is_held_in_poll(void)
+{
+	take_lock_from(poll_under_lock);
 }
 
 #define WAY(function) {#function, function}
@@ -674,7 +697,8 @@ static const struct {
 	WAY(kinds_of_mutexes), WAY(objects_of_two_processes), WAY(cancellation), WAY(handlers_during_waits),
 	WAY(reads_that_do_not_block), WAY(descriptors_are_closed), WAY(child_of_vfork_sleeps), WAY(threads_of_c11),
 	WAY(descriptors_end_their_waits), WAY(signalfd_ends_wait),
-}, unlisted[] = {WAY(time_of_locks), WAY(deadlock), WAY(daemon_of_fuse_sleeps), WAY(lock_is_seldom_free)};
+}, unlisted[] = {WAY(time_of_locks), WAY(deadlock), WAY(daemon_of_fuse_sleeps),
+	WAY(lock_is_seldom_free), WAY(lock_is_held_in_poll)};
 
 int main(int argc, char **argv)
 {

@@ -86,7 +86,9 @@ fn loop_of_yields_ends_on_busy_processor() {
 
 #[quorate_testkit::test("cc")]
 fn loop_does_not_always_yield_while_it_holds_lock() {
-    printed(&run_scenario("", &[], &[&PROGRAM, "lock_is_seldom_free"]));
+    for way in ["lock_is_seldom_free", "lock_is_held_in_poll"] {
+        printed(&run_scenario("", &[], &[&PROGRAM, way]));
+    }
 }
 
 #[quorate_testkit::test("cc /usr/bin/python3")]

@@ -32,10 +32,10 @@ use crate::tools::debugger;
 /// that polls a variable under a mutex would otherwise keep out the thread that changes it.
 const LONGEST_TURN: u32 = 100_000;
 
-/// The turn after such a turn is shorter by a varying number of points below this one. With equal
-/// turns, a loop could always yield at the same call, such as one at which it holds Python's
-/// interpreter lock.
-const VARIATION: u32 = 256;
+/// A thread's later long turns go on for a varying number of further stall points below this one,
+/// among which polls do not count. Otherwise a loop could always yield at the same call, such as
+/// one at which it holds Python's interpreter lock.
+const LONGEST_OVERTIME: u32 = 1024;
 
 /// The number of stall points that a poll counts for. Python's process pool polls a readable pipe
 /// until another thread has run.
@@ -56,6 +56,8 @@ thread_local! {
     static PASSED: Cell<u32> = const { Cell::new(0) };
     /// The number of this thread's turns that have lasted too long.
     static LONG_TURNS: Cell<u64> = const { Cell::new(0) };
+    /// The number of stall points that the thread may still pass beyond [`LONGEST_TURN`].
+    static OVERTIME: Cell<u32> = const { Cell::new(0) };
     static IS_UNSCHEDULED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -182,14 +184,16 @@ pub(crate) fn resume() -> Option<Clock> {
 /// First waits for a turn, like [`regain`]. Returns `None` without a seeded schedule.
 pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
     let clock = regain()?;
-    // Both conditions count this call, and compare the count from before it.
+    // Each condition counts this call, and compares the count from before it.
     if POINTS.replace(POINTS.get().saturating_sub(1)) == 1 {
         ask(WaitKind::Stall, call);
-    } else if PASSED.replace(PASSED.get().saturating_add(1)) >= LONGEST_TURN {
+    } else if PASSED.replace(PASSED.get().saturating_add(1)) >= LONGEST_TURN
+        && OVERTIME.replace(OVERTIME.get().saturating_sub(1)) == 0
+    {
         PASSED.set(0);
-        ask(WaitKind::Yield, call);
         LONG_TURNS.update(|count| count + 1);
-        PASSED.set(Rng::new(LONG_TURNS.get()).below(VARIATION));
+        OVERTIME.set(Rng::new(LONG_TURNS.get()).below(LONGEST_OVERTIME));
+        ask(WaitKind::Yield, call);
     }
     Some(clock)
 }
