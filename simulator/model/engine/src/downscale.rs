@@ -43,7 +43,8 @@ impl Engine {
     /// limit for `allow_downscale`.
     pub(crate) fn set_barrier(&mut self, expected_votes: u32) {
         self.downscale.barrier = expected_votes;
-        self.set_key("ev_barrier", KeyValue::U32(expected_votes));
+        // A client may have overwritten the key, so even an unchanged barrier is published again.
+        self.rewrite_key("ev_barrier", KeyValue::U32(expected_votes));
     }
 
     pub(crate) fn raise_tracking_barrier(&mut self) {

@@ -239,6 +239,12 @@ impl Engine {
         }
     }
 
+    /// Like [`Self::set_key`], but causes an effect even if the engine has set this value before.
+    pub(crate) fn rewrite_key(&mut self, name: &'static str, value: KeyValue) {
+        self.runtime_keys.remove(name);
+        self.set_key(name, value);
+    }
+
     pub(crate) fn log(&mut self, level: LogLevel, text: impl Into<String>) {
         self.effects.push(Effect::Log(LogLine {
             level,

@@ -421,8 +421,7 @@ fn check_name(name: &[u8]) -> Result<(), CsError> {
 }
 
 fn check_writable(name: &[u8]) -> Result<(), CsError> {
-    let own = name.starts_with(b"runtime.votequorum.") || name.starts_with(b"runtime.members.");
-    if own || std::str::from_utf8(name).is_ok_and(is_read_only) {
+    if std::str::from_utf8(name).is_ok_and(is_read_only) {
         return Err(CS_ERR_ACCESS);
     }
     Ok(())
