@@ -32,9 +32,9 @@ pub(crate) struct HardwareFaults {
     /// The disk errors and the lost writes that have hit programs, from which a search reports what
     /// it has tried.
     pub(crate) coverage: Coverage,
-    /// The last error that has kept a fault from being simulated, until [`Self::validate`] returns
+    /// The last error that has kept a fault or a file from being simulated, until [`Self::validate`] returns
     /// it.
-    error: Option<io::Error>,
+    pub(crate) error: Option<io::Error>,
 }
 
 /// Returns an error message if `operation` requires simulated nodes and virtual time, as a disk

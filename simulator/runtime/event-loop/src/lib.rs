@@ -34,6 +34,7 @@ mod node_processes;
 mod node_programs;
 mod own_network;
 mod program_state;
+mod ring_files;
 mod run_state;
 mod settle;
 mod test_process;

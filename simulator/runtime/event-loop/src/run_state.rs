@@ -1,10 +1,12 @@
 //! Keeps the scenario, the scheduler, the log and the disks up to date with each change of the
 //! nodes, before a program can notice the change.
 
-use std::time::Duration;
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
 
 use quorate_cluster::player::{Due, ScenarioPlayer};
 use quorate_real::SimulatedNetwork;
+use quorate_scenario::log::Record;
 use quorate_scenario::{NodeId, Nodes, Scenario};
 use quorate_schedule::Scheduler;
 
@@ -13,12 +15,15 @@ use crate::judge::GRACE;
 use crate::limits::Limits;
 use crate::log::{Log, LogSink};
 use crate::node_programs::NodePrograms;
+use crate::ring_files;
 use crate::settle::Settling;
 
 /// The state of a test cluster that is the same for simulated and real nodes.
 #[derive(Debug)]
 pub struct RunState<'a> {
     pub scenario: &'a Scenario,
+    /// The cluster's temporary directory.
+    directory: PathBuf,
     pub player: ScenarioPlayer<'a>,
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
@@ -43,6 +48,7 @@ pub struct RunState<'a> {
 impl<'a> RunState<'a> {
     pub(crate) fn new(
         scenario: &'a Scenario,
+        directory: PathBuf,
         mut scheduler: Scheduler,
         limits: Limits,
         network: Option<SimulatedNetwork>,
@@ -50,6 +56,7 @@ impl<'a> RunState<'a> {
     ) -> Self {
         Self {
             scenario,
+            directory,
             player: ScenarioPlayer::new(scenario),
             hardware_faults: HardwareFaults::new(scenario, &mut scheduler),
             scheduler,
@@ -103,6 +110,28 @@ impl<'a> RunState<'a> {
         if !operations.is_empty() {
             self.log
                 .write(&self.hardware_faults.apply(now, &operations, scheduler));
+        }
+        self.date_rings(&records);
+    }
+
+    fn date_rings(&mut self, records: &[Record]) {
+        for record in records {
+            if let Some(node) = ring_files::lone_node(record) {
+                let date = self.date(record.at);
+                if let Err(error) = ring_files::touch(&self.directory, node, date, self.skew(node))
+                {
+                    self.hardware_faults.error = Some(error);
+                }
+            }
+        }
+    }
+
+    /// Returns the date that programs see at the virtual time `now`, unless `clock_step` has
+    /// changed the date of their node.
+    pub(crate) fn date(&self, now: Duration) -> SystemTime {
+        match self.scenario.date {
+            Some(start) if self.scheduler.can_skip() => start + now + self.scheduler.clock_costs(),
+            _ => SystemTime::now(),
         }
     }
 

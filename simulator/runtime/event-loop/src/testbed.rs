@@ -73,7 +73,14 @@ impl<'a> Testbed<'a> {
             .then(|| create_shared(&directory.join(TIMEOUTS)))
             .transpose()?;
         let network = timeouts.map(|file| SimulatedNetwork::new(scenario.seed, file));
-        let mut state = RunState::new(scenario, scheduler, limits, network, log);
+        let mut state = RunState::new(
+            scenario,
+            directory.to_owned(),
+            scheduler,
+            limits,
+            network,
+            log,
+        );
         let mut operations = scenario.operations();
         if let Some(reason) =
             operations.find_map(|it| hardware_faults::refusal(it, &mut state.scheduler))
@@ -105,12 +112,7 @@ impl<'a> Testbed<'a> {
     /// Returns the date that programs see, unless `clock_step` has changed the date of their node.
     #[must_use]
     pub fn date(&self) -> SystemTime {
-        match self.state.scenario.date {
-            Some(start) if self.scheduler().can_skip() => {
-                start + self.now() + self.scheduler().clock_costs()
-            }
-            _ => SystemTime::now(),
-        }
+        self.state.date(self.now())
     }
 
     #[must_use]
