@@ -4,22 +4,48 @@
 #
 #     pcs alert create id=ncssdk path=/usr/share/ncssdk/ncs-alert.sh
 #
-# Failed fencing raises an alert too, so the kind of the alert proves nothing. Only Pacemaker's
-# record counts, which can follow the alert by some seconds.
+# Failed fencing raises an alert too, so the kind of the alert proves nothing. Pacemaker must record
+# the other node as down, which can follow the alert by some seconds. It also does so for a node that
+# it has never known, so the record counts only after a clean stop or a new fencing.
 case ${CRM_alert_kind:-} in node | fencing) ;; *) exit 0 ;; esac
 PATH=$PATH:/usr/sbin:/usr/local/sbin
+alerted=${CRM_alert_timestamp_epoch:-$(date +%s)}
+
+field() { echo "$quorum" | sed -n "s/^$1: *//p"; }
+
+is_alone_with_two_node() {
+    # Before corosync 3.0.2 the tool exits with 1 on a quorate node, so only its output counts.
+    quorum=$(corosync-quorumtool -s)
+    [ "$(field Nodes)" = 1 ] && field Flags | grep -qw 2Node
+}
+
+# Tests the other node's record. If both Pacemakers are stopping, each records the other as down.
+records() {
+    runs="node_state[@id='$own' and @expected='member' and not(.//nvpair[@name='shutdown' and @value!='0'])]"
+    cibadmin --query --xpath "/cib/status[$runs]/node_state[@id='$other' and $1]" > /dev/null 2>&1
+}
+
+milliseconds() { corosync-cmapctl -g "runtime.config.totem.$1" | sed -n "s/.*\.$1 (u32) = //p"; }
+
+# Corosync has noticed the loss of the other node only after these two timeouts.
+is_newly_fenced() {
+    token=$(milliseconds token) consensus=$(milliseconds consensus)
+    lost=$((alerted - (${token:-0} + ${consensus:-0} + 999) / 1000))
+    date=$(TZ=UTC0 stonith_admin --last "$other" --as-node-id | sed -n 's/.*last fenced at: //p')
+    [ -n "$date" ] && fenced=$(date --utc --date="$date" +%s) &&
+        [ "$fenced" -ge "$lost" ] && [ "$fenced" -le "$(($(date +%s) + 1))" ]
+}
 
 for _ in $(seq 40); do
-    quorum=$(corosync-quorumtool -s) || exit 0
-    for line in 'Nodes: *1' 'Expected votes: *2' 'Flags:.* 2Node .*'; do
-        echo "$quorum" | grep -qx "$line" || exit 0
-    done
-    own=$(echo "$quorum" | sed -n 's/^Node ID: *//p')
+    is_alone_with_two_node || exit 0
+    own=$(field 'Node ID')
     other=$(corosync-cmapctl nodelist.node. | sed -n 's/.*\.nodeid (u32) = //p' | grep -vx "$own")
-    # If both Pacemakers are stopping, each records the other node as down.
-    runs="node_state[@id='$own' and @expected='member' and not(.//nvpair[@name='shutdown' and @value!='0'])]"
-    if cibadmin --query --xpath "/cib/status[$runs]/node_state[@id='$other' and @expected='down']" > /dev/null 2>&1; then
-        exec corosync-quorumtool -e 1
+    # Beside further nodes, the loss of one does not make this node a majority.
+    [ "$(echo "$other" | wc -w)" = 1 ] || exit 0
+    # Only a member gets a history of resources, and fencing erases it.
+    if records "@expected='down' and lrm" || { records "@expected='down'" && is_newly_fenced; }; then
+        votes=$(field 'Total votes')
+        exec corosync-quorumtool -e "${votes:-1}"
     fi
     sleep 0.5
 done

@@ -1,7 +1,7 @@
 //! A member of libncssdk's group that receives arbitrary messages.
 
 use quorate_ncs::{
-    Address, Config, Effect, Half, Input as Event, Machine, Reason, Request, Survey, process_number,
+    Address, Config, Effect, Electorate, Tie, Input as Event, Machine, Reason, Request, Survey, process_number,
 };
 
 use crate::input::Input;
@@ -121,10 +121,7 @@ fn change(
     let survey = Survey {
         ring,
         joins: [(1, 1), (2, 1)].into(),
-        votes: [(1, 1), (2, 1)].into(),
-        expected_votes: 2,
-        half: Half::Quorate,
-        has_two_node: false,
+        electorate: Electorate::of([1, 2], Tie::Device { needs_vote: true }),
     };
     let inputs = [
         Event::Quorum {

@@ -8,10 +8,9 @@ use std::fmt;
 
 use anyhow::{anyhow, bail};
 use nix::sys::signal::{SigSet, SigmaskHow, Signal};
-use quorate_client::votequorum::InfoFlags;
-use quorate_client::{Error, Options, VoteQuorum};
-use quorate_ncs::observer::{Observation, lone_standing, observe, processes_without_observers};
-use quorate_ncs::{Address, Standing, process_id};
+use quorate_client::Options;
+use quorate_ncs::observer::{Observation, observe, processes_without_observers};
+use quorate_ncs::{Address, Obstacle, Override, process_id};
 use serde::Serialize;
 
 use crate::corosync_client::connection_error;
@@ -31,9 +30,13 @@ pub(crate) struct LockGroup {
     locks: Option<Vec<Lock>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     lone_node: Option<LoneNode>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    no_majority: Option<NoMajority>,
+    #[serde(skip)]
+    obstacle: Option<Obstacle>,
 }
 
-/// Why a node grants no lock, although `two_node` gives it quorum.
+/// The JSON of a node that is alone with `two_node`, and grants no lock.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum LoneNode {
@@ -41,28 +44,84 @@ enum LoneNode {
     NoPacemaker,
 }
 
-impl LoneNode {
-    fn find(options: &Options) -> Result<Option<Self>, Error> {
-        let info = VoteQuorum::connect(options)?.info(0)?;
-        let is_alone = info.total_votes == info.votes;
-        if !is_alone || !info.flags.contains(InfoFlags::QUORATE) {
-            return Ok(None);
+/// The JSON of a quorate ring that grants no lock, because it has no majority.
+#[derive(Clone, Copy, Debug, Serialize)]
+struct NoMajority {
+    votes: u64,
+    total: u64,
+}
+
+/// Says why a quorate node grants no lock, and what ends that.
+fn explain(obstacle: Obstacle, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    const ALONE: &str = "this node is alone with two_node, and grants no lock until the other node \
+                         returns or is known to be down";
+    match obstacle {
+        Obstacle::NoMajority {
+            votes,
+            total,
+            tie_breaker,
+            remedy,
+        } => {
+            writeln!(
+                f,
+                "this partition has quorum, but only {votes} of the {total} votes in the node \
+                 list, and grants no lock until it has a majority"
+            )?;
+            if let Some(node) = tie_breaker {
+                writeln!(
+                    f,
+                    "    of two halves, only the one with node {node} grants locks"
+                )?;
+            }
+            advise("the other nodes are off", remedy, f)
         }
-        Ok(match lone_standing(options)? {
-            Standing::Confirmed => None,
-            Standing::Undecided => Some(Self::AwaitsFencing),
-            Standing::Out => Some(Self::NoPacemaker),
-        })
+        Obstacle::AwaitsFencing => {
+            writeln!(f, "{ALONE}")?;
+            writeln!(
+                f,
+                "    Pacemaker has not fenced that node since its loss; holders keep their locks"
+            )?;
+            writeln!(
+                f,
+                "    if that node is off, run: stonith_admin --confirm NODE"
+            )
+        }
+        Obstacle::NoPacemaker(remedy) => {
+            writeln!(f, "{ALONE}")?;
+            writeln!(
+                f,
+                "    no running Pacemaker of this node answers this user, whose programs are therefore evicted"
+            )?;
+            advise("that node is off", remedy, f)
+        }
     }
 }
 
-impl fmt::Display for LoneNode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("this node is alone with two_node, and grants no lock until the other node returns or is known to be down\n")?;
-        f.write_str(match self {
-            Self::AwaitsFencing => "    Pacemaker has not fenced that node yet; holders keep their locks\n    if that node is off, run: stonith_admin --confirm NODE\n",
-            Self::NoPacemaker => "    no running Pacemaker of this node answers this user, whose programs are therefore evicted\n    if that node is off, run: corosync-quorumtool -e 1\n",
-        })
+fn advise(condition: &str, remedy: Override, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match remedy {
+        Override::Expect(votes) => {
+            writeln!(f, "    if {condition}, run: corosync-quorumtool -e {votes}")
+        }
+        Override::RemoveAndExpect(votes) => {
+            writeln!(
+                f,
+                "    remove the line \"expected_votes: {votes}\" from corosync.conf, because it makes -e {votes} and the alert ineffective"
+            )?;
+            writeln!(
+                f,
+                "    then run corosync-cfgtool -R, and if {condition}: corosync-quorumtool -e {votes}"
+            )
+        }
+        Override::EditNodeList => {
+            writeln!(
+                f,
+                "    corosync-quorumtool -e has no effect with expected_votes_tracking or allow_downscale, or on a removed node"
+            )?;
+            writeln!(
+                f,
+                "    if {condition} for good, list only the running nodes in corosync.conf, and run: corosync-cfgtool -R"
+            )
+        }
     }
 }
 
@@ -99,8 +158,8 @@ impl LockGroup {
     /// Asks the processes that use libncssdk for their lock table.
     pub(crate) fn observe(options: &Options) -> anyhow::Result<Self> {
         let failed = |error| anyhow!(connection_error(&error, options));
-        let lone_node = LoneNode::find(options).map_err(failed)?;
-        let observation = if matches!(lone_node, Some(LoneNode::AwaitsFencing)) {
+        let obstacle = Obstacle::find(options).map_err(failed)?;
+        let observation = if obstacle == Some(Obstacle::AwaitsFencing) {
             // No process answers before fencing has ended.
             processes_without_observers(options).map(|processes| match processes[..] {
                 [] => Observation::Empty,
@@ -114,7 +173,7 @@ impl LockGroup {
             mask.thread_set_mask()?;
             observation
         };
-        let group = match observation.map_err(failed)? {
+        let mut group = match observation.map_err(failed)? {
             Observation::Empty => Self {
                 locks: Some(Vec::new()),
                 ..Self::new(TableState::Empty, Vec::new())
@@ -128,7 +187,16 @@ impl LockGroup {
                 ..Self::new(TableState::Answered, table.members)
             },
         };
-        Ok(Self { lone_node, ..group })
+        group.obstacle = obstacle;
+        match obstacle {
+            Some(Obstacle::NoMajority { votes, total, .. }) => {
+                group.no_majority = Some(NoMajority { votes, total });
+            }
+            Some(Obstacle::AwaitsFencing) => group.lone_node = Some(LoneNode::AwaitsFencing),
+            Some(Obstacle::NoPacemaker(_)) => group.lone_node = Some(LoneNode::NoPacemaker),
+            None => {}
+        }
+        Ok(group)
     }
 
     /// Returns a group whose locks, epoch and master are unknown.
@@ -141,6 +209,8 @@ impl LockGroup {
             processes: processes.into_iter().map(Process::from).collect(),
             locks: None,
             lone_node: None,
+            no_majority: None,
+            obstacle: None,
         }
     }
 
@@ -195,8 +265,8 @@ impl fmt::Display for Process {
 
 impl fmt::Display for LockGroup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(lone_node) = self.lone_node {
-            write!(f, "{lone_node}")?;
+        if let Some(obstacle) = self.obstacle {
+            explain(obstacle, f)?;
         }
         let Some(locks) = &self.locks else {
             writeln!(f, "the processes of libncssdk:")?;

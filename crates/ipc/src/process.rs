@@ -19,7 +19,7 @@ pub use crate::sys::thread::Signals;
 #[doc(hidden)]
 pub use crate::sys::thread::Thread;
 #[doc(hidden)]
-pub use crate::sys::unseen::prints_unseen;
+pub use crate::sys::unseen::output_unseen;
 use crate::sys::{self, close_on_fork};
 use once_cell::race::OnceBool;
 use std::ffi::OsString;

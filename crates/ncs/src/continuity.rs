@@ -26,6 +26,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use crate::electorate::{Electorate, Tie};
 use crate::state::{RING_STEP, first_epoch};
 use crate::types::{node_bit, nodes_of};
 
@@ -42,41 +43,7 @@ pub struct Survey {
     pub ring: u64,
     /// The values of `runtime.members.N.join_count`.
     pub joins: JoinCounts,
-    /// The votes of each node, by node id.
-    pub votes: BTreeMap<u32, u32>,
-    /// The expected votes, including the votes of a quorum device.
-    pub expected_votes: u32,
-    pub half: Half,
-    /// Whether `two_node` is set, with which the quorum of a lone node proves nothing.
-    pub has_two_node: bool,
-}
-
-/// \[OURS\] Whether nodes with exactly half of the votes can have quorum.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Half {
-    /// Half of the votes are never a quorum. This is corosync's default.
-    Inquorate,
-    /// Half of the votes can be a quorum, as with `auto_tie_breaker`.
-    Quorate,
-    /// One of two nodes can keep quorum alone, but cannot gain quorum alone after a restart:
-    /// `two_node` with `wait_for_all`.
-    QuorateUnlessRestarted,
-}
-
-impl Survey {
-    fn votes_of(&self, nodes: u32) -> u64 {
-        let votes = nodes_of(nodes).filter_map(|node| self.votes.get(&node));
-        votes.copied().map(u64::from).sum()
-    }
-
-    fn is_majority(&self, nodes: u32) -> bool {
-        2 * self.votes_of(nodes) > u64::from(self.expected_votes)
-    }
-
-    /// Whether `nodes` have half of the votes, and the other half cannot have quorum.
-    fn is_blocking_half(&self, nodes: u32) -> bool {
-        self.half == Half::Inquorate && 2 * self.votes_of(nodes) == u64::from(self.expected_votes)
-    }
+    pub electorate: Electorate,
 }
 
 /// A ring's sequence number and the bits of its nodes.
@@ -148,7 +115,7 @@ impl Leg {
     }
 
     /// The nodes that have an alibi by corosync's reports alone.
-    fn alibis(&self, survey: &Survey) -> u32 {
+    fn alibis(&self, electorate: &Electorate) -> u32 {
         let rise = self.to.number.saturating_sub(self.from.number);
         if rise == RING_STEP {
             // A node that restarts without raising the number has lost its ring file, and may have
@@ -156,7 +123,10 @@ impl Leg {
             return self.together | (self.to.nodes & !self.from.nodes);
         }
         let has_room_for_ring = rise >= 2 * RING_STEP;
-        let is_ring_of_restarted_node = survey.half == Half::QuorateUnlessRestarted
+        let is_ring_of_restarted_node = electorate.tie
+            == (Tie::Fencing {
+                waits_for_all: true,
+            })
             && self.met == 0
             && rise == RESTART_STEP + 2 * RING_STEP;
         if has_room_for_ring && !is_ring_of_restarted_node {
@@ -167,15 +137,15 @@ impl Leg {
     }
 
     /// Whether the nodes `alibis` include a quorum.
-    fn includes_quorum(&self, alibis: u32, survey: &Survey) -> bool {
+    fn includes_quorum(&self, alibis: u32, electorate: &Electorate) -> bool {
         // A quorum device votes anew at each change, so the first ring is a quorum only until the
         // second change.
-        survey.is_majority(alibis) || includes(alibis, self.to.nodes) || self.is_single_join
+        electorate.is_majority(alibis) || includes(alibis, self.to.nodes) || self.is_single_join
     }
 
     /// Whether corosync's reports prove that no other quorum existed.
-    fn is_proven(&self, survey: &Survey) -> bool {
-        self.includes_quorum(self.alibis(survey), survey)
+    fn is_proven(&self, electorate: &Electorate) -> bool {
+        self.includes_quorum(self.alibis(electorate), electorate)
     }
 
     /// Whether the legs of other nodes, or the other half's lack of votes, prove that no other
@@ -183,18 +153,18 @@ impl Leg {
     ///
     /// Several sides can have this proof, and only the first verdict continues. So the proof is of
     /// no use after a ring in which this node may have missed a verdict.
-    fn is_proven_with(&self, others: impl Iterator<Item = Self>, survey: &Survey) -> bool {
+    fn is_proven_with(&self, others: impl Iterator<Item = Self>, electorate: &Electorate) -> bool {
         let mut alibis = self.together;
         let mut met = self.met;
         for other in others {
             // Ignore a majority's leg: completing this side's proof could evict that majority.
-            if other.from == self.from && !survey.is_majority(other.together) {
+            if other.from == self.from && !electorate.is_majority(other.together) {
                 alibis |= other.together;
                 met |= other.met;
             }
         }
         includes(alibis, met)
-            && (self.includes_quorum(alibis, survey) || survey.is_blocking_half(alibis))
+            && (self.includes_quorum(alibis, electorate) || electorate.is_blocking_half(alibis))
     }
 }
 
@@ -259,7 +229,7 @@ impl RingPath {
         start: Ring,
         rings: &[ReportedRing],
         joins: &JoinCounts,
-        survey: &Survey,
+        electorate: &Electorate,
     ) -> Option<Self> {
         let mut unreported = unreported_joins(start, rings, joins);
         let suspects = nodes_with_joins(&unreported);
@@ -283,7 +253,7 @@ impl RingPath {
             let guessed = seem_to_stay & doubtful & nodes_with_joins(&unreported);
             subtract_joins(&mut unreported, guessed);
             is_guessed |= guessed != 0;
-            let has_quorum = reported.is_quorate || survey.is_majority(ring.nodes);
+            let has_quorum = reported.is_quorate || electorate.is_majority(ring.nodes);
             steps.push(RingStep {
                 ring: ring.number,
                 returned: reported.returned | guessed,
@@ -311,14 +281,25 @@ impl RingPath {
 
     /// Decides whether this path lets the member continue. `others` are the legs in the claims of
     /// other members.
-    pub(crate) fn prove(&self, others: impl Iterator<Item = Leg>, survey: &Survey) -> Continuity {
+    pub(crate) fn prove(
+        &self,
+        others: impl Iterator<Item = Leg>,
+        electorate: &Electorate,
+    ) -> Continuity {
         // Both of two nodes can have a proof, and the other one may have continued at their meeting.
-        let may_have_lost = survey.has_two_node && self.has_lost_rival;
-        if may_have_lost || !self.earlier_legs.iter().all(|leg| leg.is_proven(survey)) {
+        let may_have_lost = electorate.is_pair() && self.has_lost_rival;
+        if may_have_lost
+            || !self
+                .earlier_legs
+                .iter()
+                .all(|leg| leg.is_proven(electorate))
+        {
             Continuity::Unproven
-        } else if survey.is_majority(self.last_leg.together) {
+        } else if electorate.is_majority(self.last_leg.together) {
             Continuity::Majority
-        } else if self.last_leg.is_proven(survey) || self.last_leg.is_proven_with(others, survey) {
+        } else if self.last_leg.is_proven(electorate)
+            || self.last_leg.is_proven_with(others, electorate)
+        {
             Continuity::Proven
         } else {
             Continuity::Unproven

@@ -33,15 +33,15 @@ struct Job {
     milliseconds: c_int,
 }
 
-/// Runs the program at the path `words[0]`, and returns whether it has printed anything. It gets no
-/// environment and none of this process's descriptors. It is killed after `limit`, or as soon as
-/// `interrupt` is readable.
+/// Runs the program at the path `words[0]`, and returns its output, which must fit into a socket's
+/// buffer. It gets none of this process's variables and descriptors, and UTC as its time zone. It is
+/// killed after `limit`, or as soon as `interrupt` is readable.
 ///
 /// Its exit status would be lost if this process ignores `SIGCHLD`. The calling thread must block
 /// the signals that have handlers, which would otherwise run in the keeper.
-pub fn prints_unseen(words: &[&CStr], interrupt: BorrowedFd<'_>, limit: Duration) -> bool {
+pub fn output_unseen(words: &[&CStr], interrupt: BorrowedFd<'_>, limit: Duration) -> Vec<u8> {
     let Ok((mut printed, output)) = UnixStream::pair() else {
-        return false;
+        return Vec::new();
     };
     let words = words.iter().map(|word| word.as_ptr().cast_mut());
     let mut job = Job {
@@ -61,7 +61,12 @@ pub fn prints_unseen(words: &[&CStr], interrupt: BorrowedFd<'_>, limit: Duration
             libc::waitpid(keeper, ptr::null_mut(), libc::__WCLONE);
         }
     }
-    printed.set_nonblocking(true).is_ok() && printed.read_exact(&mut [0]).is_ok()
+    let mut bytes = Vec::new();
+    // The socket has no end while a child of another thread keeps a copy, so the read must not wait.
+    if printed.set_nonblocking(true).is_ok() {
+        let _ = printed.read_to_end(&mut bytes);
+    }
+    bytes
 }
 
 /// Is the keeper's `main`. It may be killed at any moment, so it must not allocate or take a lock.
@@ -80,7 +85,7 @@ extern "C" fn keep(job: *mut c_void) -> c_int {
                 ptr::null(),
                 ptr::null(),
                 job.words.as_ptr(),
-                [ptr::null_mut()].as_ptr(),
+                [c"TZ=UTC0".as_ptr().cast_mut(), ptr::null_mut()].as_ptr(),
             ) == 0;
         if has_started {
             libc::close(pipe[1]);
@@ -133,21 +138,20 @@ mod tests {
 
     const LONG: Duration = Duration::from_secs(600);
 
-    fn shell(script: &CStr, limit: Duration, is_interrupted: bool) -> bool {
+    fn shell(script: &CStr, limit: Duration, is_interrupted: bool) -> Vec<u8> {
         let (interrupt, mut other_end) = UnixStream::pair().unwrap();
         // SAFETY: the call takes no pointers, and lets a child inherit the descriptor.
         unsafe { libc::fcntl(other_end.as_raw_fd(), libc::F_SETFD, 0) };
         if is_interrupted {
             other_end.write_all(b"x").unwrap();
         }
-        prints_unseen(&[c"/bin/sh", c"-c", script], interrupt.as_fd(), limit)
+        output_unseen(&[c"/bin/sh", c"-c", script], interrupt.as_fd(), limit)
     }
 
     #[test]
     #[cfg_attr(miri, ignore)]
-    fn output_decides() {
-        assert!(shell(c"echo found", LONG, false));
-        assert!(!shell(c"echo missing >&2", LONG, false));
+    fn only_standard_output_is_returned() {
+        assert_eq!(shell(c"echo missing >&2; date +%Z", LONG, false), b"UTC\n");
     }
 
     #[test]
@@ -155,13 +159,16 @@ mod tests {
     fn command_inherits_nothing() {
         let script =
             c"test -z \"$HOME\" && test $(ls -l /proc/$$/fd | grep -c socket:) = 1 && echo";
-        assert!(shell(script, LONG, false));
+        assert_eq!(shell(script, LONG, false), b"\n");
     }
 
     #[test]
     #[cfg_attr(miri, ignore)]
     fn limit_and_interrupt_kill_the_command() {
-        assert!(!shell(c"exec sleep 600", Duration::from_millis(10), false));
-        assert!(!shell(c"exec sleep 600", LONG, true));
+        assert_eq!(
+            shell(c"exec sleep 600", Duration::from_millis(10), false),
+            b""
+        );
+        assert_eq!(shell(c"exec sleep 600", LONG, true), b"");
     }
 }

@@ -23,7 +23,9 @@ impl Machine {
     /// must then feed [`Input::Standing`](super::Input::Standing) at intervals.
     #[must_use]
     pub fn due_standing(&self) -> Option<u64> {
-        let survey = self.current_survey().filter(|survey| survey.has_two_node)?;
+        let survey = self
+            .current_survey()
+            .filter(|survey| survey.electorate.is_pair())?;
         let is_applied = self.member().is_some_and(|state| state.ring == survey.ring);
         let is_due = self.view_change.nodes().len() == 1
             && self.reports.standings.get(&survey.ring) != Some(&Standing::Confirmed);
@@ -61,6 +63,11 @@ impl Machine {
         };
         let (process, handle) = (self.config.process, call.handle);
         let holder = state.locks.holder(&call.key);
+        let holder = if self.doubts.withheld.contains(&request) {
+            None
+        } else {
+            holder
+        };
         match call.op {
             LockCall::Lock => self.report_queued(request, out),
             LockCall::TryLock => {

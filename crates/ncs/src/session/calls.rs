@@ -11,6 +11,7 @@
 //! does not know of and never releases.
 
 use super::core::{Call, CallingThread, Core};
+use super::receipts::PROBE_AFTER;
 use super::threads::{self, WAIT_FOR_THREADS};
 use super::{Sdk, Step, Wait, after, wait_until};
 use crate::types::Key;
@@ -110,10 +111,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         if membership.is_some() && membership == core.membership.as_ref().map(|member| member.id) {
             self.feed(core, Input::Deregister { handle });
         }
-        if let Some(membership) = &core.membership {
-            // Wake the reader, which leaves the group if this was the last handle.
-            membership.connections.wakeup.wake();
-        }
+        // The reader leaves the group if this was the last handle.
+        core.wake_reader();
         self.changed.notify();
     }
 
@@ -202,6 +201,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         limit: Option<Duration>,
         request: &mut Option<u64>,
     ) -> Result<Step<(), Wait>, Refused> {
+        let is_first_step = request.is_none();
         let request = match *request {
             Some(request) => request,
             None => *request.insert(self.start(core, call, handle, key, limit)?),
@@ -220,13 +220,22 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             };
         }
         let (deadline, code) = pending.timeout();
-        match wait_until(self.completions(request), deadline) {
-            Some(wait) => Ok(Step::Wait(wait)),
-            None => {
-                self.withdraw(core, request);
-                Err(code.into())
+        let Some(mut wait) = wait_until(self.completions(request), deadline) else {
+            self.withdraw(core, request);
+            return Err(code.into());
+        };
+        // The sleeping reader does not know of the request, and waking it at once would slow every
+        // call down. So this thread tells it only if the request takes long.
+        if !pending.is_queued && core.may_lose_messages() {
+            if !is_first_step {
+                core.wake_reader();
             }
+            wait.limit = Some(
+                wait.limit
+                    .map_or(PROBE_AFTER, |limit| limit.min(PROBE_AFTER)),
+            );
         }
+        Ok(Step::Wait(wait))
     }
 
     /// Records a new call on the lock `name`, multicasts its request, and returns the request's
@@ -321,7 +330,11 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 };
                 self.feed(core, Input::Unlock(release));
             }
-            Some(_) => {}
+            Some(_) => return,
+        }
+        // No thread waits for that message, so the reader must see to it.
+        if core.may_lose_messages() {
+            core.wake_reader();
         }
     }
 }

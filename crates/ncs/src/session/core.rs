@@ -10,6 +10,7 @@
 
 use super::callbacks::Dispatch;
 use super::connections::Connections;
+use super::receipts::Receipts;
 use super::reporter::Reporter;
 use super::threads::Threads;
 use crate::types::Key;
@@ -63,6 +64,7 @@ pub(super) struct Membership {
     /// Whether corosync's flow control has refused a message of `outbox`. Only the reader then
     /// tries to send again. Other threads just append their messages.
     pub(super) is_backlogged: bool,
+    pub(super) receipts: Receipts,
     /// Whether this process is about to leave the group. A new `NCS_Register` must then wait for
     /// the next membership.
     pub(super) is_closing: bool,
@@ -196,6 +198,18 @@ impl<C> Core<C> {
             .as_ref()
             .filter(|membership| Some(membership.id) == id)
             .ok_or(Code::NotMember)
+    }
+
+    pub(super) fn wake_reader(&self) {
+        if let Some(membership) = &self.membership {
+            membership.connections.wakeup.wake();
+        }
+    }
+
+    /// Whether corosync may drop a message. A simulated one never does, and a timer for that would
+    /// hide from it that a program waits for ever.
+    pub(super) fn may_lose_messages(&self) -> bool {
+        !self.reporter.is_simulated()
     }
 
     /// Frees the memory that the empty maps and the callback queue still keep, once no registration

@@ -155,7 +155,10 @@ impl Membership {
     pub(super) fn flush(&mut self) {
         while let Some(message) = self.outbox.front() {
             match self.send(message) {
-                Ok(()) => drop(self.outbox.pop_front()),
+                Ok(()) => {
+                    self.outbox.pop_front();
+                    self.receipts.count_sent();
+                }
                 Err(Error::Ipc(IpcError::FlowControl)) => {
                     // Wake the reader so that it starts its retry timer, but only once: it calls
                     // this method itself, and would otherwise never sleep.
@@ -175,6 +178,14 @@ impl Membership {
             }
         }
         self.is_backlogged = false;
+    }
+
+    /// Sends a probe if messages have been outstanding for long. If corosync refuses it, the next
+    /// one serves.
+    pub(super) fn probe(&mut self) {
+        if let Some(probe) = self.receipts.take_due_probe() {
+            let _ = self.send(&probe);
+        }
     }
 
     /// Multicasts a message. This must not block on a stopped daemon's full socket, because the

@@ -46,15 +46,18 @@
 mod callbacks;
 mod calls;
 pub(crate) mod configuration;
-mod connections;
+pub(crate) mod connections;
 mod core;
 mod effects;
+mod key_watch;
 mod reader;
+mod receipts;
 mod registration;
 mod reporter;
 pub(crate) mod survey;
 mod threads;
 mod token_watch;
+pub(crate) mod voting;
 
 pub use callbacks::{Callback, Dispatch};
 pub use calls::{Deregistration, Refused};

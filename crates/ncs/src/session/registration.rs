@@ -177,10 +177,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             registered.node = membership.node;
         }
         self.feed(core, Input::Register { handle });
-        if let Some(membership) = &core.membership {
-            // The reader removes the handle if the caller does not collect it.
-            membership.connections.wakeup.wake();
-        }
+        // The reader removes the handle if the caller does not collect it.
+        core.wake_reader();
     }
 
     /// Deletes each unfinished registration that its thread has abandoned according to `has_left`,

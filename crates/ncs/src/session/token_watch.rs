@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use quorate_client::cmap::Map;
 use quorate_client::{Cmap, Endpoint, Error, Options, Value};
 
-use super::configuration::get_u32;
+use super::configuration::time_to_form_ring;
 use crate::join::connect_with_retry;
 
 const TOKENS: &str = "stats.srp.orf_token_rx";
@@ -84,13 +84,7 @@ impl TokenWatch {
             return Ok(false);
         }
         self.missed_checks += 1;
-        let timeout = |name| {
-            let milliseconds = get_u32(cmap, &format!("runtime.config.totem.{name}"))?;
-            Ok::<_, Error>(
-                milliseconds.map_or(Duration::MAX, |it| Duration::from_millis(it.into())),
-            )
-        };
-        let to_form_ring = timeout("token")?.saturating_add(timeout("consensus")?);
+        let to_form_ring = time_to_form_ring(cmap)?.unwrap_or(Duration::MAX);
         // The first missed check may be less than one interval after the last token.
         Ok(INTERVAL * (self.missed_checks - 1) / 2 >= to_form_ring)
     }

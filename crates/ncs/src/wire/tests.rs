@@ -95,6 +95,7 @@ fn samples() -> Vec<Message> {
             reserved: [a].into(),
             addresses: [(2, [10, 0, 0, 2].into())].into(),
         }),
+        Message::Barrier {},
     ]
 }
 
@@ -136,7 +137,7 @@ fn message_of_wrong_length_is_refused() {
 #[test]
 fn message_of_other_version_is_unknown() {
     let bytes = Message::Leaving { node: 1 }.encode();
-    for (at, what) in [(0, b'X'), (4, 2), (5, 1), (6, 0), (6, 17), (7, 1)] {
+    for (at, what) in [(0, b'X'), (4, 2), (5, 1), (6, 0), (6, 18), (7, 1)] {
         let mut other = bytes.clone();
         other[at] = what;
         assert_eq!(
@@ -215,7 +216,7 @@ fn node_beyond_32_is_refused() {
 
 proptest! {
     #[test]
-    fn random_bytes_never_panic(mut bytes in prop::collection::vec(any::<u8>(), 8..200), kind in 0..17u8) {
+    fn random_bytes_never_panic(mut bytes in prop::collection::vec(any::<u8>(), 8..200), kind in 0..19u8) {
         bytes[..8].copy_from_slice(&[b'N', b'C', b'S', b'Q', 1, 0, kind, 0]);
         if let Ok(message) = Message::decode(&bytes) {
             prop_assert_eq!(message.encode(), bytes);

@@ -1,7 +1,7 @@
 //! Actions of programs, daemons and the network.
 
 use quorate_ncs::{
-    Config, Half, Input, Machine, Reason, Request, Survey, node_bit, process_number,
+    Config, Electorate, Input, Machine, Reason, Request, Survey, Tie, node_bit, process_number,
 };
 
 use crate::cluster::Item;
@@ -56,10 +56,7 @@ impl World {
         let survey = Survey {
             ring,
             joins: self.ips.keys().map(|node| (*node, joins(*node))).collect(),
-            votes: self.ips.keys().map(|node| (*node, 1)).collect(),
-            expected_votes: self.ips.len() as u32,
-            half: Half::Inquorate,
-            has_two_node: false,
+            electorate: Electorate::of(self.ips.keys().copied(), Tie::Nobody),
         };
         self.feed(p, Input::Survey(&survey), None);
     }

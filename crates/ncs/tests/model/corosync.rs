@@ -15,7 +15,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use quorate_ncs::{Address, Half, JoinCounts, Reason, Survey, node_bit};
+use quorate_ncs::{Address, Electorate, JoinCounts, Reason, Survey, Tie, node_bit};
 
 pub(crate) fn ids(nodes: u32) -> impl Iterator<Item = u32> {
     (1..=u32::BITS - nodes.leading_zeros()).filter(move |node| nodes & node_bit(*node) != 0)
@@ -28,6 +28,10 @@ pub(crate) enum Voting {
     Device,
     /// Each of two nodes has quorum, once it has met the other.
     TwoNode,
+    /// Every ring has quorum, as options such as `last_man_standing` can bring about.
+    Lax {
+        tie_breaker: Option<u32>,
+    },
 }
 
 /// What a ring delivers to its nodes.
@@ -51,6 +55,8 @@ pub(crate) enum Notice {
         reason: Reason,
     },
     Ring(usize),
+    /// cmap reports that the other of two nodes has left.
+    RingBroke,
     NodeList {
         ring: usize,
         left: u32,
@@ -160,12 +166,16 @@ impl Corosync {
         (ring.missed.is_empty() && ids(ring.nodes).all(is_idle)).then_some(index)
     }
 
-    fn expected_votes(&self) -> u32 {
-        self.daemons.len() as u32 + u32::from(self.voting == Voting::Device)
+    pub(crate) fn has_most_votes(&self, nodes: u32) -> bool {
+        let has_tie_breaker = matches!(self.voting, Voting::Lax { tie_breaker: Some(node) } if nodes & node_bit(node) != 0);
+        2 * nodes.count_ones() + u32::from(has_tie_breaker) > self.daemons.len() as u32
     }
 
-    pub(crate) fn has_most_votes(&self, nodes: u32) -> bool {
-        nodes.count_ones() > self.expected_votes() / 2
+    /// Whether locks may be held in a ring, at least once Pacemaker has decided.
+    pub(crate) fn may_count(&self, ring: usize) -> bool {
+        let ring = &self.rings[ring];
+        let is_lax = matches!(self.voting, Voting::Lax { .. });
+        ring.had_quorum && (!is_lax || self.has_most_votes(ring.nodes))
     }
 
     fn has_quorum(&self, nodes: u32) -> bool {
@@ -173,6 +183,7 @@ impl Corosync {
         let had_quorum = |stay: &Stay| self.rings[stay.ring].had_quorum;
         let wins_tie = match self.voting {
             Voting::Majority => false,
+            Voting::Lax { .. } => return true,
             Voting::Device => nodes & node_bit(1) != 0,
             Voting::TwoNode => {
                 ids(nodes).all(|node| self.daemon(node).stays.iter().any(had_quorum))
@@ -182,16 +193,18 @@ impl Corosync {
     }
 
     pub(crate) fn survey(&self, node: u32, ring: u64) -> Survey {
+        let tie = match self.voting {
+            Voting::Majority => Tie::Nobody,
+            Voting::Device => Tie::Device { needs_vote: true },
+            Voting::TwoNode => Tie::Fencing {
+                waits_for_all: true,
+            },
+            Voting::Lax { tie_breaker } => tie_breaker.map_or(Tie::Nobody, Tie::Node),
+        };
         Survey {
             ring,
             joins: self.daemon(node).joins.clone(),
-            votes: ids(self.all_nodes()).map(|node| (node, 1)).collect(),
-            expected_votes: self.expected_votes(),
-            half: match self.voting {
-                Voting::TwoNode => Half::QuorateUnlessRestarted,
-                Voting::Majority | Voting::Device => Half::Inquorate,
-            },
-            has_two_node: self.voting == Voting::TwoNode,
+            electorate: Electorate::of(ids(self.all_nodes()), tie),
         }
     }
 
@@ -206,7 +219,43 @@ impl Corosync {
         }
     }
 
+    /// Whether a node of two has queued a message, and lacks earlier messages of the other node.
+    pub(crate) fn has_gap(&self, node: u32) -> bool {
+        let is_cut_off = |ring: usize| self.rings[ring].receivers & node_bit(node) == 0;
+        self.voting == Voting::TwoNode
+            && self.complete_ring(node).is_some_and(is_cut_off)
+            && matches!(self.daemon(node).outbox.front(), Some(Item::Message(..)))
+    }
+
+    /// Forms a ring of a node that [has a gap](Self::has_gap). The node has still got the token, and
+    /// now receives what it has sent then.
+    pub(crate) fn form_ring_after_gap(&mut self, node: u32) {
+        self.notices.push((node, Notice::RingBroke));
+        let is_message = |item: &mut Item| matches!(item, Item::Message(..));
+        while let Some(item) = self.daemon_mut(node).outbox.pop_front_if(is_message) {
+            self.deliver(node, &item);
+        }
+        self.install_ring(node_bit(node));
+    }
+
     pub(crate) fn form_ring(&mut self, nodes: u32) {
+        for node in ids(nodes) {
+            if self.voting == Voting::TwoNode && self.loses_other(node, nodes) {
+                self.notices.push((node, Notice::RingBroke));
+            }
+        }
+        self.install_ring(nodes);
+    }
+
+    /// Whether the other of two nodes leaves this node's ring, or leaves and returns, if `nodes` form
+    /// the next.
+    fn loses_other(&self, node: u32, nodes: u32) -> bool {
+        let old = self.ring_of(node);
+        let had_both = old.is_some_and(|ring| self.rings[ring].nodes == 0b11);
+        had_both && (nodes != 0b11 || self.ring_of(3 - node) != old)
+    }
+
+    fn install_ring(&mut self, nodes: u32) {
         let highest = ids(nodes).map(|node| self.daemon(node).stored_number).max();
         let number = highest.expect("a ring has a node") + 4;
         let origins: Vec<_> = ids(nodes).map(|node| (node, self.ring_of(node))).collect();
@@ -335,9 +384,10 @@ impl Corosync {
         for receiver in ids(audience) {
             self.deliver(receiver, &item);
         }
+        self.rings[stay.ring].had_quorum |= item == Item::QuorumResult(true);
+        let may_count = self.may_count(stay.ring);
         let ring = &mut self.rings[stay.ring];
-        ring.had_quorum |= item == Item::QuorumResult(true);
-        ring.has_ruled |= ring.had_quorum && (self.voting != Voting::TwoNode || nodes == 0b11);
+        ring.has_ruled |= may_count && (self.voting != Voting::TwoNode || nodes == 0b11);
         ring.receivers = audience;
         if audience != nodes {
             ring.missed.push(item);

@@ -343,7 +343,7 @@ impl Judge {
     fn inspect_member(&mut self, program: Address, ring: usize, past: &Past, corosync: &Corosync) {
         let record = self.records[&program].clone();
         let view = record.last_view();
-        let is_member = !past.is_dropped && corosync.rings[ring].had_quorum;
+        let is_member = !past.is_dropped && corosync.may_count(ring);
         self.require(
             is_member,
             Guarantee::Eviction,

@@ -19,11 +19,12 @@
 //! | three nodes | 2 new rings; 1 ring and 1 action | 3 new rings; 2 rings and 1 action |
 //! | three nodes, corosync before 3.1 | 1 ring and 1 action | 3 rings |
 //! | two nodes: plain, with a device, with `two_node` | 3 rings | 4 rings; 2 rings and 1 action |
+//! | three nodes, and two with a tie breaker, where every ring has quorum | 2 rings | 3 rings; 2 rings and 1 action |
 //! | two nodes with ghosts, and two programs on each | 1 ring and 1 action | 3 actions; 1 ring and 2 actions |
 //! | three nodes with ghosts | none | 3 actions; 1 ring and 1 action |
 //!
-//! That target also plays 290,000 random histories with up to 8 rings and 8 actions on two to five
-//! nodes, 200,000 of them with ghosts.
+//! That target also plays 350,000 random histories with up to 8 rings and 8 actions on two to five
+//! nodes, 240,000 of them with ghosts.
 //! The model leaves out the library's threads and connections, changes of votes or of the node
 //! list, and rings that only some of their nodes install. Its quorum device always prefers the same
 //! side.
@@ -34,14 +35,15 @@ mod pacemaker;
 mod program;
 mod world;
 
-use quorate_ncs::node_bit;
+use quorate_ncs::{Address, node_bit, process_number};
 use quorate_random::Rng;
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
 use corosync::Voting;
 use guarantees::Guarantee;
+use pacemaker::Pacemaker;
 use program::Defect;
-use world::{Event, Setup, World};
+use world::{Action, Event, Setup, World};
 
 const THREE_NODES: Setup = Setup {
     nodes: 3,
@@ -136,6 +138,18 @@ fn two_nodes_keep_guarantees_in_every_history() {
 }
 
 #[test]
+fn quorum_for_every_ring_keeps_guarantees_in_every_history() {
+    for (nodes, tie_breaker) in [(3, None), (2, Some(2))] {
+        let setup = Setup {
+            nodes,
+            voting: Voting::Lax { tie_breaker },
+            ..THREE_NODES
+        };
+        check_all(setup, &[(2, 0)], &[(3, 0), (2, 1)]);
+    }
+}
+
+#[test]
 fn ghosts_and_reused_process_ids_keep_guarantees_in_every_history() {
     let setup = Setup {
         nodes: 2,
@@ -222,7 +236,16 @@ fn larger_clusters_keep_guarantees_in_random_histories() {
         (3, 1, Voting::Majority, false),
         (4, 1, Voting::Majority, true),
         (4, 1, Voting::Device, true),
+        (
+            4,
+            1,
+            Voting::Lax {
+                tie_breaker: Some(2),
+            },
+            true,
+        ),
         (5, 1, Voting::Majority, true),
+        (5, 1, Voting::Lax { tie_breaker: None }, true),
     ] {
         let setup = Setup {
             nodes,
@@ -266,12 +289,17 @@ fn planted_defects_break_guarantees() {
         voting: Voting::TwoNode,
         ..THREE_NODES
     };
+    let lax = Setup {
+        voting: Voting::Lax { tie_breaker: None },
+        ..THREE_NODES
+    };
     for (setup, defect, guarantee) in [
         (THREE_NODES, Defect::ClaimsAllVotes, Guarantee::Eviction),
         (THREE_NODES, Defect::HidesVotes, Guarantee::Majority),
         (THREE_NODES, Defect::HidesJoins, Guarantee::Callbacks),
         (THREE_NODES, Defect::TakesNoSurvey, Guarantee::Progress),
         (two_nodes, Defect::TrustsTwoNode, Guarantee::Eviction),
+        (lax, Defect::TrustsQuorum, Guarantee::Eviction),
     ] {
         let beginnings = World::beginnings(Setup {
             defect: Some(defect),
@@ -285,6 +313,74 @@ fn planted_defects_break_guarantees() {
             !end.keeps(guarantee)
         });
         assert!(is_broken, "no history with {defect:?} breaks {guarantee:?}");
+    }
+}
+
+/// Node 2 goes on because the Pacemaker of node 1 has stopped, whose holder sleeps until it runs again.
+#[test]
+fn holder_that_has_missed_a_restart_of_pacemaker_is_evicted() {
+    for defect in [None, Some(Defect::IgnoresGap), Some(Defect::TrustsRecord)] {
+        let setup = Setup {
+            nodes: 2,
+            voting: Voting::TwoNode,
+            defect,
+            actions: 2,
+            ..THREE_NODES
+        };
+        let mut world = World::beginnings(setup)
+            .pop()
+            .expect("the last has a stopped Pacemaker");
+        let program = Address {
+            node: 1,
+            pid: process_number(1),
+        };
+        for event in [
+            Event::Action(Action::Stop(program)),
+            Event::Ring(0b01),
+            Event::Ring(0b10),
+            Event::Action(Action::Pacemaker(Pacemaker::Restarted(1))),
+            Event::Continue {
+                program,
+                cpg_first: false,
+            },
+        ] {
+            world.apply(event);
+            world.settle();
+        }
+        assert_eq!(world.violation().is_none(), defect.is_none(), "{defect:?}");
+    }
+}
+
+/// Node 1 releases the lock and takes it again. Node 2 receives only the release, and then its own request.
+#[test]
+fn free_lock_in_the_last_messages_has_one_holder() {
+    for defect in [None, Some(Defect::HidesBrokenRing)] {
+        let setup = Setup {
+            nodes: 2,
+            voting: Voting::TwoNode,
+            defect,
+            actions: 2,
+            ..THREE_NODES
+        };
+        let mut world = World::beginnings(setup).swap_remove(0b01);
+        let [first, second] = [1, 2].map(|node| Address {
+            node,
+            pid: process_number(1),
+        });
+        let mut event = Event::Action(Action::Start(second));
+        // The first callback comes with the registration, and the request follows it.
+        while world.apply(event).is_empty() {
+            let [.., progress] = world.possible_events();
+            event = progress[0];
+        }
+        world.apply(Event::Action(Action::HandOver(first)));
+        for audience in [0b11, 0b01] {
+            world.apply(Event::Step { node: 1, audience });
+        }
+        world.apply(Event::RingAfterGap(2));
+        world.apply(Event::Ring(0b01));
+        world.settle();
+        assert_eq!(world.keeps(Guarantee::OneHolder), defect.is_none());
     }
 }
 

@@ -2,7 +2,9 @@
 
 use std::net::IpAddr;
 
-use quorate_ncs::{Address, Code, Config, Effect, Input, Machine, Reason, Request, Standing, View};
+use quorate_ncs::{
+    Address, Code, Config, Effect, Input, Machine, Reason, Request, Standing, Tie, View,
+};
 
 use crate::corosync::{Corosync, Item, Notice, ids};
 
@@ -36,6 +38,13 @@ pub(crate) enum Defect {
     ClaimsAllVotes,
     TakesNoSurvey,
     TrustsTwoNode,
+    /// Lets every quorate ring count.
+    TrustsQuorum,
+    /// Takes Pacemaker's record "down" without evidence.
+    TrustsRecord,
+    /// Keeps its locks beside a Pacemaker that may have restarted.
+    IgnoresGap,
+    HidesBrokenRing,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -127,8 +136,9 @@ impl Program {
     /// Continues after a stop, and reads one connection before the other.
     pub(crate) fn resume(&mut self, cpg_first: bool) {
         self.is_stopped = false;
+        // The reader takes cmap's events before any other.
         self.unread
-            .sort_by_key(|notice| is_of_cpg(notice) != cpg_first);
+            .sort_by_key(|notice| (*notice != Notice::RingBroke, is_of_cpg(notice) != cpg_first));
     }
 
     /// Reads all notices, and takes the survey if the daemon answers.
@@ -141,11 +151,17 @@ impl Program {
             let mut survey = corosync.survey(node, ring);
             match self.defect {
                 Some(Defect::HidesJoins) => survey.joins.clear(),
-                Some(Defect::HidesVotes) => survey.votes.clear(),
-                Some(Defect::ClaimsAllVotes) => survey.expected_votes = 1,
+                Some(Defect::HidesVotes) => {
+                    survey.electorate.votes.clear();
+                    survey.electorate.is_overridden = true;
+                }
+                Some(Defect::ClaimsAllVotes) => survey.electorate.total = 1,
                 Some(Defect::TakesNoSurvey) => return,
-                Some(Defect::TrustsTwoNode) => survey.has_two_node = false,
-                None => {}
+                Some(Defect::TrustsTwoNode) => {
+                    survey.electorate.tie = Tie::Device { needs_vote: true }
+                }
+                Some(Defect::TrustsQuorum) => survey.electorate.is_overridden = true,
+                _ => {}
             }
             self.feed(Input::Survey(&survey), corosync);
         }
@@ -196,6 +212,8 @@ impl Program {
                     corosync,
                 );
             }
+            Notice::RingBroke if self.defect == Some(Defect::HidesBrokenRing) => {}
+            Notice::RingBroke => self.feed(Input::RingBroke, corosync),
             Notice::NodeList { ring, left } => {
                 let input = Input::NodeList {
                     ring: number(ring),
@@ -254,5 +272,8 @@ impl Program {
 }
 
 fn is_of_cpg(notice: &Notice) -> bool {
-    !matches!(notice, Notice::NodeList { .. } | Notice::Quorum { .. })
+    !matches!(
+        notice,
+        Notice::NodeList { .. } | Notice::Quorum { .. } | Notice::RingBroke
+    )
 }

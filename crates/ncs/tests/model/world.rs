@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
 
-use quorate_ncs::{Address, Input, Standing, node_bit, process_number};
+use quorate_ncs::{Address, Input, Record, Standing, node_bit, process_number};
 
 use crate::corosync::{Corosync, Item, Notice, Voting, ids};
 use crate::guarantees::{Guarantee, Judge, Violation};
@@ -34,6 +34,8 @@ pub(crate) struct Setup {
 pub(crate) enum Event {
     /// The nodes with these bits form a ring.
     Ring(u32),
+    /// This node forms a ring of its own, and first receives its last messages.
+    RingAfterGap(u32),
     /// A node's next step reaches the nodes with these bits.
     Step {
         node: u32,
@@ -61,8 +63,8 @@ pub(crate) enum Action {
     Reboot(u32),
     /// The other node reboots this one, and records it as down.
     Fence(u32),
-    /// Pacemaker stops cleanly on a node, or runs on both nodes again.
-    RecordDown(Option<u32>),
+    /// Pacemaker stops cleanly on a node, starts there behind a split, or runs on both nodes again.
+    Pacemaker(Pacemaker),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -101,7 +103,7 @@ impl World {
             worlds.extend(haunted);
         }
         if setup.voting == Voting::TwoNode {
-            let pacemaker = Pacemaker { down: Some(1) };
+            let pacemaker = Pacemaker::Stopped(1);
             let halved = worlds
                 .clone()
                 .into_iter()
@@ -165,6 +167,8 @@ impl World {
         let all = self.corosync.all_nodes();
         if self.setup.rings > 0 {
             rings.extend((1..=all).map(Event::Ring));
+            let with_gap = ids(all).filter(|node| self.corosync.has_gap(*node));
+            rings.extend(with_gap.map(Event::RingAfterGap));
         }
         for node in ids(all) {
             for audience in self.corosync.audiences(node) {
@@ -186,7 +190,7 @@ impl World {
             } else if state.has_timer() {
                 actions.push(Event::Timeout(program));
             } else if state.is_asking() {
-                let standing = self.pacemaker.standing(program.node);
+                let standing = self.standing(program.node);
                 if standing != Standing::Undecided || !state.awaits_fencing() {
                     progress.push(Event::Answer(program, standing));
                 }
@@ -199,6 +203,15 @@ impl World {
         [rings, cuts, actions, progress]
     }
 
+    fn standing(&self, node: u32) -> Standing {
+        let has_watched = self.pacemaker.is_watched(node);
+        match (self.pacemaker.record(node), self.setup.defect) {
+            (Record::Stranger, Some(Defect::TrustsRecord)) => Standing::Confirmed,
+            (record, Some(Defect::IgnoresGap)) => record.standing(true),
+            (record, _) => record.standing(has_watched),
+        }
+    }
+
     fn possible_actions(&self, node: u32) -> Vec<Action> {
         let mut actions = vec![Action::Reboot(node)];
         let daemon = self.corosync.daemon(node);
@@ -208,10 +221,17 @@ impl World {
             let is_alone =
                 ring.is_some_and(|ring| self.corosync.rings[ring].nodes == node_bit(node));
             let is_whole = !is_alone && self.corosync.idle_ring(node).is_some();
-            actions.extend(match self.pacemaker.down {
-                None if is_alone => Some(Action::Fence(3 - node)),
-                None if is_whole => Some(Action::RecordDown(Some(node))),
-                Some(down) if is_whole && down == node => Some(Action::RecordDown(None)),
+            let mut programs = self.programs.iter().filter(|(it, _)| it.node == node);
+            let is_unwatched = is_alone && programs.all(|(_, it)| it.is_stopped);
+            actions.extend(match self.pacemaker {
+                Pacemaker::Joined if is_alone => Some(Action::Fence(3 - node)),
+                Pacemaker::Joined if is_whole => Some(Action::Pacemaker(Pacemaker::Stopped(node))),
+                Pacemaker::Stopped(own) if own == node && is_unwatched => {
+                    Some(Action::Pacemaker(Pacemaker::Restarted(node)))
+                }
+                apart if is_whole && apart.outsider() == Some(node) => {
+                    Some(Action::Pacemaker(Pacemaker::Joined))
+                }
                 _ => None,
             });
         }
@@ -246,6 +266,13 @@ impl World {
             Event::Ring(nodes) => {
                 self.setup.rings -= 1;
                 self.corosync.form_ring(nodes);
+                if let (Pacemaker::Fenced(node), 0b11) = (self.pacemaker, nodes) {
+                    self.pacemaker = Pacemaker::Returned(node);
+                }
+            }
+            Event::RingAfterGap(node) => {
+                self.setup.rings -= 1;
+                self.corosync.form_ring_after_gap(node);
             }
             Event::Step { node, audience } => self.corosync.step(node, audience),
             Event::Action(action) => {
@@ -320,9 +347,9 @@ impl World {
             }
             Action::Fence(node) => {
                 self.act(Action::Reboot(node));
-                self.pacemaker.down = Some(node);
+                self.pacemaker = Pacemaker::Fenced(node);
             }
-            Action::RecordDown(down) => self.pacemaker.down = down,
+            Action::Pacemaker(state) => self.pacemaker = state,
         }
     }
 

@@ -4,13 +4,15 @@ mod calls;
 mod continuity;
 mod crowds;
 mod group;
+mod last_messages;
+mod majority;
 mod merges;
 mod nodes;
 mod starts;
 mod two_node;
 
 use quorate_ncs::{
-    Address, Code, Config, Effect, Half, Input, Machine, Reason, Request, Survey, View,
+    Address, Code, Config, Effect, Electorate, Input, Machine, Reason, Request, Survey, Tie, View,
     process_number,
 };
 
@@ -31,6 +33,11 @@ const LOCK_OF_OTHER: Input<'_> = Input::Deliver {
 };
 /// How many deliveries may wait.
 const QUEUE_LIMIT: usize = 1 << 17;
+
+const PAIR: Tie = Tie::Fencing {
+    waits_for_all: true,
+};
+const DEVICE: Tie = Tie::Device { needs_vote: true };
 
 /// The only machine of its group: it receives all its messages.
 struct Alone {
@@ -99,6 +106,12 @@ impl Alone {
         self.feed(Input::Survey(&self.survey.clone()));
     }
 
+    fn reconfigure(&mut self, change: impl FnOnce(&mut Electorate)) {
+        change(&mut self.survey.electorate);
+        self.feed(Input::Reconfigured);
+        self.feed(Input::Survey(&self.survey.clone()));
+    }
+
     fn done(&mut self) -> Vec<Effect> {
         std::mem::take(&mut self.done)
     }
@@ -106,14 +119,10 @@ impl Alone {
 
 /// The survey of a cluster of `nodes`, which have one vote each.
 fn survey(ring: u64, nodes: &[u32]) -> Survey {
-    let ones = || nodes.iter().map(|node| (*node, 1)).collect();
     Survey {
         ring,
-        joins: ones(),
-        votes: ones(),
-        expected_votes: nodes.len() as u32,
-        half: Half::Inquorate,
-        has_two_node: false,
+        joins: nodes.iter().map(|node| (*node, 1)).collect(),
+        electorate: Electorate::of(nodes.iter().copied(), Tie::Nobody),
     }
 }
 

@@ -113,16 +113,16 @@ fn node_with_highest_address_is_next_master() {
 
 #[test]
 fn node_id_above_32_is_not_supported() {
-    let mut alone = Alone::in_ring(&[1, 33]);
+    let mut alone = Alone::in_ring(&[1, 2, 33]);
     alone.feed(Input::Register { handle: 7 });
     assert_eq!(alone.done(), [registered(7, Code::NotSupported)]);
-    alone.ring(8, &[1]);
+    alone.ring(8, &[1, 2]);
     alone.feed(Input::Register { handle: 7 });
     assert!(
         alone.done().contains(&registered(7, Code::Success)),
         "after it has left"
     );
-    alone.ring(12, &[1, 33]);
+    alone.ring(12, &[1, 2, 33]);
     assert_eq!(
         alone.done(),
         [],

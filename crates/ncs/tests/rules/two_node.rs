@@ -1,16 +1,15 @@
 //! What a lone node of two does until the other node is known to be down.
 
-use quorate_ncs::{Code, Effect, Half, Input, Standing};
+use quorate_ncs::{Code, Effect, Input, Standing};
 
-use crate::{Alone, FIRST, QUEUE_LIMIT, call, callback, completed, registered};
+use crate::{Alone, FIRST, PAIR, QUEUE_LIMIT, call, callback, completed, registered};
 
 const HANDLE: u32 = 7;
 
 /// The holder of the lock `held`, whose node has just become alone in ring 8.
 fn split() -> Alone {
     let mut alone = Alone::in_ring(&[1, 2]);
-    alone.survey.has_two_node = true;
-    alone.survey.half = Half::QuorateUnlessRestarted;
+    alone.reconfigure(|electorate| electorate.tie = PAIR);
     alone.feed(Input::Register { handle: HANDLE });
     alone.feed(Input::Lock(call(HANDLE, 1, b"held")));
     alone.done();
