@@ -115,7 +115,7 @@ fn advise(condition: &str, remedy: Override, f: &mut fmt::Formatter<'_>) -> fmt:
         Override::EditNodeList => {
             writeln!(
                 f,
-                "    corosync-quorumtool -e has no effect with expected_votes_tracking or allow_downscale, or on a removed node"
+                "    corosync-quorumtool -e has no effect with this corosync.conf, as with expected_votes_tracking or allow_downscale"
             )?;
             writeln!(
                 f,

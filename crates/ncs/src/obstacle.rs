@@ -1,10 +1,9 @@
 //! Finds out why a quorate node grants no lock, for `quorate status --locks`.
 
 use quorate_client::votequorum::{Info, InfoFlags};
-use quorate_client::{Cmap, Error, Options, Quorum, TrackFlags, VoteQuorum};
+use quorate_client::{Cmap, Error, NodeState, Options, Quorum, VoteQuorum};
 
 use crate::fencing::{LoneNode, Record};
-use crate::session::connections::current_quorum;
 use crate::session::survey::LOCAL_NODE;
 use crate::session::voting::Voting;
 use crate::{Electorate, Tie};
@@ -49,13 +48,16 @@ impl Obstacle {
         if !local.flags.contains(InfoFlags::QUORATE) {
             return Ok(None);
         }
-        let quorum = Quorum::connect(options)?;
-        quorum.track(TrackFlags::CURRENT)?;
-        let (_, _, nodes) = current_quorum(&quorum, options.timeout)?;
         let cmap = Cmap::connect(options)?;
         let voting = Voting::read(&cmap, &votequorum)?;
         let electorate = voting.electorate(&local);
         let remedy = Override::of(&voting, &local);
+        // While a ring forms, the quorum service still reports the last one, which `local` does not fit.
+        let is_member = |node: &u32| {
+            let info = votequorum.info(*node);
+            info.is_ok_and(|info| matches!(info.state, NodeState::Member | NodeState::Leaving))
+        };
+        let nodes = Vec::from_iter(electorate.votes.keys().copied().filter(is_member));
         if !electorate.counts(&nodes) {
             return Ok(Some(Self::no_majority(&electorate, &nodes, remedy)));
         }
@@ -66,7 +68,7 @@ impl Obstacle {
             own: local.node.0,
             electorate: &electorate,
             endpoint: &options.endpoint,
-            quorum: &quorum,
+            quorum: &Quorum::connect(options)?,
             cmap: &cmap,
         };
         Ok(match lone.ask()? {

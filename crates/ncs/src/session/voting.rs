@@ -118,7 +118,9 @@ impl Voting {
         let mut votes = self.votes.clone();
         // Only `corosync-quorumtool -v` gives this node more votes than its file does. Another node
         // may simply have another file.
-        if let Some(own) = votes.get_mut(&local.node.0) {
+        if let Some(own) = votes.get_mut(&local.node.0)
+            && self.is_applied(local)
+        {
             *own = local.votes.max(*own);
         }
         let mut total = votes.values().copied().map(u64::from).sum();
@@ -153,9 +155,14 @@ impl Voting {
         }
     }
 
+    /// Adds the nodes' votes as corosync does.
+    fn sum(&self) -> u32 {
+        self.votes.values().copied().fold(0, u32::wrapping_add)
+    }
+
     /// Returns the expected votes that corosync derives from its file, and writes to [`BARRIER`].
     pub(crate) fn configured_votes(&self) -> u32 {
-        let sum = self.votes.values().copied().fold(0, u32::wrapping_add);
+        let sum = self.sum();
         let has_default_device = self.device.as_ref().is_some_and(|it| !it.has_votes_in_file);
         match self.expected_in_file {
             Some(votes) => votes,
@@ -166,9 +173,20 @@ impl Voting {
         }
     }
 
-    /// Whether corosync lowers its expected votes if an administrator asks for that.
+    /// Whether votequorum has applied this file. It keeps its old votes and [`BARRIER`] after a reload
+    /// that removes the node, or that gives an odd sum of votes to options that need an even one.
+    fn is_applied(&self, local: &Info) -> bool {
+        let has = |flag| local.flags.contains(flag);
+        let needs_even_sum = has(InfoFlags::AUTO_TIE_BREAKER)
+            && has(InfoFlags::LAST_MAN_STANDING)
+            && !has(InfoFlags::WAIT_FOR_ALL);
+        let is_refused = self.has_node_list && needs_even_sum && !self.sum().is_multiple_of(2);
+        self.votes.contains_key(&local.node.0) && !is_refused
+    }
+
+    /// Whether an administrator's number would take effect, and could be told from the file's.
     pub(crate) fn takes_override(&self, local: &Info) -> bool {
-        self.barrier.is_some() && self.votes.contains_key(&local.node.0)
+        self.barrier.is_some() && self.is_applied(local)
     }
 
     /// Returns the expected votes that an administrator has last set, if any.

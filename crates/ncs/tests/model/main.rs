@@ -19,7 +19,7 @@
 //! | three nodes | 2 new rings; 1 ring and 1 action | 3 new rings; 2 rings and 1 action |
 //! | three nodes, corosync before 3.1 | 1 ring and 1 action | 3 rings |
 //! | two nodes: plain, with a device, with `two_node` | 3 rings | 4 rings; 2 rings and 1 action |
-//! | three nodes, and two with a tie breaker, where every ring has quorum | 2 rings | 3 rings; 2 rings and 1 action |
+//! | three nodes, and two with a tie breaker, where corosync gives every ring quorum | 2 rings | 3 rings; 2 rings and 1 action |
 //! | two nodes with ghosts, and two programs on each | 1 ring and 1 action | 3 actions; 1 ring and 2 actions |
 //! | three nodes with ghosts | none | 3 actions; 1 ring and 1 action |
 //!

@@ -88,3 +88,17 @@ fn raised_votes_of_the_local_node_count() {
     assert!(listed(2).electorate(&local).counts(&[1]));
     assert!(!listed(2).electorate(&expecting(2)).counts(&[1]));
 }
+
+/// The file had two nodes. Corosync refuses three with these options, and keeps its barrier of 2.
+#[test]
+fn votes_from_before_a_refused_reload_are_no_override() {
+    let voting = Voting {
+        barrier: Some(2),
+        ..listed(3)
+    };
+    let local = Info {
+        flags: InfoFlags::AUTO_TIE_BREAKER | InfoFlags::LAST_MAN_STANDING,
+        ..expecting(1)
+    };
+    assert!(!voting.is_overridden(&local));
+}
