@@ -23,7 +23,6 @@ fn advice_on_parts_holds() {
     std::thread::scope(|scope| {
         scope.spawn(low_expected_votes_let_two_parts_start);
         scope.spawn(two_node_without_wait_for_all_starts_alone);
-        scope.spawn(last_man_standing_without_wait_for_all_has_two_parts);
     });
 }
 
@@ -120,24 +119,6 @@ fn two_node_without_wait_for_all_starts_alone() {
         cluster.node(2).launch();
         cluster.wait_members(&[2], quorate);
     }
-}
-
-/// The reason for the advice on `quorum.wait_for_all` with `last_man_standing`.
-fn last_man_standing_without_wait_for_all_has_two_parts() {
-    // With the default window. If a short one ends while the nodes exchange their votes, the old expected votes stay.
-    let quorum = "last_man_standing: 1";
-    let cluster = Cluster::builder().nodes(5).quorum(quorum).start();
-    for node in [1, 2, 3] {
-        cluster.node(node).kill();
-        let remaining: Vec<u32> = (node + 1..=5).collect();
-        cluster.node(5).wait_state("lower expected votes", |state| {
-            state.members == remaining && state.expected == remaining.len() as u32
-        });
-    }
-    cluster.partition(&[&[1, 2, 3], &[4, 5]]);
-    (1..=3).for_each(|node| cluster.node(node).launch());
-    cluster.wait_members(&[1, 2, 3], true);
-    cluster.wait_members(&[4, 5], true);
 }
 
 /// The reason for the advice against `quorum.wait_for_all` with a quorum device.

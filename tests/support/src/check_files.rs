@@ -50,7 +50,7 @@ impl File {
     }
 
     /// Applies words `KEY=VALUE`; without a value, the key or section is removed. A key of `nodelist.node` without a
-    /// position is removed from every node.
+    /// position is removed from every node. A `+` in a value stands for a blank.
     pub fn with(mut self, changes: &str) -> Self {
         for change in changes.split_whitespace() {
             let (key, value) = change.split_once('=').expect("KEY=VALUE");
@@ -63,7 +63,7 @@ impl File {
                 other != key && !other.starts_with(&format!("{key}.")) && !is_of_node
             });
             self.0
-                .extend((!value.is_empty()).then(|| (key.to_owned(), value.to_owned())));
+                .extend((!value.is_empty()).then(|| (key.to_owned(), value.replace('+', " "))));
         }
         self
     }
@@ -96,6 +96,54 @@ impl File {
             }
         }
         file
+    }
+
+    /// A file of at most six nodes with any options of the section `quorum`, which corosync may refuse.
+    pub fn with_random_quorum(random: &mut Random) -> Self {
+        let nodes = 2 + random.below(5_u32);
+        let choices: &[u32] = random.pick(&[&[1][..], &[1], &[1], &[1, 1, 2, 3], &[0, 1, 1, 1]]);
+        let votes = Vec::from_iter((0..nodes).map(|_| random.pick(choices)));
+        let expected = 1 + random.below(votes.iter().sum::<u32>() + 1);
+        let [one, other] = [(); 2].map(|()| 1 + random.below(nodes));
+        let deciding = [
+            "highest",
+            "none",
+            &format!("{one}"),
+            &format!("{one}+{other}"),
+        ]
+        .map(str::to_owned);
+        let mut options = vec![
+            format!("quorum.expected_votes={expected}"),
+            format!("quorum.wait_for_all={}", random.below(2_u32)),
+            "quorum.wait_for_all=1".to_owned(),
+            "quorum.expected_votes_tracking=1".to_owned(),
+        ];
+        let mut file = File::with_votes(&votes);
+        if random.one_in(3) {
+            file = file.with(DEVICE);
+            options.extend([
+                LMS.to_owned(),
+                LMS.to_owned(),
+                format!("quorum.device.net.algorithm=lms quorum.device.votes={one}"),
+                format!(
+                    "quorum.device.net.tie_breaker={}",
+                    deciding[random.pick(&[0, 2])]
+                ),
+            ]);
+        } else {
+            options.extend([
+                "quorum.two_node=1".to_owned(),
+                "quorum.allow_downscale=1".to_owned(),
+                "quorum.last_man_standing=1 quorum.last_man_standing_window=1000".to_owned(),
+                "quorum.auto_tie_breaker=1".to_owned(),
+                format!(
+                    "quorum.auto_tie_breaker=1 quorum.auto_tie_breaker_node={}",
+                    deciding[random.below(4_usize)]
+                ),
+            ]);
+        }
+        options.retain(|_| random.one_in(5));
+        file.with(&options.join(" "))
     }
 
     /// Counts the nodes that have an id.
@@ -153,7 +201,12 @@ impl File {
                 .is_some_and(|extension| extension == "toml")
         });
         files.sort();
-        assert_eq!(files.len(), list(&verdict["rows"]).len());
+        let advice = list(&verdict["advice"]).iter();
+        let histories = advice.filter(|advice| advice["history"].is_object());
+        assert_eq!(
+            files.len(),
+            list(&verdict["rows"]).len() + histories.count()
+        );
         files
     }
 }

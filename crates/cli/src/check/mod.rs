@@ -42,8 +42,8 @@ pub(crate) struct Arguments {
     /// The timeout of the nodes' watchdog, which a stall must not come near [default: 60s, as in Proxmox]
     #[arg(long, value_name = "TIME", value_parser = crate::value_parsers::timeout)]
     watchdog: Option<Duration>,
-    /// Write each row of the table, and the edit of --from, into this new directory as scenarios for quorate run,
-    /// along with the intermediate files of the edit
+    /// Write each row of the table, each history of a split brain, and the edit of --from into this new directory
+    /// as scenarios for quorate run, along with the intermediate files of the edit
     #[arg(long, value_name = "DIRECTORY")]
     scenarios: Option<PathBuf>,
     /// Exit with 1 if there is advice, or if no simulated procedure for --from keeps quorum; notes do not count

@@ -251,6 +251,15 @@ impl Report {
                 .map_or(String::new(), |line| format!(" (line {line})"));
             let text = format!("{}{line}: {}; {}", advice.key, advice.reason, advice.change);
             self.item(color, mark, &escape(&text));
+            if let Some(history) = &advice.history {
+                let condition = if history.is_race {
+                    ", with unlucky timing"
+                } else {
+                    ""
+                };
+                let text = format!("for example{condition}: {}", history.text);
+                self.item("", "   ", &text);
+            }
             for weakness in &advice.brings {
                 self.item(
                     "",

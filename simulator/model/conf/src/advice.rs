@@ -29,6 +29,25 @@ pub struct Advice {
     pub brings: Vec<String>,
     /// Whether the setting can cause a split brain.
     pub split_brain: bool,
+    /// How that split brain comes about, if it has been simulated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub history: Option<SplitHistory>,
+}
+
+/// The failures after which two sides have quorum for good.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct SplitHistory {
+    /// The failures in words, with node ids.
+    pub text: String,
+    /// The failures as operations of a scenario, such as `restart = [1, 2]`.
+    pub steps: Vec<String>,
+    /// The ids of the nodes that then have quorum, with one list for each side.
+    pub quorate: Vec<Vec<u32>>,
+    /// Whether that outcome depends on the order of messages.
+    pub is_race: bool,
+    /// The TOML by which a scenario leaves out the nodes and links that the file keeps from working.
+    #[serde(skip)]
+    pub setup: String,
 }
 
 impl Advice {

@@ -1,5 +1,5 @@
-//! Warns about settings that corosync accepts, but with which a cluster can have a split brain or
-//! lose quorum needlessly.
+//! Warns about settings that corosync accepts, but with which a cluster can lose quorum needlessly.
+//! The settings that cause a split brain take a simulation, and so are left to `quorate-check`.
 //!
 //! This module covers votes, ties, restarts, links and timeouts. It also collects the warnings of
 //! `addresses` and `qdevice`.
@@ -13,8 +13,6 @@ use crate::advice::Advice;
 use crate::quorum_config::quorum_config;
 use crate::{ClusterConfig, Transport};
 
-/// The highest quorum that corosync 3.1 can store, because it uses 8 bits.
-const QUORUM_MAX: u64 = 255;
 /// The most partial sums of votes that `closest_to_half` remembers, which bounds its work. A
 /// cluster with very many unequal votes may then get a less even division.
 const SUMS_MAX: usize = 4096;
@@ -93,7 +91,7 @@ impl ClusterConfig {
             for logged in &options.ignored {
                 advice.push(self.advise_on_ignored(logged));
             }
-            self.advise_on_votes(&quorum, &mut advice);
+            advice.extend(self.advise_on_votes(&quorum));
             advice.extend(self.advise_on_ties(&quorum, &options));
             advice.extend(self.advise_on_restarts(&quorum, &options));
             self.advise_on_device(&mut advice);
@@ -141,7 +139,13 @@ impl ClusterConfig {
     /// Turns a line that votequorum logs about an ignored option into advice to remove the option.
     fn advise_on_ignored(&self, logged: &str) -> Advice {
         let (key, reason) = logged.split_once(": ").unwrap_or(("quorum", logged));
-        let removal = Advice::removal(key, reason, "correct or remove it");
+        // Either key of the tie breaker alone would have no effect, or turn the tie breaker on.
+        if key.starts_with(TIE_BREAKER) {
+            let change = format!("remove {TIE_BREAKER} and {TIE_BREAKER}_node");
+            let removal = Advice::new(key, reason, change).removes(TIE_BREAKER);
+            return removal.removes(&format!("{TIE_BREAKER}_node"));
+        }
+        let removal = Advice::removal(key, reason, "remove it");
         // Even a disabled two_node implies wait_for_all, which other options may require.
         if key == TWO_NODE && self.fixed(&removal).is_err() {
             let change = "replace it with wait_for_all: 1, which it implies";
@@ -150,146 +154,107 @@ impl ClusterConfig {
         removal
     }
 
-    fn sum_of_votes(&self) -> u64 {
+    /// Returns the votes of all nodes in the node list.
+    #[must_use]
+    pub fn sum_of_votes(&self) -> u64 {
         self.nodes
             .iter()
             .map(|node| u64::from(self.votes(node)))
             .sum()
     }
 
-    /// Warns if `expected_votes` is too low or too high for the nodes' votes, or if quorum
-    /// overflows corosync's 8 bits.
-    fn advise_on_votes(&self, quorum: &QuorumConfig, advice: &mut Vec<Advice>) {
-        let sum = self.sum_of_votes();
-        let device = quorum.device.as_ref().and_then(|device| device.votes);
-        let all = sum + u64::from(device.unwrap_or(0));
-        let expected = quorum
+    /// Returns `quorum.expected_votes`, unless corosync ignores that key.
+    #[must_use]
+    pub fn expected_votes_in_effect(&self) -> Option<u32> {
+        let quorum = quorum_config(&self.keys);
+        let is_tracked = quorum.allow_downscale || quorum.expected_votes_tracking;
+        quorum
             .expected_votes
-            .filter(|votes| *votes > 0)
-            .map(u64::from);
-        let change = "remove it; corosync adds up the votes of the node list";
-        // The nodes have enough votes for two partitions to reach quorum at once.
-        if expected.is_some_and(|expected| 2 * (expected / 2 + 1) <= sum) {
-            let reason = "lower than the sum of the nodes' votes: nodes that start in two separate \
-                          parts are quorate in both";
-            advice.push(Advice::removal(EXPECTED, reason, change));
-        }
-        // The configured value gives a higher quorum than the votes that really exist would.
-        if expected.is_some_and(|expected| expected / 2 > all / 2) {
-            let reason =
-                "higher than the sum of all votes: quorum requires votes that do not exist";
-            advice.push(Advice::removal(EXPECTED, reason, change));
-        }
-        let reason = "corosync 3.1 keeps quorum in 8 bits: above 255 it starts again from 0, and \
-                      several parts are quorate at once";
-        // Quorum can follow from each of these totals. Blame the key of the first that overflows.
-        let too_high = [
-            (sum, "nodelist.node.quorum_votes"),
-            (all, "quorum.device.votes"),
-            (expected.unwrap_or(0), EXPECTED),
-        ];
-        if let Some((_, key)) = too_high
-            .iter()
-            .find(|(votes, _)| votes / 2 + 1 > QUORUM_MAX)
-        {
-            let change = "remove it, or lower the votes until their sum is below 510";
-            advice.push(Advice::removal(key, reason, change).splitting());
-        }
+            .filter(|votes| *votes > 0 && !is_tracked)
     }
 
-    /// Returns a warning if the cluster copes badly with a network split into two halves. Either
-    /// both halves stay quorate, as with `two_node`, or neither does.
-    fn advise_on_ties(&self, quorum: &QuorumConfig, options: &VoteOptions) -> Option<Advice> {
-        let nodes = self.nodes.len();
-        // The fix adds a quorum device only if the device needs no other change: every node has one
-        // vote, the cluster has a name, and no option that conflicts with a device is set.
+    pub(super) fn note_on_expected_votes(&self) -> Option<Advice> {
+        let is_set = self.keys.u32(EXPECTED).is_some_and(|votes| votes > 0);
+        let reason = "ignored beside allow_downscale or expected_votes_tracking";
+        (is_set && self.expected_votes_in_effect().is_none())
+            .then(|| Advice::removal(EXPECTED, reason, "remove it"))
+    }
+
+    /// Warns if `expected_votes` gives a higher quorum than the votes that really exist would.
+    fn advise_on_votes(&self, quorum: &QuorumConfig) -> Option<Advice> {
+        let device = quorum.device.as_ref().and_then(|device| device.votes);
+        let all = self.sum_of_votes() + u64::from(device.unwrap_or(0));
+        let expected = u64::from(self.expected_votes_in_effect()?);
+        let reason = "higher than the sum of all votes: quorum requires votes that do not exist";
+        let change = "remove it; corosync adds up the votes of the node list";
+        (expected / 2 > all / 2).then(|| Advice::removal(EXPECTED, reason, change))
+    }
+
+    /// Extends the fix of `advice` by a quorum device. Returns `None` if a device needs other changes
+    /// too: every node must have one vote, the cluster a name, and no option may conflict with it.
+    #[must_use]
+    pub fn adding_device(&self, advice: Advice) -> Option<Advice> {
+        let quorum = quorum_config(&self.keys);
         let suits_device = self.has_single_votes()
             && self.cluster_name().is_some()
             && !(quorum.last_man_standing || quorum.auto_tie_breaker || quorum.allow_downscale)
             && quorum.expected_votes.is_none();
-        let with_device = |advice: Advice| {
-            let advice = advice
-                .sets("quorum.device.model", "net")
-                .sets("quorum.device.votes", 1);
-            // The server's address is unknown, so use an address that is reserved for documentation
-            // and that no node has.
-            let taken = Vec::from_iter(self.nodes.iter().flat_map(|node| &node.addresses));
-            let mut examples = (1..=u8::MAX).map(|last| IpAddr::from([192, 0, 2, last]));
+        if !suits_device {
+            return None;
+        }
+        let advice = advice
+            .sets("quorum.device.model", "net")
+            .sets("quorum.device.votes", 1);
+        // The server's address is unknown, so use an address that is reserved for documentation and
+        // that no node has.
+        let taken = Vec::from_iter(self.nodes.iter().flat_map(|node| &node.addresses));
+        let mut examples = (1..=u8::MAX).map(|last| IpAddr::from([192, 0, 2, last]));
+        Some(
             match examples.find(|address| !taken.contains(&&Some(*address))) {
                 Some(server) => advice.sets("quorum.device.net.host", server),
                 None => advice,
-            }
-        };
-        // With two_node, both sides of a split can be quorate.
-        if options.two_node && nodes > 2 {
-            let reason = format!(
-                "the cluster has {nodes} nodes, and with this key any 1 or 2 of them are quorate \
-                 beside the others"
-            );
-            let change = "remove it, so that quorum always requires a majority";
-            return Some(Advice::removal(TWO_NODE, reason, change).splitting());
-        }
-        if options.two_node && nodes == 2 {
-            let reason = "when the nodes lose each other both are quorate, and only fencing keeps \
-                          them from running the same services";
-            let change = "replace it by a quorum device or a third node";
-            let advice = Advice::new(TWO_NODE, reason, change).splitting();
-            if suits_device {
-                return Some(with_device(advice.removes(TWO_NODE)));
-            }
-            return Some(advice);
-        }
-        // Without two_node, the danger is a tie: two sides with exactly half of the votes each, so
-        // that neither is quorate.
+            },
+        )
+    }
+
+    /// Warns if the network can split into two sides with exactly half of the votes each, so that
+    /// neither is quorate.
+    fn advise_on_ties(&self, quorum: &QuorumConfig, options: &VoteOptions) -> Option<Advice> {
+        let nodes = self.nodes.len();
         let votes = Vec::from_iter(self.nodes.iter().map(|node| self.votes(node)));
         let half = closest_to_half(&votes)
             .into_iter()
             .map(|index| u64::from(votes[index]));
         let has_tie = nodes > 1 && half.sum::<u64>() * 2 == self.sum_of_votes();
-        let overflows = self.sum_of_votes() / 2 + 1 > QUORUM_MAX;
-        if !has_tie || overflows || options.has_tie_breaker || quorum.device.is_some() {
+        // Corosync keeps its quorum in 8 bits, so that more votes need no majority at all.
+        let overflows = self.sum_of_votes() / 2 + 1 > u8::MAX.into();
+        let is_decided = options.two_node || options.has_tie_breaker || quorum.device.is_some();
+        if !has_tie || overflows || is_decided {
             return None;
         }
-        if nodes == 2 {
-            let reason = "without it, the loss of either node stops the other";
-            let change = "add a quorum device or a third node; or set it to 1, but then a split \
-                          leaves both nodes quorate, and only fencing helps";
-            let advice = Advice::new(TWO_NODE, reason, change);
-            if suits_device {
-                return Some(with_device(advice));
-            }
-            return Some(advice);
-        }
-        let reason =
-            "with an even number of votes and no tie-breaker, a split into halves stops both";
-        if suits_device {
-            let change = "add a quorum device, or set quorum.auto_tie_breaker: 1";
-            return Some(with_device(Advice::new("quorum.device", reason, change)));
-        }
-        let advice = Advice::new(TIE_BREAKER, reason, "set it to 1").sets(TIE_BREAKER, 1);
-        Some(advice.removes("quorum.auto_tie_breaker_node"))
+        let (reason, change) = if nodes == 2 {
+            (
+                "with two nodes, the loss of either stops the other",
+                "add a quorum device or a third node",
+            )
+        } else {
+            (
+                "with an even number of votes, a split into halves stops both",
+                "add a quorum device or a further node",
+            )
+        };
+        let advice = Advice::new("quorum.device", reason, change);
+        Some(self.adding_device(advice.clone()).unwrap_or(advice))
     }
 
-    /// Warns if `two_node` or `last_man_standing` is used without `wait_for_all`. Nodes that start
-    /// without a connection to the others can then become a second quorate partition.
+    /// Warns if `two_node` is used without `wait_for_all`.
     fn advise_on_restarts(&self, quorum: &QuorumConfig, options: &VoteOptions) -> Option<Advice> {
-        let nodes = self.nodes.len();
-        // last_man_standing can shrink a quorate partition to this number of nodes.
-        let remaining = if quorum.auto_tie_breaker { 1 } else { 2 };
-        let reason = if quorum.wait_for_all.unwrap_or(quorum.two_node) {
-            return None;
-        } else if options.two_node && nodes == 2 {
-            "with two_node, a node that starts while it can't reach the other becomes quorate, \
-             fences it, and both may run the same services"
-        } else if quorum.last_man_standing && nodes > remaining + nodes / 2 {
-            "last_man_standing lowers quorum as nodes fail; when these start again without a \
-             connection to the others, they can be quorate as well"
-        } else {
-            return None;
-        };
+        let reason = "with two_node, a node that starts while it can't reach the other becomes \
+                      quorate, fences it, and both may run the same services";
         let change = "set it to 1; after a stop of the whole cluster, all nodes must then start \
                       before any is quorate";
-        Some(Advice::new(WAIT_FOR_ALL, reason, change).sets(WAIT_FOR_ALL, 1))
+        (options.two_node && self.nodes.len() == 2 && quorum.wait_for_all == Some(false))
+            .then(|| Advice::new(WAIT_FOR_ALL, reason, change).sets(WAIT_FOR_ALL, 1))
     }
 
     /// Starts a votequorum engine on the first node, to learn which options of the section `quorum`

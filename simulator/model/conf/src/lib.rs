@@ -50,7 +50,7 @@ mod upgrade;
 mod writer;
 
 pub use addresses::{Address, Addresses};
-pub use advice::Advice;
+pub use advice::{Advice, SplitHistory};
 pub use dangerous_settings::closest_to_half;
 pub use error::{ConfigError, KeyError};
 pub use escape::{escape, shell_word};

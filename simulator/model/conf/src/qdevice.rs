@@ -270,7 +270,7 @@ impl ClusterConfig {
             ));
         }
         advice.extend(self.advise_on_tie_breaker());
-        advice.extend(self.advise_on_algorithm(&device));
+        advice.extend(self.advise_on_algorithm());
         advice.extend(self.advise_on_heuristics());
     }
 
@@ -304,9 +304,8 @@ impl ClusterConfig {
         Some(Advice::removal(key, reason, "correct or remove it"))
     }
 
-    /// Warns if the algorithm does not suit the number of nodes or the device's votes, or is not
-    /// meant for production.
-    fn advise_on_algorithm(&self, device: &DeviceConfig) -> Option<Advice> {
+    /// Warns if the algorithm does not suit the number of nodes, or is not meant for production.
+    fn advise_on_algorithm(&self) -> Option<Advice> {
         let nodes = self.nodes.len();
         match self.text(ALGORITHM).as_deref() {
             None | Some("ffsplit") if nodes % 2 == 1 && self.has_single_votes() => {
@@ -314,14 +313,6 @@ impl ClusterConfig {
                               and without the device fewer failures are survived";
                 let change = "remove quorum.device: an odd number of nodes has no tie";
                 Some(Advice::new(ALGORITHM, reason, change).removes("quorum.device"))
-            }
-            Some("lms") if device.votes.is_some_and(|votes| votes as usize + 1 < nodes) => {
-                let reason =
-                    "too low for lms: the last node is not quorate with the device's votes";
-                let votes = nodes - 1;
-                let change = format!("set it to {votes}, one less than the number of nodes");
-                self.has_single_votes()
-                    .then(|| Advice::new(VOTES, reason, change).sets(VOTES, votes))
             }
             Some("2nodelms") if nodes == 2 => Some(use_ffsplit("not an algorithm for production")),
             _ => None,
@@ -343,23 +334,6 @@ impl ClusterConfig {
             }
             _ => None,
         }
-    }
-
-    /// Returns a note if a cluster of more than two nodes uses the algorithm lms (last man
-    /// standing). While the server is down, such a cluster loses quorum when any node fails. This
-    /// is only a note and not a warning, because the administrator may accept that.
-    pub(super) fn note_on_lms(&self) -> Option<Advice> {
-        let (nodes, votes) = (self.nodes.len(), self.device_config()?.votes);
-        let is_lms = self.text(ALGORITHM).as_deref() == Some("lms") && self.has_single_votes();
-        let has_all_votes = votes.is_none_or(|votes| votes as usize + 1 >= nodes);
-        (is_lms && has_all_votes && nodes > 2).then(|| {
-            Advice::new(
-                ALGORITHM,
-                "lms keeps the last node running, but while its server is down the cluster \
-                 survives the loss of no node",
-                "keep it only if the server is as reliable as the nodes",
-            )
-        })
     }
 }
 

@@ -84,7 +84,7 @@ impl Review {
             self.advise(advice);
         }
         let notes = deprecations::notes(&self.parsed.keys, &self.parsed.settings);
-        for note in config.note_on_lms().into_iter().chain(notes) {
+        for note in config.note_on_expected_votes().into_iter().chain(notes) {
             self.note(note);
         }
     }
@@ -145,7 +145,7 @@ impl Review {
 /// would refuse the fixed configuration, returns that error.
 fn new_weaknesses(config: &ClusterConfig, advice: &Advice) -> Vec<String> {
     let weaknesses = |config: &ClusterConfig| {
-        let all = config.advice().into_iter().chain(config.note_on_lms());
+        let all = config.advice().into_iter();
         Vec::from_iter(all.map(|advice| format!("{}: {}", advice.key, advice.reason)))
     };
     match config.fixed(advice) {

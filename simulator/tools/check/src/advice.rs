@@ -12,7 +12,8 @@ use quorate_conf::{Advice, ClusterConfig, Review, quorum_config};
 use quorate_timeline::text::plural;
 
 use crate::failures::{Case, Failures, SimulatedFailure, simulate_failures};
-use crate::table::{Effect, name, seconds};
+use crate::split_brain;
+use crate::table::{name, seconds};
 
 /// The watchdog timeout of Proxmox's HA manager.
 const PROXMOX_TIMEOUT: u64 = 60_000;
@@ -25,16 +26,6 @@ const DEFAULT_TOKEN: u32 = 3000;
 const DEFAULT_COEFFICIENT: u32 = 650;
 /// The default of `quorum.device.timeout`.
 const DEFAULT_DEVICE_TIMEOUT: u32 = 10_000;
-
-/// The options that can make a side without a majority quorate. The first of them that a file sets
-/// is blamed for a split brain.
-const MINORITY_KEYS: [&str; 5] = [
-    "quorum.auto_tie_breaker",
-    "quorum.last_man_standing",
-    "quorum.wait_for_all",
-    "quorum.expected_votes",
-    "quorum.device.model",
-];
 
 /// The keys of corosync.conf that, if set wrongly, make the loss of a single node stop the cluster.
 /// If the report already has advice on one of them, it omits its general warning about such a node.
@@ -73,6 +64,7 @@ pub(crate) fn add(
     for advice in &found {
         review.advise(advice.clone());
     }
+    review.advice.sort_by_key(|advice| !advice.split_brain);
     // A stall that endangers only sbd's short default is just a note, because the file does not say
     // whether the nodes run sbd.
     let stall = longest_stall(failures);
@@ -97,7 +89,11 @@ pub(crate) fn add(
             continue;
         };
         let mut new = weaknesses(&fixed, &after, watchdog);
-        new.retain(|new| !found.contains(new));
+        new.retain(|new| {
+            !found
+                .iter()
+                .any(|old| (&old.key, &old.reason) == (&new.key, &new.reason))
+        });
         let new = new.iter().map(|new| format!("{}: {}", new.key, new.reason));
         advice.brings.extend(new);
         advice.brings.extend(fewer_losses(failures, &after));
@@ -123,18 +119,14 @@ fn fewer_losses(before: &Failures, after: &Failures) -> Option<String> {
 /// Returns advice on the weaknesses that the advice of `quorate-conf` does not already explain.
 fn weaknesses(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) -> Vec<Advice> {
     let known = config.advice();
-    let mut found = Vec::new();
-    let mut effects = failures.cases.iter().map(Effect::of);
-    let has_two_sides = effects.any(|effect| effect == Effect::SplitBrain);
-    if has_two_sides && !known.iter().any(|advice| advice.split_brain) {
-        found.push(cause_of_split_brain(config));
-    }
+    let mut found = split_brain::advice(config);
     // Blame the loss of one node only if missing votes do not already explain it.
     let lacks_votes = failures.nodes.iter().any(|node| !node.joins)
         || !config.device_refusals().is_empty()
-        || known
-            .iter()
-            .any(|advice| MISSING_VOTES_KEYS.contains(&&advice.key[..]));
+        || known.iter().chain(&found).any(|advice| {
+            MISSING_VOTES_KEYS.contains(&&advice.key[..])
+                || (advice.key == "quorum.device" && config.nodes().len() == 2)
+        });
     if !lacks_votes {
         found.extend(indispensable_node(config, failures));
     }
@@ -157,18 +149,6 @@ fn weaknesses(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) -
         found.extend(sync_timeout_for_sbd(config, timeout));
     }
     found
-}
-
-/// Returns the advice to remove the option that most likely lets both sides of a split be quorate.
-fn cause_of_split_brain(config: &ClusterConfig) -> Advice {
-    let is_set = |key: &&str| {
-        let value = config.keys().get(key);
-        value.is_some_and(|value| value.to_string() != "0")
-    };
-    let suspect = MINORITY_KEYS.into_iter().find(is_set);
-    let key = suspect.unwrap_or("quorum.provider");
-    let reason = "with these votes it can leave two sides of a split quorate";
-    Advice::removal(key, reason, "remove it").splitting()
 }
 
 /// Returns advice if the quorum device's `sync_timeout` exceeds the `watchdog` timeout of sbd.

@@ -9,6 +9,7 @@
 //! | `failures` | simulates network splits, and failures of nodes, links and the quorum device |
 //! | `table` | puts the results into words: the table of failures, and the summary above it |
 //! | `advice` | derives advice from the results |
+//! | `split_brain` | finds the settings that let two sides have quorum, each with a history that shows it |
 //! | `down` | interprets `--down`, which names what has failed already |
 //! | `edit` | plans the steps from the running file to the new file, for `--from` |
 //! | `scenarios` | writes the table's rows and the planned steps as scenarios, for `--scenarios` |
@@ -23,6 +24,7 @@ mod edit;
 mod failures;
 mod question;
 mod scenarios;
+mod split_brain;
 mod table;
 
 pub use assessment::{Assessment, COROSYNC, CheckError};

@@ -1,15 +1,16 @@
 //! Writes the files of `--scenarios`, with which a user can confirm the results on real daemons.
 //!
 //! Each row of the table of failures becomes a scenario that causes the row's failure and expects
-//! its outcome. With `--from`, the scenario `00-edit.toml` rehearses the steps of the edit. The
-//! directory also gets copies of the configuration files that these scenarios name.
+//! its outcome, and so does the history of each advice on a split brain. With `--from`, the scenario
+//! `00-edit.toml` rehearses the steps of the edit. The directory also gets copies of the
+//! configuration files that these scenarios name.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-use quorate_conf::without_secret_key;
+use quorate_conf::{SplitHistory, without_secret_key};
 use quorate_scenario::Operation;
 
 use crate::assessment::Assessment;
@@ -70,6 +71,14 @@ pub fn write_scenarios(
             directory.join(format!("{number:02}-{name}.toml")),
             scenario(question, assessment, row),
         )?;
+    }
+    // The advice is that of the healthy cluster, whatever `--down` names.
+    for advice in &assessment.advice {
+        if let Some(history) = &advice.history {
+            let setting = advice.key.rsplit('.').next().unwrap_or_default();
+            let file = directory.join(format!("split-brain-{setting}.toml"));
+            fs::write(file, split_brain(question, &advice.key, history))?;
+        }
     }
     Ok(())
 }
@@ -143,4 +152,17 @@ fn scenario(question: &Question, assessment: &Assessment, row: &Row) -> String {
         text += "\n[expect]\nviolations = \"any\"\n";
     }
     text
+}
+
+/// Returns a scenario that plays the history of the advice on `key`, and expects its quorate sides.
+fn split_brain(question: &Question, key: &str, history: &SplitHistory) -> String {
+    let mut text = header(question, &format!("split brain by {key}"), CONFIG) + &history.setup;
+    for step in &history.steps {
+        text += &format!("\n[[step]]\n{step}\n");
+    }
+    text += "\n[[step]]\nexpect = [\n";
+    for side in &history.quorate {
+        text += &format!("    {{ node = {side:?}, quorate = true }},\n");
+    }
+    text + "]\n\n[expect]\nviolations = \"any\"\n"
 }

@@ -22,6 +22,7 @@ use super::settings::{CONFIG_VERSION, Need};
 use super::stage::{Stage, restart};
 use super::step::EditStep;
 use super::{EditTask, Procedure};
+use crate::split_brain;
 
 /// The number of files after which the search gives up.
 const MAX_FILES: usize = 400;
@@ -125,13 +126,6 @@ fn in_stages(task: &EditTask<'_>, rejection: Rejection) -> Result<Plan, NoPlan> 
 /// reached as in one of those files.
 fn is_sound(task: &EditTask<'_>, config: &ClusterConfig) -> bool {
     let own = [&task.old.config, &task.new.config];
-    let split_brain_keys = |config: &ClusterConfig| {
-        let advice = config
-            .advice()
-            .into_iter()
-            .filter(|advice| advice.split_brain);
-        BTreeSet::from_iter(advice.map(|advice| advice.key))
-    };
     // The device must work as with the old or the new file, and must not lose the node on which its
     // server runs.
     let device = |config: &ClusterConfig| {
@@ -151,12 +145,17 @@ fn is_sound(task: &EditTask<'_>, config: &ClusterConfig) -> bool {
             .nodes()
             .iter()
             .any(|node| super::changes::addresses(config, node.id).len() < config.links().len());
+    let adds_no_risk = || {
+        let risks = split_brain::keys(config);
+        risks.is_empty()
+            || own
+                .iter()
+                .any(|own| risks.is_subset(&split_brain::keys(own)))
+    };
     config.addresses().absent.is_empty()
         && !shares_socket
-        && own
-            .iter()
-            .any(|own| split_brain_keys(config).is_subset(&split_brain_keys(own)))
         && (!config.has_device() || own.iter().any(|own| device(own) == device(config)))
+        && adds_no_risk()
 }
 
 /// Extends `plan` so that the edited cluster behaves as if it had started with the new file, as the

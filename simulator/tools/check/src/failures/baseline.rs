@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use quorate_cluster::{Cluster, OperationError};
 use quorate_conf::{Addresses, ClusterConfig, Device, quorum_config};
-use quorate_engine::{Compat, Engine, NodeId};
+use quorate_engine::{Compat, Engine, NodeId, NodeInfo};
 use quorate_scenario::{Heuristics, Link, Nodes as _, Operation};
 
 use super::case::{Case, SimulatedFailure};
@@ -36,7 +36,10 @@ pub(crate) struct Baseline<'a> {
 }
 
 /// Applies operations at the same instant, and runs the cluster until it is idle.
-fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), OperationError> {
+pub(super) fn operate(
+    cluster: &mut Cluster,
+    operations: &[Operation],
+) -> Result<(), OperationError> {
     for operation in operations {
         match operation {
             // `Cluster::operate` would refuse the intermediate states, in which a link has failed
@@ -58,7 +61,7 @@ impl<'a> Baseline<'a> {
         config: &'a ClusterConfig,
         down: &[SimulatedFailure],
     ) -> Result<Self, OperationError> {
-        let mut baseline = Self::start_whole(config)?;
+        let mut baseline = Self::start_whole(config, 1)?;
         if down.is_empty() {
             return Ok(baseline);
         }
@@ -93,11 +96,14 @@ impl<'a> Baseline<'a> {
     }
 
     /// Starts all nodes and links, and the quorum device, as far as the configuration lets them
-    /// work.
-    fn start_whole(config: &'a ClusterConfig) -> Result<Self, OperationError> {
+    /// work. `seed` decides the order of simultaneous events.
+    pub(crate) fn start_whole(
+        config: &'a ClusterConfig,
+        seed: u64,
+    ) -> Result<Self, OperationError> {
         let addresses = config.addresses();
         let device = config.device();
-        let mut cluster = Cluster::new(config.clone(), Compat::default(), 1);
+        let mut cluster = Cluster::new(config.clone(), Compat::default(), seed);
         cluster.start_qnetd();
         let mut started = Vec::from_iter(config.nodes());
         started.retain(|node| !addresses.absent.contains(&node.id));
@@ -142,6 +148,25 @@ impl<'a> Baseline<'a> {
             .iter()
             .filter_map(|node| cluster.votequorum(NodeId(*node)));
         Ok(states.any(|status| status.quorate))
+    }
+
+    /// Returns the votes and options of a member of the cluster, or else of any node that runs.
+    pub(crate) fn node_info(&self) -> Option<NodeInfo> {
+        let first = self.members.keys().map(|id| NodeId(*id));
+        let mut ids = first.chain(self.cluster.nodes());
+        ids.find_map(|node| self.cluster.engine(node)?.node_info(node))
+    }
+
+    /// Applies operations to a copy of the baseline, each once the cluster is idle. Returns the
+    /// quorate nodes of each side that has any, or nothing if an operation is impossible.
+    pub(crate) fn quorate_sides(&self, history: &[Operation]) -> Vec<Vec<u32>> {
+        let mut cluster = self.cluster.clone();
+        for operation in history {
+            if operate(&mut cluster, std::slice::from_ref(operation)).is_err() {
+                return Vec::new();
+            }
+        }
+        nodes_by_part(&cluster, true)
     }
 
     /// Returns the node that runs the quorum device's server, if a node of the cluster does.
@@ -375,7 +400,7 @@ impl<'a> Baseline<'a> {
 
 /// Lists, for each part of the network, the running nodes that have quorum if `is_quorate`, and
 /// otherwise those that lack it. Parts without such nodes are left out.
-fn nodes_by_part(cluster: &Cluster, is_quorate: bool) -> Vec<Vec<u32>> {
+pub(super) fn nodes_by_part(cluster: &Cluster, is_quorate: bool) -> Vec<Vec<u32>> {
     let mut parts = Vec::new();
     for mut group in cluster.groups() {
         group.retain(|node| cluster.engine(*node).map(Engine::is_quorate) == Some(is_quorate));
@@ -386,7 +411,7 @@ fn nodes_by_part(cluster: &Cluster, is_quorate: bool) -> Vec<Vec<u32>> {
     parts
 }
 
-fn ids(nodes: &[u32]) -> Vec<NodeId> {
+pub(super) fn ids(nodes: &[u32]) -> Vec<NodeId> {
     nodes.iter().copied().map(NodeId).collect()
 }
 

@@ -11,19 +11,21 @@
 mod baseline;
 mod case;
 mod cold_start;
+pub(crate) mod histories;
+mod random_history;
 mod sampling;
 mod tolerance;
 
 pub(crate) use baseline::Baseline;
 pub(crate) use case::{Case, SimulatedFailure};
 pub(crate) use cold_start::ColdStart;
+pub(crate) use sampling::tie_break_order;
 pub(crate) use tolerance::{Limit, Survives};
 
 use std::collections::BTreeSet;
 
 use quorate_cluster::OperationError;
 use quorate_conf::ClusterConfig;
-use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 use serde::Serialize;
 
@@ -104,10 +106,7 @@ pub(crate) fn simulate_failures(
     down: &[SimulatedFailure],
 ) -> Result<Failures, OperationError> {
     let baseline = Baseline::start(config, down)?;
-    // Read the votes from a member of the cluster, or else from any node that runs.
-    let first = baseline.members.keys().map(|id| NodeId(*id));
-    let mut ids = first.chain(baseline.cluster.nodes());
-    let info = ids.find_map(|node| baseline.cluster.engine(node)?.node_info(node));
+    let info = baseline.node_info();
     let listed = config.nodes().iter().map(|node| ListedNode {
         id: node.id.0,
         name: node.name.clone(),

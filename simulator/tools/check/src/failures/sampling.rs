@@ -32,7 +32,7 @@ const MAX_SPLITS: usize = 130;
 /// Returns the members (the running nodes), beginning with the node whose side wins an even split.
 /// The second value is how many node ids `auto_tie_breaker_node` and the quorum device's
 /// `tie_breaker` list.
-fn tie_break_order(baseline: &Baseline<'_>) -> (Vec<u32>, usize) {
+pub(crate) fn tie_break_order(baseline: &Baseline<'_>) -> (Vec<u32>, usize) {
     let keys = [
         "quorum.auto_tie_breaker_node",
         "quorum.device.net.tie_breaker",

@@ -7,6 +7,7 @@ mod advice;
 mod down;
 mod edit;
 mod failures;
+mod split_brains;
 mod verdict;
 
 use std::time::Duration;

@@ -28,7 +28,10 @@ fn file_with_only_notes_is_safe() {
 fn cluster_split_into_halves_is_safe_only_with_one_winner() {
     for (file, effect) in [
         (File::of(4), Effect::Stop),
-        (File::of(4).with("quorum.auto_tie_breaker=1"), Effect::Part),
+        (
+            File::of(4).with("quorum.auto_tie_breaker=1 quorum.auto_tie_breaker_node=1"),
+            Effect::Part,
+        ),
         (File::of(2).with(DEVICE), Effect::Part),
         (File::of(2).with("quorum.two_node=1"), Effect::SplitBrain),
     ] {
