@@ -46,9 +46,10 @@ impl Absence {
     }
 
     /// `time` is in seconds since 1970. A later time than the present comes from the history of a
-    /// node with a wrong clock.
+    /// node with a wrong clock, unless this node's clock has been set back during the absence.
     pub(crate) fn includes(&self, time: u64) -> bool {
-        (self.since..=since_1970(SystemTime::now()).as_secs() + 1).contains(&time)
+        let now = since_1970(SystemTime::now()).as_secs() + 1;
+        self.since <= time && (time <= now || now < self.since)
     }
 }
 
@@ -70,4 +71,20 @@ pub(crate) fn ring_formed(
 fn since_1970(time: SystemTime) -> Duration {
     let since = time.duration_since(SystemTime::UNIX_EPOCH);
     since.unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn future_fencing_counts_only_after_the_clock_was_set_back() {
+        let now = since_1970(SystemTime::now()).as_secs();
+        let absent_since = |since| Absence { since };
+        assert!(absent_since(now - 300).includes(now - 290));
+        assert!(!absent_since(now - 300).includes(now - 310));
+        assert!(!absent_since(now - 300).includes(now + 310));
+        assert!(absent_since(now + 300).includes(now + 310));
+        assert!(!absent_since(now + 300).includes(now + 290));
+    }
 }
