@@ -30,6 +30,14 @@ NCS_CAMPAIGN = tests/ncs_guarantees/campaign.py --quorate $(QUORATE) --library $
 check-ncs-search: $(NCSSDK) command
 	$(NCS_CAMPAIGN) --runs 500
 
+# Check them in 2,000 simulated histories on 200 generated configurations.
+check-ncs-generated: $(NCSSDK) command
+	$(NCS_CAMPAIGN) --generated 200 --runs 2000
+
+# Look for two holders with two_node in 200 simulated histories with the real Pacemaker.
+check-ncs-pacemaker: $(NCSSDK) command
+	tests/ncs_guarantees/pacemaker.py --quorate $(QUORATE) --library $(NCS_LIBRARY) --runs 200
+
 # Check those guarantees in 50 histories on real daemons.
 check-ncs-real: $(NCSSDK) command
 	$(NCS_CAMPAIGN) --real --runs 50 --jobs 5
@@ -54,8 +62,8 @@ LONG_GROUPS := both timed edits rows virtual-time replicated pacemaker races ins
 
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
 LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories long-postgresql long-redis \
-	instrumented outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade \
-	ncs-two-node deb booted
+	instrumented outside old-kernel other-releases ncs-model ncs-search ncs-generated ncs-pacemaker \
+	ncs-real ncs-upgrade ncs-two-node deb booted
 .PHONY: $(LONG_PARTS:%=check-%)
 
 check-long: deps ## run all long checks, one part after another

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from math import inf
 
-from cluster import Event, Nodes, Span, Visit
+from cluster import Event, Span, Visit
+from electorate import Nodes
 
 
 @dataclass

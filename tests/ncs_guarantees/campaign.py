@@ -13,7 +13,10 @@ import tempfile
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from random import Random
 from typing import Any
+
+from generator import History, draw_family
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
@@ -33,6 +36,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--jobs", type=int, default=os.cpu_count(), help="the number of scenarios that run at a time")
     add("--real", action="store_true", help="use real daemons")
     add("--regressions", action="store_true", help="run regressions/*.toml in place of searching from bases/*.toml")
+    add("--generated", type=int, metavar="N", help="draw N configurations and their histories in place of bases/*.toml")
     add("--shrink", action="store_true", help="end each search at its first violation, and save a short scenario")
     add("--library", type=Path, default=ROOT / "build/lib", help=f"the directory with {SONAME} and libcmap")
     add("--quorate", default="quorate", help="the command")
@@ -49,6 +53,10 @@ def parse_arguments() -> argparse.Namespace:
     if unknown := set(arguments.names) - set(known):
         parser.error(f"cannot run {', '.join(sorted(unknown))}; choose from {', '.join(known)}")
     arguments.scenarios = [Path(folder, f"{name}.toml") for name in arguments.names or known]
+    if arguments.generated:
+        if arguments.names or arguments.real or arguments.regressions or arguments.shrink:
+            parser.error("--generated takes no NAME, and none of --real, --regressions and --shrink")
+        arguments.scenarios = [Path(f"generated-{arguments.seed + index}") for index in range(arguments.generated)]
     if arguments.runs < len(arguments.scenarios):
         parser.error(f"--runs must be at least {len(arguments.scenarios)}, the number of scenarios")
     return arguments
@@ -70,14 +78,32 @@ def build(work: Path, library: Path) -> None:
     subprocess.run([sys.executable, "-m", "compileall", "-q", work], check=True)
 
 
+def generated_commands(quorate: str, directory: Path, runs: int) -> list[list[str]]:
+    """Writes files and scenarios to `directory`, whose name is their seed. Each scenario is run, and then checked."""
+    random = Random(directory.name)
+    files = draw_family(random, directory, quorate)
+    commands = []
+    for run in range(runs):
+        history = History(random, files)
+        history.draw_steps()
+        scenario = directory / f"{run}.toml"
+        scenario.write_text(history.scenario(directory.parent / "locks"))
+        log = str(directory / "last.jsonl")
+        reloads = [f"{time:.3f}={directory / name}" for time, name in history.reloads]
+        commands.append([quorate, "run", "--quiet", f"--scenario={scenario}", f"--log={log}", "--timeout=300"])
+        commands.append([sys.executable, "-S", "check.py", str(directory / "0.conf"), log, *reloads])
+    return commands
+
+
 def commands(arguments: argparse.Namespace, scenario: Path, runs: int) -> list[list[str]]:
     common = [f"--scenario={scenario}", *(["--real"] if arguments.real else [])]
     if arguments.regressions:
         seeds = range(arguments.seed, arguments.seed + runs)
-        return [["run", *common, f"--seed={seed}", "--timeout=300"] for seed in seeds]
+        return [[arguments.quorate, "run", *common, f"--seed={seed}", "--timeout=300"] for seed in seeds]
     # Searches with neighbouring seeds would share most of their histories.
     seed = arguments.seed * 1_000_000 + sum(scenario.stem.encode()) * 1000
-    search = ["search", *common, f"--seed={seed}", f"--runs={runs}", "--jobs=1", f"--output={scenario.stem}/found.toml"]
+    search = [arguments.quorate, "search", *common, f"--seed={seed}", f"--runs={runs}", "--jobs=1"]
+    search.append(f"--output={scenario.stem}/found.toml")
     if arguments.real:
         return [[*search, f"--operations={REAL_OPERATIONS}", f"--steps={REAL_STEPS}"]]
     return [[*search, "--operations=all", "--timeout=300"]]
@@ -106,25 +132,28 @@ def play(arguments: argparse.Namespace, work: Path, index: int) -> tuple[bool, l
         "NCS_RESULTS": str(directory),
         "NCS_COUNT": "0" if arguments.shrink else "1",
     }
+    if arguments.generated:
+        due = generated_commands(arguments.quorate, directory, runs)
+    else:
+        due = commands(arguments, scenario, runs)
     with open(directory / "output.txt", "w") as output:
-        statuses = [
-            subprocess.call([arguments.quorate, *words], cwd=work, env=environment, stdout=output, stderr=output)
-            for words in commands(arguments, scenario, runs)
-        ]
+        statuses = [subprocess.call(words, cwd=work, env=environment, stdout=output, stderr=output) for words in due]
     results = [json.loads(line) for line in (directory / "results.jsonl").read_text().splitlines()]
     if any(statuses) or len(results) < runs:
         # The results include the runs that have shrunk the failure, so they must not be counted.
         print(f"{scenario}: a run failed or was not checked, so none is counted; see {output.name}", flush=True)
         return False, []
-    if reason := why_nothing_is_proven(results, work / SONAME):
+    # With some generated files no ring ever has quorum, so `main` asks that of all together.
+    if not arguments.generated and (reason := why_nothing_is_proven(results, work / SONAME)):
         print(f"{scenario}: {reason}")
         return False, []
-    if not arguments.regressions and not results[0]["violations"]:
+    if not (arguments.regressions or arguments.generated or results[0]["violations"]):
         # A search begins with an extra run without random steps.
         del results[0]
     failed = [result for result in results if result["violations"]]
     examples = {rule: f"  {text}\n    {one['log']}" for one in failed for rule, text in one["violations"].items()}
-    print("\n".join([f"{scenario}: {len(failed)} of {len(results)} histories failed", *examples.values()]), flush=True)
+    if failed or not arguments.generated:
+        print(f"{scenario}: {len(failed)} of {len(results)} histories failed", *examples.values(), sep="\n", flush=True)
     return not failed, results
 
 
@@ -150,8 +179,11 @@ def main() -> int:
     build(work, arguments.library)
     with ThreadPoolExecutor(arguments.jobs) as pool:
         outcomes = list(pool.map(lambda index: play(arguments, work, index), range(len(arguments.scenarios))))
-    summarize([result for _, results in outcomes for result in results])
-    if all(has_passed for has_passed, _ in outcomes):
+    results = [result for _, results in outcomes for result in results]
+    summarize(results)
+    if reason := results and why_nothing_is_proven(results, work / SONAME):
+        print(reason)
+    elif all(has_passed for has_passed, _ in outcomes):
         shutil.rmtree(work)
         return 0
     print(f"The program, the library and the logs remain in {work}.")

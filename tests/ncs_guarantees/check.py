@@ -1,8 +1,9 @@
 """Checks the event log of one run of locks.c against the guarantees of libncssdk.
 
-usage: python3 check.py COROSYNC_CONF [LOG]
+usage: python3 check.py COROSYNC_CONF [LOG [SECONDS=RELOADED_CONF]...]
 
-LOG is $QUORATE_SHARED_DIR/log.jsonl by default. The exit status is 1 if a guarantee was violated.
+LOG is $QUORATE_SHARED_DIR/log.jsonl by default. It does not name the files of `reload` steps, so the further arguments
+must. Without them, a reload is that of a search. The exit status is 1 if a guarantee was violated.
 
 campaign.py sets two variables. NCS_RESULTS is a directory that receives each run's result. With NCS_COUNT=1, that
 directory also receives the log of a run with a violation, and the exit status is 0, so that the search continues.
@@ -18,6 +19,7 @@ import zlib
 
 from application import read_processes
 from cluster import Cluster, Event
+from electorate import read_electorate
 from guarantees import REAL, SIMULATED, Judge
 
 # Most lines of a log are these, and parsing them would take most of the time.
@@ -33,14 +35,14 @@ def parse_events(log: str) -> list[Event]:
 
 
 def nodes_by_address(config: str) -> list[int]:
-    """The file must list its nodes in order from 1. A search adds the next node with the highest address."""
+    """The file must list its nodes in order from 1. A reload adds the next node with the highest address."""
     with open(config) as file:
         addresses = [list(map(int, text.split("."))) for text in re.findall(r"ring0_addr: (\S+)", file.read())]
     added = len(addresses) + 1
     return [*sorted(range(1, added), key=lambda node: addresses[node - 1]), added]
 
 
-def main(config: str, path: str) -> int:
+def main(config: str, path: str, *reloads: str) -> int:
     with open(path, encoding="utf-8") as file:
         log = file.read()
     events = parse_events(log)
@@ -50,8 +52,9 @@ def main(config: str, path: str) -> int:
     registrations = [registration for process in processes for registration in process.registrations]
     # Only the simulation logs corosync's own messages.
     tolerance = SIMULATED if '"event":"multicast"' in log else REAL
-    with open(config) as file:
-        cluster = Cluster(events, has_two_node="two_node: 1" in file.read())
+    files = [(0.0, read_electorate(config))]
+    files += [(float(time), read_electorate(file)) for time, file in (reload.split("=", 1) for reload in reloads)]
+    cluster = Cluster(events, files)
     judge = Judge(cluster, registrations, nodes_by_address(config), tolerance)
     judge.looks = [look for process in processes for look in process.looks]
     judge.check(events)
@@ -81,8 +84,8 @@ def main(config: str, path: str) -> int:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) == 3:
-        sys.exit(main(sys.argv[1], sys.argv[2]))
+    if len(sys.argv) >= 3:
+        sys.exit(main(*sys.argv[1:]))
     if len(sys.argv) == 2 and "QUORATE_SHARED_DIR" in os.environ:
         sys.exit(main(sys.argv[1], os.environ["QUORATE_SHARED_DIR"] + "/log.jsonl"))
     sys.exit(__doc__)

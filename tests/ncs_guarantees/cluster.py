@@ -6,11 +6,13 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from itertools import combinations
 from math import inf
 from typing import Any
 
+from electorate import Electorate, Nodes
+
 Event = dict[str, Any]
-Nodes = frozenset[int]
 
 # With the token timeout of clusters/*.conf, a failure that has caused no new ring after this time causes none.
 DETECTION = 6.0
@@ -49,7 +51,6 @@ class Ring:
     origins: dict[int, Ring] = field(default_factory=dict)
     # The members on which corosync has reported whether the ring has quorum.
     reported_on: set[int] = field(default_factory=set)
-    expected_votes: int = 0
     # Whether some members list a dead process in libncssdk's group until the next ring.
     has_ghost: bool = False
 
@@ -66,10 +67,16 @@ class Visit:
     # The lifetime of the node's corosync process.
     daemon: Span
     next: Visit | None = None
-    # When corosync reported quorum (True) or no quorum (False).
+    # The electorates that the node has had in this ring. A reload adds one.
+    electorates: list[Electorate] = field(default_factory=list)
+    # Corosync's last report on this ring.
+    last_report: Event | None = None
+    # When the ring began to count (True), and when it had no quorum or did not count (False).
     reports: list[tuple[float, bool]] = field(default_factory=list)
     # Whether only two_node has given quorum to the node, which then counts as none.
     is_doubtful: bool = False
+    # Whether the ring may count or not, as with an override from an earlier ring, whose end the log does not show.
+    is_open: bool = False
 
     def quorate_since(self) -> float:
         return min((time for time, quorate in self.reports if quorate), default=inf)
@@ -127,11 +134,12 @@ def sort_rings(events: list[Event]) -> list[Event]:
 
 
 class Cluster:
-    def __init__(self, events: list[Event], has_two_node: bool) -> None:
-        self._has_two_node = has_two_node
+    def __init__(self, events: list[Event], files: list[tuple[float, Electorate]]) -> None:
+        """`files` says from when each corosync.conf was on the nodes' disks."""
+        self._files = files
         self.end: float = events[-1]["time"]
         self.visits: dict[int, list[Visit]] = defaultdict(list)
-        # Each report of quorum on any node, in order.
+        # Each report of a quorum that counts, on any node, in order.
         self.quorums: list[tuple[float, Ring]] = []
         # When corosync refused or delayed a node's calls, or withheld its events.
         self.congestion: dict[int, list[Span]] = defaultdict(list)
@@ -144,10 +152,16 @@ class Cluster:
         self._pauses: dict[int, list[Span]] = defaultdict(list)
         self._failures: list[float] = []
         self._faults: dict[str, Span] = {}
-        self._voteless_since: dict[int, float] = {}
-        self._expected_votes: list[tuple[float, int]] = []
+        # When a quorum device or its server failed or returned. Two sides can then have its vote for a while.
+        self.device_changes: list[Span] = []
+        # When each node has run with which file.
+        self._loaded: dict[int, list[tuple[Span, Electorate]]] = defaultdict(list)
+        # When an administrator's override may have lasted on each node.
+        self._overrides: dict[int, list[Span]] = defaultdict(list)
         for event in sort_rings(events):
             self._add(event, event["time"], event.get("node", 0))
+        # When two rings without a common node may count.
+        self._excuses = [*(span for spans in self._overrides.values() for span in spans), *self._risky_reloads()]
 
     def _add(self, event: Event, time: float, node: int) -> None:
         kind = event["event"]
@@ -157,15 +171,9 @@ class Cluster:
             # A report names only the size of its ring, and a real node's report can follow the next ring in the log.
             fitting = (visit for visit in reversed(self.visits[node]) if len(visit.ring.members) == event["members"])
             visit = next(fitting, self._current[node])
-            # No Pacemaker runs, so one of two nodes continues only after `corosync-quorumtool -e 1`.
-            is_doubtful = self._has_two_node and event["quorate"] and event["members"] == 1 and event["expected"] > 1
-            is_quorate = event["quorate"] and not is_doubtful
-            visit.is_doubtful |= is_doubtful
-            visit.reports.append((time, is_quorate))
+            visit.last_report = event
             visit.ring.reported_on.add(node)
-            visit.ring.expected_votes = max(visit.ring.expected_votes, event["expected"])
-            if is_quorate:
-                self.quorums.append((time, visit.ring))
+            self._judge_ring(visit, time, node)
         elif kind == "fault" and "client" not in event:
             self._add_fault(event["text"], time, node)
         elif kind == "dead_member" and event["group"] == "quorate.ncs":
@@ -174,23 +182,94 @@ class Cluster:
                 self._current[node].ring.has_ghost = True
             else:
                 self._lasting_ghosts[node].append((time, self._daemons[node]))
-        elif kind == "request":
-            if match := re.fullmatch(r"setvotes (\d+) 0", event["request"]):
-                self._voteless_since.setdefault(int(match[1]), time)
-            elif match := re.fullmatch(r"setexpected (\d+)", event["request"]):
-                self._expected_votes.append((time, int(match[1])))
-                # The log has no new report, because corosync has had quorum all along.
-                if match[1] == "1" and (lone := self._current.get(node)) and lone.is_doubtful:
-                    lone.reports.append((time, True))
-                    self.quorums.append((time, lone.ring))
-        elif kind in ("partitioned", "reload"):
+        elif kind == "request" and (match := re.fullmatch(r"setexpected (\d+)", event["request"])):
+            self._set_expected(int(match[1]), time, node)
+        elif kind == "reload":
             self._failures.append(time)
+            self._reload(time, node)
+        elif kind == "partitioned":
+            self._failures.append(time)
+        elif kind == "qdevice":
+            self.device_changes.append(Span(time, time + DETECTION))
         elif kind in ("started", "paused", "resumed", "leaving", "stopped", "killed"):
             self._change_daemon(kind, time, node)
 
+    def _judge_ring(self, visit: Visit, time: float, node: int) -> None:
+        """Records whether a node's ring counts from now on."""
+        if not visit.last_report:
+            return
+        electorate = visit.electorates[-1]
+        is_quorate = visit.last_report["quorate"]
+        counts = is_quorate and electorate.counts(visit.ring.members, visit.last_report["quorum"])
+        overrides = [span for span in self._overrides[node] if span.end == inf]
+        if is_quorate and electorate.is_majority(visit.ring.members) and electorate.excess(visit.ring.members) > 0:
+            self._end_override(time, node)
+        elif is_quorate and not counts and overrides:
+            counts = True
+            visit.is_open = overrides[-1].start < visit.span.start
+        elif is_quorate and not counts and electorate.is_pair and visit.reports and visit.reports[-1][1]:
+            # A reload has made a pair of a lone node that counted. Its partner must find evidence first.
+            counts = visit.is_open = True
+        # No Pacemaker runs, so one of two nodes continues only after `corosync-quorumtool -e 1`.
+        visit.is_doubtful |= is_quorate and not counts and electorate.is_pair
+        visit.reports.append((time, counts))
+        if counts:
+            self.quorums.append((time, visit.ring))
+
+    def _set_expected(self, votes: int, time: float, node: int) -> None:
+        """A search only raises the expected votes, and restores them. Any other request is an override."""
+        ring = self._current[node].ring
+        electorate = self._current[node].electorates[-1]
+        if electorate.is_majority(ring.members) and votes >= sum(electorate.votes.values()):
+            return
+        for member in ring.members:
+            visit = self._current[member]
+            self._overrides[member].append(Span(time))
+            # The log has no new report if corosync has had quorum all along.
+            if visit.ring is ring and visit.reports and not visit.reports[-1][1]:
+                self._judge_ring(visit, time, member)
+
+    def _end_override(self, time: float, node: int) -> None:
+        for span in self._overrides[node]:
+            span.end = min(span.end, time)
+
+    def _file_at(self, time: float) -> Electorate:
+        return next(electorate for since, electorate in reversed(self._files) if since <= time)
+
+    def _load(self, time: float, node: int, electorate: Electorate) -> None:
+        self._unload(time, node)
+        self._loaded[node].append((Span(time), electorate))
+
+    def _unload(self, time: float, node: int) -> None:
+        self._end_override(time, node)
+        for span, _ in self._loaded[node]:
+            span.end = min(span.end, time)
+
+    def _reload(self, time: float, node: int) -> None:
+        if len(self._files) == 1:
+            self._files = [*self._files, (time, self._files[0][1].with_added_node())]
+        electorate = self._file_at(time)
+        self._load(time, node, electorate)
+        visit = self._current[node]
+        visit.electorates.append(electorate)
+        self._judge_ring(visit, time, node)
+
+    def _risky_reloads(self) -> Iterator[Span]:
+        """Yields when two nodes have run with files whose majorities need not overlap."""
+        loaded = [entry for entries in self._loaded.values() for entry in entries]
+        for (_, old), (_, new) in combinations(self._files, 2):
+            if not old.must_overlap(new):
+                for own in (span for span, electorate in loaded if electorate is old):
+                    for other in (span for span, electorate in loaded if electorate is new and span.overlaps(own)):
+                        yield Span(max(own.start, other.start), min(own.end, other.end))
+
+    def is_excused(self, span: Span) -> bool:
+        """Whether an override or a reload may have let two rings without a common node count during `span`."""
+        return any(map(span.overlaps, self._excuses))
+
     def _form(self, ring: Ring) -> None:
         for node in ring.members:
-            visit = Visit(ring, Span(ring.formed), self._daemons[node])
+            visit = Visit(ring, Span(ring.formed), self._daemons[node], electorates=[self._loaded[node][-1][1]])
             before = self._current.get(node)
             if before:
                 before.next = visit
@@ -204,6 +283,7 @@ class Cluster:
             pause.end = min(pause.end, time)
         if kind == "started":
             self._daemons[node] = Span(time)
+            self._load(time, node, self._file_at(time))
             if node in self._current:
                 self._current.pop(node).span.end = time
             return
@@ -212,6 +292,8 @@ class Cluster:
             self._pauses[node].append(Span(time))
         elif kind != "resumed":
             self._daemons[node].end = min(self._daemons[node].end, time)
+        if kind in ("stopped", "killed"):
+            self._unload(time, node)
         if kind == "leaving":
             self.clean_leavers.add(node)
 
@@ -229,13 +311,9 @@ class Cluster:
             self._failures.append(time)
 
     def is_majority(self, path: list[Visit]) -> bool:
-        """Whether the nodes that stayed together certainly have most of the votes. A node has at most one vote."""
-        start = path[0].span.start
-        end = path[-1].span.end
-        votes = sum(self._voteless_since.get(node, inf) >= end for node in stayed(path))
-        expected = [visit.ring.expected_votes for visit in path]
-        expected += [count for time, count in self._expected_votes if start <= time <= end]
-        return 2 * votes > max(expected)
+        """Whether the nodes that stayed together are a majority in each file that the node has had meanwhile."""
+        together = stayed(path)
+        return all(electorate.is_majority(together) for visit in path for electorate in visit.electorates)
 
     def has_ghost(self, visit: Visit) -> bool:
         """Whether libncssdk's group has had a dead process in this ring."""
@@ -254,7 +332,7 @@ class Cluster:
 
     def calm(self, node: int, visit: Visit) -> list[Span]:
         """Returns the parts of a visit in which corosync certainly served the node."""
-        if not visit.reports:
+        if not visit.reports or visit.is_open:
             return []
         end = min(visit.span.end - GATHERING, visit.daemon.end, self.end)
         holes = [Span(time, time + DETECTION) for time in self._failures if time >= visit.span.start]

@@ -117,7 +117,7 @@ class Judge:
         self.check_retries(events)
         self.examined["looks"] = len(self.looks)
         self.examined["ghosts"] = self.cluster.ghost_count
-        if not all(self.examined[what] for what in ("callbacks", "locks")):
+        if self.cluster.quorums and not all(self.examined[what] for what in ("callbacks", "locks")):
             text = "the run lacks a callback or a granted lock; check that the programs can register"
             self.violations.append((self.cluster.end, "nothing-examined", text))
 
@@ -185,7 +185,7 @@ class Judge:
             own += [visit.ring for visit in later if visit.quorate_since() < inf][:1]
         for _, rival in self.cluster.rivals(who.node, span):
             # The guarantee assumes that any two rings with quorum have a node in common.
-            if all(ring.members & rival.members for ring in own):
+            if all(ring.members & rival.members for ring in own) and not self.cluster.is_excused(span):
                 yield "1-not-evicted", f"although {rival} had quorum without its node"
                 return
         # A process may be too late to ask about a lone ring of two nodes.
@@ -231,6 +231,8 @@ class Judge:
             return None
         if self.cluster.is_majority(path):
             return "2-majority-evicted"
+        if any(visit.is_open for visit in path):
+            return None
         is_one_way = len(path) <= 2 and not (left(path) and joined(path))
         if is_one_way and path[-1].quorate_since() < inf and span.end < self.split:
             return "2-survivor-evicted"
@@ -344,10 +346,22 @@ class Judge:
         for (old, old_key, other), (new, key, who) in combinations(holds, 2):
             if key != old_key or new.start + self.lag >= old.end or new.start >= new.end:
                 continue
-            is_split = new.start + self.lag >= self.split and who.node != other.node
-            is_excused = is_split or self.is_doomed(other, new.start) or self.is_doomed(who, new.start)
-            if not is_excused or any(self.meetings(who, other, new, old)):
+            if not self.may_overlap(who, other, new, old):
                 self.fail(new.start, who, "1-two-holders", f"got the lock '{key}' while {other} held it")
+
+    def may_overlap(self, who: Registration, other: Registration, mine: Span, theirs: Span) -> bool:
+        """Whether two processes may hold one lock in these spans, of which `mine` begins later."""
+        if any(self.meetings(who, other, mine, theirs)):
+            return False
+        both = Span(mine.start, min(mine.end, theirs.end))
+        if who.node != other.node and self.cluster.is_excused(Span(other.span.start, both.end)):
+            return True
+        # One of the two must be about to be evicted. That is judged by what follows too, and not only by the rings.
+        for _, own in self.calm_parts(who, both, self.cluster.device_changes):
+            for _, common in self.calm_parts(other, own, []):
+                if common.end - common.start > self.deadline + WAIT_FOR_STOPPED:
+                    return False
+        return self.is_doomed(other, mine.start) or self.is_doomed(who, mine.start)
 
     def claims(self, who: Registration, call: Call) -> Iterator[Span]:
         """Yields the times in which other processes may have held or requested the lock of a call."""

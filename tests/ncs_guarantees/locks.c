@@ -2,6 +2,7 @@
  * An application on libncssdk that prints each call, result and callback, for check.py.
  *
  *   locks server   stays registered, waits for the lock "volume", and holds it for a long time
+ *   locks holder   stays registered, waits for the lock "volume", and never releases it
  *   locks monitor  stays registered, and tries the lock "volume" without waiting
  *   locks job      registers every few seconds, works briefly under a lock, and deregisters
  *   locks crowd    is a job that registers at the same moment as all others of its kind
@@ -141,6 +142,13 @@ static void server(void)
         unlock("volume");
     }
     /* A call can fail before the callback of the eviction has run. */
+    stay(-1);
+    leave();
+}
+
+static void holder(void)
+{
+    lock("volume");
     stay(-1);
     leave();
 }
@@ -293,7 +301,7 @@ static const struct role {
     { "server", NULL, server },       { "monitor", NULL, monitor },  { "job", wait_for_job, job },
     { "crowd", wait_for_crowd, job }, { "daemon", NULL, daemonize }, { "standby", NULL, standby },
     { "observer", NULL, look },       { "fragile", wait_for_restart, server },
-    { NULL, NULL, NULL },
+    { "holder", NULL, holder },       { NULL, NULL, NULL },
 };
 
 int main(int argc, char **argv)
@@ -308,7 +316,7 @@ int main(int argc, char **argv)
     while (role->name && strcmp(role->name, name) != 0)
         role++;
     if (!role->name) {
-        fputs("usage: locks server|monitor|job|crowd|daemon|standby|observer|fragile\n", stderr);
+        fputs("usage: locks server|holder|monitor|job|crowd|daemon|standby|observer|fragile\n", stderr);
         return 2;
     }
     eviction = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);

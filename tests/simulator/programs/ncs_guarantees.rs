@@ -43,9 +43,9 @@ fn script(name: &str) -> Command {
     command
 }
 
-fn assert_campaign_passes(arguments: &[&str]) {
+fn assert_passes(campaign: &str, arguments: &[&str]) {
     let library = Library::Ours.find().expect("the libraries are built");
-    let mut command = script("campaign.py");
+    let mut command = script(campaign);
     command.args(["--jobs=1", "--quorate", executable(), "--library"]);
     let output = command.arg(library).args(arguments).output();
     let output = output.expect("python3 starts");
@@ -59,12 +59,22 @@ fn assert_campaign_passes(arguments: &[&str]) {
 
 #[quorate_testkit::test("dropin python3 cc make")]
 fn library_passes_regressions() {
-    assert_campaign_passes(&["--regressions", "--runs=48"]);
+    assert_passes("campaign.py", &["--regressions", "--runs=48"]);
 }
 
 #[quorate_testkit::test("dropin python3 cc make")]
 fn library_passes_random_histories() {
-    assert_campaign_passes(&["--runs=44"]);
+    assert_passes("campaign.py", &["--runs=44"]);
+}
+
+#[quorate_testkit::test("dropin python3 cc make")]
+fn library_passes_generated_configurations() {
+    assert_passes("campaign.py", &["--generated=10", "--runs=20"]);
+}
+
+#[quorate_testkit::test("dropin user-namespaces python3 cc make ip pacemakerd pgrep")]
+fn library_passes_histories_with_pacemaker() {
+    assert_passes("pacemaker.py", &["--runs=3"]);
 }
 
 #[quorate_testkit::test(
