@@ -62,6 +62,18 @@ fn query_returns_while_daemons_socket_is_full() {
     assert_prints(command, "query NCS_SUCCESS\nfailed 0\n");
 }
 
+/// Only with sockets can the program itself lose a request.
+#[quorate_testkit::test("cluster dropin")]
+fn lost_request_evicts_its_process() {
+    let cluster = Cluster::on_any_transport().system("qb_ipc_type: socket");
+    let cluster = cluster.start();
+    let command = cluster.node(1).command(program("ncs_lost_request"));
+    let expected = "lost lock: NCS_NOT_MEMBER\nlost unlock: NCS_SUCCESS NCS_NOT_MEMBER\n\
+        afterwards: NCS_SUCCESS\n";
+    let printed = run_program(&cluster, command.with_args(["calls"]));
+    assert_eq!(printed, expected);
+}
+
 /// All members are suspended, so a joining process gets no state. It times out, leaves nothing behind, and is
 /// admitted later.
 #[quorate_testkit::test("cluster dropin")]

@@ -48,7 +48,7 @@ const SPLIT_BRAINS: [(&str, &str, [usize; 3]); 7] = [
         "quorum.last_man_standing=1 quorum.wait_for_all=1",
         [5, 6, 7],
     ),
-    ("downscale", "quorum.allow_downscale=1", [5, 6, 7]),
+    ("downscale", "quorum.allow_downscale=1", [5, 7, 8]),
     (
         "device_lms",
         "quorum.device.model=net quorum.device.net.host=10.0.0.100 quorum.device.net.tls=off \

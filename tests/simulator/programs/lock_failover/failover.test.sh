@@ -1,6 +1,6 @@
 #!/bin/bash
 # With two_node, a lone node grants libncssdk's locks only once the other node is known to be down.
-# requires: user-namespaces cc corosync ip pacemakerd corosync-quorumtool pgrep
+# requires: user-namespaces cc corosync ip pacemakerd corosync-quorumtool pgrep nft
 quorate export sdk
 cc -w holder.c -Isdk/include -Lsdk/lib -Wl,-rpath,"$PWD/sdk/lib" -lncssdk -o holder
 
@@ -10,12 +10,11 @@ scenario() {
     cat << END
 invariant = "test ! -e \$QUORATE_SHARED_DIR/wrong"
 $SETTINGS
-cluster = { nodes = 2, quorum = { two_node = 1 } }
+cluster = { nodes = 2, quorum = { two_node = 1${EXPECTED:+, expected_votes = $EXPECTED} } }
 expect = { violations = "any", allow = ["lost-connection", "unread-events"] }
 step = [
     ${PACEMAKER:+$(online)}
-    { node = $1, check = "touch \$QUORATE_NODE_DIR/go" }, $(state "$1" holds)
-    { node = $((3 - $1)), check = "touch \$QUORATE_NODE_DIR/go" }, $(state $((3 - $1)) waits)
+    ${START:-$(go "$1" holds) $(go $((3 - $1)) waits)}
     $2
 ]
 [[program]]
@@ -32,6 +31,7 @@ END
 }
 check() { echo "{ node = $1, check = '''$2''', within = '2m' },"; }
 state() { check "$1" "grep $2 \$QUORATE_SHARED_DIR/state$1"; }
+go() { check "$1" "touch \$QUORATE_NODE_DIR/go" && state "$@"; }
 online() { check 1 "cibadmin -Q --xpath \"/cib/status[count(node_state[@expected='member']) = 2]\""; }
 split='{ partition = [[1], [2]] },'
 
@@ -49,6 +49,11 @@ without_pacemaker() {
 }
 case_administrator_decides_without_pacemaker() { without_pacemaker; }
 case_administrator_decides_on_real_daemons() { without_pacemaker --real; }
+
+case_number_in_the_file_is_no_override() {
+    EXPECTED=1 run 1 "$split $(state 1 refused) { restart = 2 }, { after = '5s', check = 'true' },
+        $(check 2 'quorate status --locks | grep "remove the line .expected_votes: 1"') $(state 2 refused)"
+}
 
 fenced() { PACEMAKER=1 run 2 "$split $(state 1 holds)" "$@"; }
 case_standby_waits_for_fencing() { fenced; }
@@ -84,6 +89,16 @@ case_failed_fencing_keeps_the_holder_until_the_split_heals() {
     lacks 'node 2     holder: evicted'
 }
 
+# Each node then gets only its own request, when the ring breaks.
+case_free_lock_in_the_last_messages_has_one_holder() {
+    break_fencing
+    echo 'table inet t { chain c { type filter hook input priority 0; iifname != lo meta length > 200 drop; }; }' > rules
+    START="$(check 1 "cd \$QUORATE_SHARED_DIR; touch not_yet") $(go 1 waits) $(go 2 waits)"
+    WRAPPER='env LIMIT_MS=60000' PACEMAKER=1 run 1 "
+        { node = 1, check = 'nft -f rules' }, { after = '0s', node = 2, check = 'nft -f rules && rm \$QUORATE_SHARED_DIR/not_yet' },
+        { after = '400ms', partition = [[1], [2]] }, $(undecided 1) $(undecided 2) { after = '2s', power_off = [1, 2] }" --real
+}
+
 case_confirmation_ends_the_wait() {
     break_fencing
     PACEMAKER=1 run 2 "{ power_off = 2 }, $(undecided 1) $(state 1 waits)
@@ -95,6 +110,24 @@ case_clean_stop_of_the_standby_keeps_the_holder() {
         $(check 2 '! pgrep pacemakerd') { leave = 2 },
         $(check 1 'quorate status --locks | grep "epoch.*master node 1"')"
     lacks 'node 1     holder: evicted'
+}
+
+stop_pacemaker() {
+    echo "{ signal = { node = $1, signal = 'TERM', program = 'pacemaker' } }, $(check "$1" '! pgrep pacemakerd')"
+}
+records_as_down() { check "$1" "cibadmin -Q --xpath \"//node_state[@id='$2' and @expected='down']\""; }
+
+# The new Pacemaker records node 1 as down, which has gone on because of the clean stop.
+case_pacemaker_that_starts_behind_a_split_confirms_nobody() {
+    break_fencing
+    PACEMAKER=1 run 1 "$(stop_pacemaker 2) { start_program = { node = 2, program = 'pacemaker' } },
+        { after = '1s', partition = [[1], [2]] }, $(records_as_down 2 1)
+        { after = '5s', node = 2, check = '! grep holds \$QUORATE_SHARED_DIR/state2' }, { power_off = [1, 2] }"
+}
+
+case_process_that_starts_long_after_the_fencing_gets_the_lock() {
+    PACEMAKER=1 run 2 "$split $(state 1 holds) { after = '20s', signal = { node = 1, signal = 'KILL', program = 'holder' } },
+        $(check 1 "rm \$QUORATE_SHARED_DIR/state1") { start_program = { node = 1, program = 'holder' } }, $(state 1 holds)"
 }
 
 # Each Pacemaker then records the other node as down, although neither has stopped.
@@ -116,6 +149,16 @@ with_alert() {
 case_alert_lets_a_program_without_root_fail_over() {
     with_alert "$split $(state 1 holds)"
     has 'node 1     holder: evicted'
+}
+
+# Before corosync 3.0.2, the tool exits with 1 on a quorate node.
+case_alert_works_with_an_older_quorumtool() {
+    mkdir older
+    printf '%s\n' '#!/bin/sh' "$(command -v corosync-quorumtool) \"\$@\"" 'exit 1' > older/corosync-quorumtool
+    chmod +x older/corosync-quorumtool
+    alert="CRM_alert_kind=fencing CRM_alert_timestamp_epoch=\$(cat lost) PATH=older:\$PATH $SOURCE/examples/ncs-alert.sh"
+    PACEMAKER=1 run 2 "$(check 1 'date +%s > lost') $split $(state 1 holds)
+        $(check 1 "$alert; corosync-cmapctl | grep 'ev_barrier.*= 1'")"
 }
 
 case_alert_ignores_failed_fencing() {

@@ -1,7 +1,8 @@
 /*
  * Registers again and again, and waits for a lock. The shared file stateN says what it has last seen.
  * It creates the shared file `wrong` if it gets the lock while another process has it, or notices a
- * child. As a subreaper, it would also get the orphans of the library.
+ * child. As a subreaper, it would also get the orphans of the library. While the shared file `not_yet`
+ * exists, it does not ask for the lock.
  */
 #include <fcntl.h>
 #include <ncssdk.h>
@@ -15,6 +16,8 @@
 
 static _Atomic int is_evicted;
 static int witness;
+/* So long that a firewall can tell a request from corosync's token. */
+static const char key[] = "a key with thirty-two characters";
 
 static void say(const char *state)
 {
@@ -43,6 +46,7 @@ static void on_epoch(NCS_HANDLE handle, UINT32 epoch, UINT32 members, UINT32 fai
 int main(void)
 {
     NCS_HANDLE handle;
+    UINT32 limit = getenv("LIMIT_MS") ? atoi(getenv("LIMIT_MS")) : 200;
 
     setlinebuf(stdout);
     signal(SIGCHLD, fail);
@@ -56,7 +60,9 @@ int main(void)
             continue;
         }
         say("waits");
-        while (!is_evicted && ncs_timed_lock(handle, "job", 3, 200) != NCS_SUCCESS) {
+        while (access("not_yet", F_OK) == 0)
+            usleep(5000);
+        while (!is_evicted && ncs_timed_lock(handle, key, sizeof key - 1, limit) != NCS_SUCCESS) {
             if (wait(NULL) >= 0)
                 fail(0);
         }
