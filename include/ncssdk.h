@@ -73,8 +73,8 @@ typedef struct NCS_POOL_INFO NCS_POOL_INFO;
  * ended, it jumps to 16 times the ring's sequence number. It is no fencing token, and can repeat or go
  * back in the cases that ncssdk_overview(3) lists.
  *
- * [OURS] Node N has the bit 1 << (N - 1). A node is in the cluster while its partition has quorum. With
- * two_node, a lone node must also know that the other node is down. With corosync 3.1 a node that was
+ * [OURS] Node N has the bit 1 << (N - 1). A node is in the cluster while its partition has quorum and a
+ * majority of the node list; ncssdk_overview(3) has the rules for ties. With corosync 3.1 a node that was
  * shut down counts as failed. The first callback shows the current state.
  *
  * [OURS] A thread of the library runs the callbacks, one at a time and in order, unless ncs_fd_get() was
@@ -379,8 +379,9 @@ extern "C" {
  * @param Handle receives the handle, on success only
  *
  * @return NCS_SUCCESS; NCS_NOT_MEMBER [OURS]: this node is not in the cluster now, because
- * corosync does not run or has no quorum, or because with two_node the other node is absent and
- * not known to be down; NCS_NOT_SUPPORTED: a node id is above MAX_NODES;
+ * corosync does not run or has no quorum, because the partition has no majority of the node list,
+ * or because with two_node the other node is absent and not known to be down;
+ * NCS_NOT_SUPPORTED: a node id is above MAX_NODES;
  * NCS_BAD_PARAMETER: a pointer is NULL, the name is empty, or QUORATE_TIMEOUT_MS is not a number;
  * NCS_NO_RESOURCES: no descriptor, thread or space in /dev/shm is left, or 128 processes of the
  * cluster are registered; NCS_ALLOC_ERROR: corosync or the kernel has no memory for a connection

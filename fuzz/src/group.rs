@@ -1,7 +1,8 @@
 //! A member of libncssdk's group that receives arbitrary messages.
 
 use quorate_ncs::{
-    Address, Config, Effect, Electorate, Tie, Input as Event, Machine, Reason, Request, Survey, process_number,
+    Address, Config, Effect, Electorate, Input as Event, Machine, Reason, Request, Survey, Tie,
+    process_number,
 };
 
 use crate::input::Input;

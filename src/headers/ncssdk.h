@@ -63,8 +63,8 @@ typedef struct NCS_POOL_INFO NCS_POOL_INFO;
  * ended, it jumps to 16 times the ring's sequence number. It is no fencing token, and can repeat or go
  * back in the cases that ncssdk_overview(3) lists.
  *
- * [OURS] Node N has the bit 1 << (N - 1). A node is in the cluster while its partition has quorum. With
- * two_node, a lone node must also know that the other node is down. With corosync 3.1 a node that was
+ * [OURS] Node N has the bit 1 << (N - 1). A node is in the cluster while its partition has quorum and a
+ * majority of the node list; ncssdk_overview(3) has the rules for ties. With corosync 3.1 a node that was
  * shut down counts as failed. The first callback shows the current state.
  *
  * [OURS] A thread of the library runs the callbacks, one at a time and in order, unless ncs_fd_get() was

@@ -33,8 +33,9 @@ use std::time::Duration;
 /// @param Handle receives the handle, on success only
 ///
 /// @return NCS_SUCCESS; NCS_NOT_MEMBER [OURS]: this node is not in the cluster now, because
-/// corosync does not run or has no quorum, or because with two_node the other node is absent and
-/// not known to be down; NCS_NOT_SUPPORTED: a node id is above MAX_NODES;
+/// corosync does not run or has no quorum, because the partition has no majority of the node list,
+/// or because with two_node the other node is absent and not known to be down;
+/// NCS_NOT_SUPPORTED: a node id is above MAX_NODES;
 /// NCS_BAD_PARAMETER: a pointer is NULL, the name is empty, or QUORATE_TIMEOUT_MS is not a number;
 /// NCS_NO_RESOURCES: no descriptor, thread or space in /dev/shm is left, or 128 processes of the
 /// cluster are registered; NCS_ALLOC_ERROR: corosync or the kernel has no memory for a connection
