@@ -102,7 +102,11 @@ fn check_valid_file_lists_failures() {
         0,
         &["quorum is 2", "the loss of any node stops the cluster"],
     );
-    shell.expect(&format!("{check} --strict"), 1, &["two_node"]);
+    shell.expect(
+        &format!("{check} --strict"),
+        1,
+        &["quorum.device: with two nodes"],
+    );
 }
 
 #[quorate_testkit::test]
