@@ -148,7 +148,7 @@ fn scenario(question: &Question, assessment: &Assessment, row: &Row) -> String {
         }
     }
     text += "]\n";
-    if assessment.advice.iter().any(|advice| advice.split_brain) {
+    if assessment.rows.iter().any(|row| row.case.quorate.len() > 1) {
         text += "\n[expect]\nviolations = \"any\"\n";
     }
     text
