@@ -6,11 +6,18 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use quorate_ipc::Service;
 use quorate_ipc::header::RequestHeader;
-use quorate_proto::cmap::{GetReply, Request};
+use quorate_proto::cmap::{Entry, GetReply, NextReply, Request};
 use quorate_proto::{CsError, status};
-use zerocopy::FromBytes as _;
+use zerocopy::{FromBytes as _, IntoBytes as _};
 
 use super::{CorrectReplies, FakeConnection, FakeDaemon, IpcType, MessageType};
+
+/// The whole node list.
+const NODE_ID: Entry<'static> = Entry {
+    name: b"nodelist.node.0.nodeid",
+    value_len: 4,
+    value_type: 6,
+};
 
 /// A release of corosync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,9 +46,22 @@ impl Release {
     }
 
     /// The reply to a request of cmap, if it is not that of every daemon.
-    fn cmap_reply(self, request: &[u8]) -> Option<Vec<u8>> {
+    /// `listed` is the key that the connection's iteration has still to return.
+    fn cmap_reply(self, request: &[u8], listed: &mut Option<Entry<'static>>) -> Option<Vec<u8>> {
         let missing = CsError::CS_ERR_NOT_EXIST;
         match Request::decode(request).ok()? {
+            Request::Get { name, room, .. } if name == NODE_ID.name => {
+                let id = 1_u32.to_ne_bytes();
+                Some(GetReply::message(NODE_ID.value_type, &id, room))
+            }
+            Request::IterInit { prefix, .. } => {
+                *listed = NODE_ID.name.starts_with(prefix).then_some(NODE_ID);
+                None
+            }
+            Request::IterNext { .. } => {
+                let next = listed.take().ok_or(CsError::CS_ERR_NO_SECTIONS);
+                Some(NextReply::new(next).as_bytes().to_vec())
+            }
             Request::Get { name, .. } if !self.has_key(name) => Some(GetReply::refusal(missing)),
             _ => None,
         }
@@ -85,6 +105,7 @@ fn serve(
     crash: &Mutex<Option<(Service, i32)>>,
 ) {
     let mut replies = CorrectReplies::default();
+    let mut listed = None;
     connection.accept();
     while let Some(request) = connection.next_request() {
         let (header, _) =
@@ -102,7 +123,7 @@ fn serve(
         if crash.lock().is_some() {
             return;
         }
-        let own = (service == Service::Cmap).then(|| release.cmap_reply(&request));
+        let own = (service == Service::Cmap).then(|| release.cmap_reply(&request, &mut listed));
         let messages = match own.flatten() {
             Some(reply) => vec![(MessageType::Reply, reply)],
             None => replies.answer(service, &request),
