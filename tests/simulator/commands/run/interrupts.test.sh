@@ -3,7 +3,9 @@
 build daemon
 printf 'cluster.nodes = 3\nstep = [{ at = "1s", restart = 3 }]\nsettle = "1s"\n' > short.toml
 sed 's/at = "1s"/at = "1h"/' short.toml > long.toml
-echo 'trap "echo caught" INT; quorate status; touch ready; until test -e typed; do sleep 0.1; done; sleep 3' > shell
+# The terminal delivers Ctrl-C some time after it was typed, and must not hit the last sleep.
+# shellcheck disable=SC2016 # The program expands its own variable.
+echo 'trap "echo caught; is_caught=1" INT; quorate status; touch ready; until test "$is_caught"; do sleep 0.1; done; sleep 3' > shell
 with_ctrl_c() { python3 terminal.py quorate run -q --pace real --scenario "$1" -- sh "$2"; }
 
 case_main_program_keeps_its_ctrl_c_and_run_goes_on() {
