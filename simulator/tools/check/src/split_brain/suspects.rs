@@ -117,7 +117,11 @@ impl Suspect {
             Self::Downscale => {
                 let reason = "a node that restarts while others are stopped adopts a lower quorum, \
                               and can then be quorate beside a majority";
-                Advice::removal(key, reason, MAJORITY)
+                if config.keys().u32(EXPECTED).is_none() {
+                    return Advice::removal(key, reason, MAJORITY);
+                }
+                let change = format!("remove it, and {EXPECTED}, which would then take effect");
+                Advice::removal(key, reason, change).removes(EXPECTED)
             }
             Self::LowExpectedVotes(votes) => {
                 let mut reason = "lower than the sum of the votes: nodes that start in two \

@@ -148,6 +148,10 @@ fn each_kind_is_named_and_its_fix_helps() {
                 "quorum.last_man_standing",
             ),
             ("quorum.allow_downscale=1", "quorum.allow_downscale"),
+            (
+                "quorum.allow_downscale=1 quorum.expected_votes=3",
+                "quorum.allow_downscale",
+            ),
             ("quorum.expected_votes=3", "quorum.expected_votes"),
             (lms, "quorum.device.net.algorithm"),
         ] {
