@@ -9,7 +9,8 @@
 //! needs one of two kinds of evidence:
 //!
 //! * **A clean stop.** The record still has the node's resource history (`lrm`), which only a
-//!   member gets, and which fencing erases.
+//!   member gets, and which fencing erases. That proves too little after a crash of the controller,
+//!   whose successor finds the history of a node that it has never known.
 //! * **A fencing** that is not older than the node's last presence. The fencer's history outlasts
 //!   the node's return and a restart of the local Pacemaker, so dlm_controld compares times too.
 
