@@ -27,14 +27,32 @@ records() {
 
 milliseconds() { corosync-cmapctl -g "runtime.config.totem.$1" | sed -n "s/.*\.$1 (u32) = //p"; }
 
-# Corosync has noticed the loss of the other node only after these two timeouts.
+# Pacemaker marks a controller that it starts again, unless pacemakerd itself is new.
+is_first_controller() {
+    controller=$(cat /proc/[0-9]*/stat 2> /dev/null | awk '
+        $2 == "(pacemaker-based)" { parent_of_cib = $4 }
+        $2 == "(pacemaker-contr)" { pid = $1; parent = $4; count++ }
+        END { if (count == 1 && parent == parent_of_cib) print pid }')
+    grep -qs . "/proc/${controller:-none}/environ" && ! grep -qsxz PCMK_respawned=true "/proc/$controller/environ"
+}
+
+# Only a member gets a history of resources, and fencing erases it. A later controller may never have known that
+# member, unless its own history has begun in time.
+has_stopped_cleanly() {
+    times=lrm//@last-rc-change
+    { records "@expected='down' and lrm" && is_first_controller; } ||
+        records "@expected='down' and $times >= ../node_state[@id='$own']/${times}[. < $lost]"
+}
+
 is_newly_fenced() {
-    token=$(milliseconds token) consensus=$(milliseconds consensus)
-    lost=$((alerted - (${token:-0} + ${consensus:-0} + 999) / 1000))
     date=$(TZ=UTC0 stonith_admin --last "$other" --as-node-id | sed -n 's/.*last fenced at: //p')
     [ -n "$date" ] && fenced=$(date --utc --date="$date" +%s) &&
         [ "$fenced" -ge "$lost" ] && [ "$fenced" -le "$(($(date +%s) + 1))" ]
 }
+
+# Corosync has noticed the loss of the other node only after these two timeouts.
+token=$(milliseconds token) consensus=$(milliseconds consensus)
+lost=$((alerted - (${token:-0} + ${consensus:-0} + 999) / 1000))
 
 for _ in $(seq 40); do
     is_alone_with_two_node || exit 0
@@ -42,8 +60,7 @@ for _ in $(seq 40); do
     other=$(corosync-cmapctl nodelist.node. | sed -n 's/.*\.nodeid (u32) = //p' | grep -vx "$own")
     # Beside further nodes, the loss of one does not make this node a majority.
     [ "$(echo "$other" | wc -w)" = 1 ] || exit 0
-    # Only a member gets a history of resources, and fencing erases it.
-    if records "@expected='down' and lrm" || { records "@expected='down'" && is_newly_fenced; }; then
+    if records "@expected='down'" && { has_stopped_cleanly || is_newly_fenced; }; then
         votes=$(field 'Total votes')
         exec corosync-quorumtool -e "${votes:-1}"
     fi

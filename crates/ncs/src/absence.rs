@@ -21,7 +21,7 @@ const NOTE: &str = "quorate.ncs.absent_since";
 
 pub(crate) struct Absence {
     /// In seconds since 1970.
-    since: u64,
+    pub(crate) since: u64,
 }
 
 impl Absence {

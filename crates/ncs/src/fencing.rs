@@ -9,8 +9,9 @@
 //! needs one of two kinds of evidence:
 //!
 //! * **A clean stop.** The record still has the node's resource history (`lrm`), which only a
-//!   member gets, and which fencing erases. That proves too little after a crash of the controller,
-//!   whose successor finds the history of a node that it has never known.
+//!   member gets, and which fencing erases. After a crash of the controller, its successor can find
+//!   the history of a node that it has never known. But it begins its own node's history anew. So
+//!   that history must then have begun before the other one ended, and before the node's absence.
 //! * **A fencing** that is not older than the node's last presence. The fencer's history outlasts
 //!   the node's return and a restart of the local Pacemaker, so dlm_controld compares times too.
 
@@ -22,10 +23,14 @@ use std::time::Duration;
 use quorate_client::{Cmap, Endpoint, Error, IpcError, Quorum, process, wait};
 
 use crate::absence::Absence;
+use crate::controller::is_first_controller;
 use crate::{Electorate, Standing};
 
 /// Where packages and `make install` put Pacemaker's tools. The program's `PATH` is not trusted.
 const TOOL_DIRECTORIES: [&str; 2] = ["/usr/sbin", "/usr/local/sbin"];
+
+/// The times of the operations in a node's resource history, as a path from its record.
+const TIMES: &str = "lrm//@last-rc-change";
 
 const TIME_TO_ANSWER: Duration = Duration::from_secs(10);
 
@@ -76,10 +81,12 @@ impl LoneNode<'_> {
         let [events, socket] = self.quorum.descriptors();
         let mut directories = TOOL_DIRECTORIES.into_iter().map(Path::new);
         let tools = directories.find(|directory| directory.join("cibadmin").exists());
-        let Some(tools) = tools.filter(|_| self.endpoint.is_local_machine(socket)) else {
-            return Ok(Record::Unavailable);
+        let record = match tools {
+            Some(tools) if self.endpoint.is_local_machine(socket) => {
+                self.ask_pacemaker(&Pacemaker { tools, events })?
+            }
+            _ => return Ok(Record::Unavailable),
         };
-        let record = self.ask_pacemaker(&Pacemaker { tools, events })?;
         match wait::readable([events], Some(Duration::ZERO))? {
             [true] => Err(IpcError::FlowControl.into()),
             [false] => Ok(record),
@@ -91,18 +98,24 @@ impl LoneNode<'_> {
         // Without a node list, a node that has never joined is unknown. Pacemaker has no id 0.
         let mut nodes = self.electorate.votes.keys().copied();
         let other = nodes.find(|node| *node != own).unwrap_or(0);
-        let records =
-            |condition| pacemaker.records(own, &format!("node_state[@id='{other}'{condition}]"));
+        let records = |condition: &str| {
+            pacemaker.records(own, &format!("node_state[@id='{other}'{condition}]"))
+        };
         if records(" and @expected='member'") {
             return Ok(Record::Member);
         }
-        if records(" and @expected='down' and lrm") {
+        // The controller is examined last, so that it cannot have crashed before the record was made.
+        if records(" and @expected='down' and lrm") && is_first_controller() {
             return Ok(Record::Down);
         }
         if records(" and @expected='down'") {
             let absence = Absence::of(other, own, self.endpoint, self.cmap)?;
             let last_fencing = pacemaker.last_fencing(other);
             if last_fencing.is_some_and(|time| absence.includes(time)) {
+                return Ok(Record::Down);
+            }
+            let own_times = format!("../node_state[@id='{own}']/{TIMES}[. < {}]", absence.since);
+            if records(&format!(" and @expected='down' and {TIMES} >= {own_times}")) {
                 return Ok(Record::Down);
             }
         }

@@ -125,15 +125,48 @@ case_pacemaker_that_starts_behind_a_split_confirms_nobody() {
         { after = '5s', node = 2, check = '! grep holds \$QUORATE_SHARED_DIR/state2' }, { power_off = [1, 2] }"
 }
 
-case_process_that_starts_long_after_the_fencing_gets_the_lock() {
-    PACEMAKER=1 run 2 "$split $(state 1 holds) { after = '20s', signal = { node = 1, signal = 'KILL', program = 'holder' } },
+crash_controller() { echo "{ after = '0s', node = $1, check = 'pkill -KILL pacemaker-contr' },"; }
+run_alert() { check "$1" "CRM_alert_kind=node timeout 3 $SOURCE/examples/ncs-alert.sh; true"; }
+overridden() { check "$1" "corosync-cmapctl | grep 'ev_barrier.*= 1'"; }
+
+# The new controller records node 2 as down, and the record keeps the resource history of node 2.
+case_controller_that_crashes_in_a_split_confirms_nobody() {
+    sed -i 's/node1:20s;node2:3s/60s/' cib.xml
+    PACEMAKER=1 run 2 "{ after = '10s', partition = [[1], [2]] }, $(crash_controller 1)
+        $(check 1 "cibadmin -Q --xpath \"//node_state[@id='2' and @expected='down']/lrm\"")
+        $(check 1 "cibadmin -Q --xpath \"//node_state[@id='1']//lrm_rsc_op\"")
+        $(run_alert 1) $(undecided 1) $(state 1 waits) { power_off = [1, 2] }"
+}
+
+# A new process on node 1 gets the lock.
+registers_anew() {
+    echo "{ after = '$1', signal = { node = 1, signal = 'KILL', program = 'holder' } },
         $(check 1 "rm \$QUORATE_SHARED_DIR/state1") { start_program = { node = 1, program = 'holder' } }, $(state 1 holds)"
+}
+add_slow_resource() {
+    agent='<primitive id="stops" class="ocf" provider="slow" type="agent"/>'
+    sed -i "s|</resources>|<clone id='slow'>$agent</clone>&|" cib.xml
+}
+
+case_clean_stop_counts_long_after_a_crash_of_the_controller() {
+    add_slow_resource
+    PACEMAKER=1 run 1 "$(crash_controller 1) { after = '20s', check = 'true' }, $(stop_pacemaker 2) { leave = 2 },
+        $(registers_anew 1s) $(run_alert 1) $(overridden 1) { power_off = 1 }"
+}
+
+case_clean_stop_counts_without_resources() {
+    break_fencing
+    PACEMAKER=1 run 1 "$(stop_pacemaker 2) { leave = 2 }, $(registers_anew 1s) $(run_alert 1) $(overridden 1)"
+}
+
+case_process_that_starts_long_after_the_fencing_gets_the_lock() {
+    PACEMAKER=1 run 2 "$split $(state 1 holds) $(registers_anew 20s)"
 }
 
 # Each Pacemaker then records the other node as down, although neither has stopped.
 case_split_while_both_pacemakers_stop_confirms_nobody() {
-    agent='<primitive id="stops" class="ocf" provider="slow" type="agent"/>'
-    sed -i "s|</resources>|<clone id='slow'>$agent</clone>&|; s/node1:20s;node2:3s/40s/" cib.xml
+    add_slow_resource
+    sed -i 's/node1:20s;node2:3s/40s/' cib.xml
     PACEMAKER=1 run 1 "{ signal = { node = 1, signal = 'TERM', program = 'pacemaker' } },
         { after = '0s', signal = { node = 2, signal = 'TERM', program = 'pacemaker' } },
         { after = '1s', partition = [[1], [2]] },
