@@ -43,7 +43,7 @@ pub struct SplitHistory {
     pub steps: Vec<String>,
     /// The ids of the nodes that then have quorum, with one list for each side.
     pub quorate: Vec<Vec<u32>>,
-    /// Whether that outcome depends on the order of messages.
+    /// Whether that outcome depends on the order of messages, or on a quick restart.
     pub is_race: bool,
     /// The TOML by which a scenario leaves out the nodes and links that the file keeps from working.
     #[serde(skip)]

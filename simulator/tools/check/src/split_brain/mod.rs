@@ -64,7 +64,7 @@ fn has_split_brain(config: &ClusterConfig) -> bool {
 }
 
 /// Returns a history that shows a split brain, and needs `suspect` for that. If each such history
-/// depends on the order of messages, returns the one that shows it most often.
+/// depends on timing, returns the one that shows it most often.
 ///
 /// Another suspect may cause the same split brain. So it is enough that the history needs this one
 /// once the others are removed.
@@ -88,6 +88,7 @@ fn incriminate(
         .each_ref()
         .map(|config| config.as_ref().and_then(start));
 
+    let trials = baselines.len() + 1;
     let mut best = None;
     let mut most_often = 0;
     let mut hits = 0;
@@ -101,16 +102,15 @@ fn incriminate(
         {
             continue;
         }
-        let repeats = baselines
-            .iter()
-            .filter(|it| it.quorate_sides(&history) == sides)
-            .count();
+        let slow = baselines[0].quorate_sides(&with_slow_restarts(&history));
+        let outcomes = baselines.iter().map(|it| it.quorate_sides(&history));
+        let repeats = outcomes.chain([slow]).filter(|it| *it == sides).count();
         if repeats > most_often {
             most_often = repeats;
             best = Some((history, sides));
         }
         hits += 1;
-        if most_often == baselines.len() || hits == MOST_HITS {
+        if most_often == trials || hits == MOST_HITS {
             break;
         }
     }
@@ -118,9 +118,20 @@ fn incriminate(
         text: describe(&history),
         steps: history.iter().map(Operation::to_string).collect(),
         quorate,
-        is_race: most_often < baselines.len(),
+        is_race: most_often < trials,
         setup: scenarios::setup(&baselines[0].setup, config.nodes().len()),
     })
+}
+
+/// A simulated node restarts at once. A real one may return only after the others have dropped it.
+fn with_slow_restarts(history: &[Operation]) -> Vec<Operation> {
+    let steps = history.iter().flat_map(|operation| match operation {
+        Operation::Restart(nodes) => {
+            vec![Operation::Kill(nodes.clone()), Operation::Up(nodes.clone())]
+        }
+        other => vec![other.clone()],
+    });
+    steps.collect()
 }
 
 fn shows(baseline: &Baseline<'_>, history: &[Operation]) -> bool {
