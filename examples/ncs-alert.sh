@@ -30,17 +30,19 @@ milliseconds() { corosync-cmapctl -g "runtime.config.totem.$1" | sed -n "s/.*\.$
 # Pacemaker marks a controller that it starts again, unless pacemakerd itself is new.
 is_first_controller() {
     controller=$(cat /proc/[0-9]*/stat 2> /dev/null | awk '
+        { name[$1] = $2 }
         $2 == "(pacemaker-based)" { parent_of_cib = $4 }
         $2 == "(pacemaker-contr)" { pid = $1; parent = $4; count++ }
-        END { if (count == 1 && parent == parent_of_cib) print pid }')
+        END { if (count == 1 && parent == parent_of_cib && name[parent] == "(pacemakerd)") print pid }')
     grep -qs . "/proc/${controller:-none}/environ" && ! grep -qsxz PCMK_respawned=true "/proc/$controller/environ"
 }
 
 # Only a member gets a history of resources, and fencing erases it. A later controller may never have known that
-# member, unless its own history has begun in time.
+# member, unless its own history has begun in time. Only the alert of the loss tells that time.
 has_stopped_cleanly() {
+    records "@expected='down' and lrm" && is_first_controller && return
     times=lrm//@last-rc-change
-    { records "@expected='down' and lrm" && is_first_controller; } ||
+    [ "$CRM_alert_kind ${CRM_alert_desc:-}" = 'node lost' ] &&
         records "@expected='down' and $times >= ../node_state[@id='$own']/${times}[. < $lost]"
 }
 

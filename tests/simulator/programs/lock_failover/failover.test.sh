@@ -24,7 +24,7 @@ END
     test -z "$PACEMAKER" || cat << END
 [[program]]
 name = "pacemaker"
-command = "mkdir -p /var/lib/pacemaker/cib /var/lib/pacemaker/cores /var/log/pacemaker; install slow.sh /usr/lib/ocf/resource.d/slow/agent; cp -n cib.xml /var/lib/pacemaker/cib; exec pacemakerd"
+command = "mkdir -p /var/lib/pacemaker/cib /var/lib/pacemaker/cores /var/log/pacemaker; install slow.sh /usr/lib/ocf/resource.d/slow/agent; cp -n cib.xml /var/lib/pacemaker/cib; ${PACEMAKERD:-exec pacemakerd}"
 private = ["/run", "/var/lib/pacemaker", "/var/log", "/usr/lib/ocf/resource.d/slow"]
 users = ["hacluster"]
 END
@@ -125,17 +125,27 @@ case_pacemaker_that_starts_behind_a_split_confirms_nobody() {
         { after = '5s', node = 2, check = '! grep holds \$QUORATE_SHARED_DIR/state2' }, { power_off = [1, 2] }"
 }
 
-crash_controller() { echo "{ after = '0s', node = $1, check = 'pkill -KILL pacemaker-contr' },"; }
-run_alert() { check "$1" "CRM_alert_kind=node timeout 3 $SOURCE/examples/ncs-alert.sh; true"; }
-overridden() { check "$1" "corosync-cmapctl | grep 'ev_barrier.*= 1'"; }
+crash() { echo "{ after = '${2:-0s}', node = 1, check = 'pkill -KILL $1' },"; }
+run_alert() { check 1 "CRM_alert_kind=${1:-node} CRM_alert_desc=lost timeout 3 $SOURCE/examples/ncs-alert.sh; true"; }
+overridden() { check 1 "corosync-cmapctl | grep 'ev_barrier.*= 1'"; }
 
-# The new controller records node 2 as down, and the record keeps the resource history of node 2.
-case_controller_that_crashes_in_a_split_confirms_nobody() {
-    sed -i 's/node1:20s;node2:3s/60s/' cib.xml
-    PACEMAKER=1 run 2 "{ after = '10s', partition = [[1], [2]] }, $(crash_controller 1)
+# crash_in_split CRASHES LATER: the new controller records node 2 as down, and keeps its resource history.
+crash_in_split() {
+    sed -i 's/node1:20s;node2:3s/90s/' cib.xml
+    PACEMAKER=1 run 2 "{ after = '10s', partition = [[1], [2]] }, $1
         $(check 1 "cibadmin -Q --xpath \"//node_state[@id='2' and @expected='down']/lrm\"")
         $(check 1 "cibadmin -Q --xpath \"//node_state[@id='1']//lrm_rsc_op\"")
-        $(run_alert 1) $(undecided 1) $(state 1 waits) { power_off = [1, 2] }"
+        $2 $(undecided 1) $(state 1 waits) { power_off = [1, 2] }"
+}
+
+case_controller_that_crashes_in_a_split_confirms_nobody() {
+    crash_in_split "$(crash pacemaker-contr)" "$(run_alert)"
+}
+
+# The second pacemakerd does not mark the controller that it starts, and leaves it as an orphan.
+case_controller_of_another_pacemakerd_confirms_nobody() {
+    PACEMAKERD='pacemakerd; pacemakerd; exec pacemakerd' \
+        crash_in_split "$(crash '"pacemakerd|pacemaker-contr"')" "$(run_alert) $(crash pacemakerd 1s) $(run_alert)"
 }
 
 # A new process on node 1 gets the lock.
@@ -150,13 +160,14 @@ add_slow_resource() {
 
 case_clean_stop_counts_long_after_a_crash_of_the_controller() {
     add_slow_resource
-    PACEMAKER=1 run 1 "$(crash_controller 1) { after = '20s', check = 'true' }, $(stop_pacemaker 2) { leave = 2 },
-        $(registers_anew 1s) $(run_alert 1) $(overridden 1) { power_off = 1 }"
+    PACEMAKER=1 run 1 "$(crash pacemaker-contr) { after = '20s', check = 'true' }, $(stop_pacemaker 2) { leave = 2 },
+        $(registers_anew 1s) $(run_alert fencing) $(check 1 "corosync-cmapctl | grep 'ev_barrier.*= 2'")
+        $(run_alert) $(overridden) { power_off = 1 }"
 }
 
 case_clean_stop_counts_without_resources() {
     break_fencing
-    PACEMAKER=1 run 1 "$(stop_pacemaker 2) { leave = 2 }, $(registers_anew 1s) $(run_alert 1) $(overridden 1)"
+    PACEMAKER=1 run 1 "$(stop_pacemaker 2) { leave = 2 }, $(registers_anew 1s) $(run_alert) $(overridden)"
 }
 
 case_process_that_starts_long_after_the_fencing_gets_the_lock() {
