@@ -199,8 +199,9 @@ class Cluster:
         if not visit.last_report:
             return
         electorate = visit.electorates[-1]
-        is_quorate = visit.last_report["quorate"]
-        counts = is_quorate and electorate.counts(visit.ring.members, visit.last_report["quorum"])
+        report = visit.last_report
+        is_quorate = report["quorate"]
+        counts = is_quorate and electorate.counts(visit.ring.members, report["votes"], report["quorum"])
         overrides = [span for span in self._overrides[node] if span.end == inf]
         if is_quorate and electorate.is_majority(visit.ring.members) and electorate.excess(visit.ring.members) > 0:
             self._end_override(time, node)

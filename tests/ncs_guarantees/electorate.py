@@ -30,15 +30,19 @@ class Electorate:
             return nodes >= self.votes.keys()
         return self.excess(nodes) > 0 or (self.excess(nodes) == 0 and self.tie_breaker in nodes)
 
-    def counts(self, nodes: Nodes, quorum: int) -> bool:
-        """Whether a ring counts that has reached this quorum, if no Pacemaker runs."""
-        needs_device = self.has_deciding_device and 2 * quorum > sum(self.votes.values())
-        return self.is_majority(nodes) or (needs_device and self.excess(nodes) == 0)
+    def counts(self, nodes: Nodes, votes: int, quorum: int) -> bool:
+        """Whether a quorate ring counts for which corosync reports these votes and this quorum, if no Pacemaker runs.
+
+        A half with fewer votes is quorate by a tie breaker that a reload has left in effect, and not by the device.
+        """
+        has_needed_device = self.has_deciding_device and votes >= quorum > sum(self.votes.values()) / 2
+        return self.is_majority(nodes) or (has_needed_device and self.excess(nodes) == 0)
 
     def possible_rings(self) -> Iterator[Nodes]:
+        total = sum(self.votes.values())
         for size in range(1, len(self.votes) + 1):
             for nodes in map(frozenset, combinations(self.votes, size)):
-                if self.counts(nodes, quorum=sum(self.votes.values())):
+                if self.counts(nodes, votes=total, quorum=total):
                     yield nodes
 
     def must_overlap(self, other: Electorate) -> bool:
