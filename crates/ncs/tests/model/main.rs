@@ -57,6 +57,12 @@ const THREE_NODES: Setup = Setup {
     only_starts: false,
 };
 
+const PAIR: Setup = Setup {
+    nodes: 2,
+    voting: Voting::TwoNode,
+    ..THREE_NODES
+};
+
 impl Model for Setup {
     type State = World;
     type Action = Event;
@@ -284,11 +290,6 @@ fn check_random(setup: Setup, histories: u32, random: &mut Rng) {
 
 #[test]
 fn planted_defects_break_guarantees() {
-    let two_nodes = Setup {
-        nodes: 2,
-        voting: Voting::TwoNode,
-        ..THREE_NODES
-    };
     let lax = Setup {
         voting: Voting::Lax { tie_breaker: None },
         ..THREE_NODES
@@ -298,7 +299,7 @@ fn planted_defects_break_guarantees() {
         (THREE_NODES, Defect::HidesVotes, Guarantee::Majority),
         (THREE_NODES, Defect::HidesJoins, Guarantee::Callbacks),
         (THREE_NODES, Defect::TakesNoSurvey, Guarantee::Progress),
-        (two_nodes, Defect::TrustsTwoNode, Guarantee::Eviction),
+        (PAIR, Defect::TrustsTwoNode, Guarantee::Eviction),
         (lax, Defect::TrustsQuorum, Guarantee::Eviction),
     ] {
         let beginnings = World::beginnings(Setup {
@@ -321,11 +322,9 @@ fn planted_defects_break_guarantees() {
 fn holder_that_has_missed_a_restart_of_pacemaker_is_evicted() {
     for defect in [None, Some(Defect::IgnoresGap), Some(Defect::TrustsRecord)] {
         let setup = Setup {
-            nodes: 2,
-            voting: Voting::TwoNode,
             defect,
             actions: 2,
-            ..THREE_NODES
+            ..PAIR
         };
         let mut world = World::beginnings(setup)
             .pop()
@@ -356,11 +355,9 @@ fn holder_that_has_missed_a_restart_of_pacemaker_is_evicted() {
 fn free_lock_in_the_last_messages_has_one_holder() {
     for defect in [None, Some(Defect::HidesBrokenRing)] {
         let setup = Setup {
-            nodes: 2,
-            voting: Voting::TwoNode,
             defect,
             actions: 2,
-            ..THREE_NODES
+            ..PAIR
         };
         let mut world = World::beginnings(setup).swap_remove(0b01);
         let [first, second] = [1, 2].map(|node| Address {

@@ -8,7 +8,7 @@ use quorate_client::quorum::Event;
 use quorate_client::raw::CallbackSet;
 use quorate_client::{Cfg, Cmap, CsError, Error, Options, Quorum, TrackFlags, VoteQuorum};
 use quorate_ipc::Service;
-use quorate_testkit::command::{executable, printed};
+use quorate_testkit::command::{executable, finish, printed, spawn};
 use quorate_testkit::daemon::{OlderDaemon, Release};
 use quorate_testkit::{CProgram, Library, Load, Process, Shell, Signal, wait_until};
 
@@ -122,7 +122,7 @@ fn ncs_register_succeeds() {
         let mut command = Command::new(&member);
         older.daemon.set_run_dir(command.arg("thread"));
         Library::Ours.apply(&mut command, Load::Path);
-        let text = printed(&command.stdin(Stdio::null()).output().unwrap());
+        let text = printed(&finish(spawn(&mut command)));
         assert!(text.ends_with("deregistered NCS_SUCCESS\n"), "{text}");
     });
 }
