@@ -34,33 +34,39 @@ fn cases(suite: &mut Suite) {
 
 /// Each kind of split brain, with its settings and the numbers of nodes on which it is confirmed.
 /// The short form takes the first number.
-const SPLIT_BRAINS: [(&str, &str, [usize; 3]); 7] = [
-    ("two_node", "quorum.two_node=1", [3, 2, 4]),
-    ("expected_votes", "quorum.expected_votes=2", [4, 5, 6]),
-    ("tie_breaker", "quorum.auto_tie_breaker=1", [4, 6, 8]),
+const SPLIT_BRAINS: [(&str, &str, &[usize]); 7] = [
+    ("two_node", "quorum.two_node=1", &[3, 2, 4]),
+    ("expected_votes", "quorum.expected_votes=2", &[4, 5, 6]),
+    ("tie_breaker", "quorum.auto_tie_breaker=1", &[4, 6, 8]),
     (
         "tie_breaker_list",
         "quorum.auto_tie_breaker=1 quorum.auto_tie_breaker_node=3+1",
-        [4, 6, 8],
+        &[4, 6, 8],
     ),
     (
         "last_man_standing",
         "quorum.last_man_standing=1 quorum.wait_for_all=1",
-        [5, 6, 7],
+        &[5, 6, 7],
     ),
-    ("downscale", "quorum.allow_downscale=1", [5, 7, 8]),
+    // These histories restart a node within the timeouts, which takes 2.5 s on a busy machine. Those
+    // of other sizes also depend on the order of messages, which one run cannot choose.
+    (
+        "downscale",
+        "quorum.allow_downscale=1 totem.token=4000",
+        &[5, 7],
+    ),
     (
         "device_lms",
         "quorum.device.model=net quorum.device.net.host=10.0.0.100 quorum.device.net.tls=off \
          quorum.device.net.algorithm=lms",
-        [3, 4, 5],
+        &[3, 4, 5],
     ),
 ];
 
 #[quorate_testkit::test_table]
 fn split_brains(suite: &mut Suite) {
     for (kind, settings, sizes) in SPLIT_BRAINS {
-        for nodes in sizes.into_iter().take(if is_long() { 3 } else { 1 }) {
+        for &nodes in sizes.iter().take(if is_long() { 3 } else { 1 }) {
             let name = format!("{kind}_splits_{nodes}_real_daemons");
             suite.test_with(&name, &qnetd::requirements(), move || {
                 let (shell, file) = (Shell::new("rows"), File::of(nodes).with(settings));

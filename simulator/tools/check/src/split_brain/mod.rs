@@ -18,8 +18,9 @@ use crate::failures::{Baseline, histories};
 use crate::scenarios;
 use suspects::Suspect;
 
-/// A history that is found with the first of these seeds is repeated with the others.
-const SEEDS: Range<u64> = 1..7;
+/// A history that is found with the first of these seeds is repeated with the others, and with
+/// random timing. They are so many that none of [`MOST_HITS`] races is likely to pass them all.
+const SEEDS: Range<u64> = 1..17;
 
 /// How many histories that show a split brain are compared, to find one that is no race.
 const MOST_HITS: usize = 40;
@@ -36,7 +37,10 @@ pub(crate) fn advice(config: &ClusterConfig) -> Vec<Advice> {
     let further = SEEDS
         .skip(1)
         .flat_map(|seed| Baseline::start_whole(config, seed));
-    let baselines = Vec::from_iter(std::iter::once(first).chain(further));
+    let mut baselines = Vec::from_iter(std::iter::once(first).chain(further));
+    for baseline in &mut baselines[1..] {
+        baseline.cluster.set_ring_races(true);
+    }
     let blamed = suspects.iter().filter_map(|&suspect| {
         let history = incriminate(config, &baselines, suspect, &suspects)?;
         let advice = suspect.advice(config, |fixed| !has_split_brain(fixed));
@@ -64,7 +68,7 @@ fn has_split_brain(config: &ClusterConfig) -> bool {
 }
 
 /// Returns a history that shows a split brain, and needs `suspect` for that. If each such history
-/// depends on timing, returns the one that shows it most often.
+/// depends on the order of messages, returns the one that has passed most seeds.
 ///
 /// Another suspect may cause the same split brain. So it is enough that the history needs this one
 /// once the others are removed.
@@ -88,7 +92,6 @@ fn incriminate(
         .each_ref()
         .map(|config| config.as_ref().and_then(start));
 
-    let trials = baselines.len() + 1;
     let mut best = None;
     let mut most_often = 0;
     let mut hits = 0;
@@ -102,25 +105,46 @@ fn incriminate(
         {
             continue;
         }
-        let slow = baselines[0].quorate_sides(&with_slow_restarts(&history));
-        let outcomes = baselines.iter().map(|it| it.quorate_sides(&history));
-        let repeats = outcomes.chain([slow]).filter(|it| *it == sides).count();
+        let (repeats, sides) = repeat(&history, sides, baselines);
         if repeats > most_often {
             most_often = repeats;
             best = Some((history, sides));
         }
         hits += 1;
-        if most_often == trials || hits == MOST_HITS {
+        if most_often == baselines.len() || hits == MOST_HITS {
             break;
         }
     }
     best.map(|(history, quorate)| SplitHistory {
         text: describe(&history),
         steps: history.iter().map(Operation::to_string).collect(),
+        is_race: most_often < baselines.len()
+            || !shows(&baselines[0], &with_slow_restarts(&history)),
         quorate,
-        is_race: most_often < trials,
         setup: scenarios::setup(&baselines[0].setup, config.nodes().len()),
     })
+}
+
+/// Plays a history on one baseline after another, while two of its `sides` have a node that has
+/// always ended with quorum. Returns the number of those baselines, and those nodes.
+fn repeat(
+    history: &[Operation],
+    mut sides: Vec<Vec<u32>>,
+    baselines: &[Baseline<'_>],
+) -> (usize, Vec<Vec<u32>>) {
+    for (repeats, baseline) in baselines.iter().enumerate() {
+        let quorate = baseline.quorate_sides(history).concat();
+        let mut common = sides.clone();
+        for side in &mut common {
+            side.retain(|node| quorate.contains(node));
+        }
+        common.retain(|side| !side.is_empty());
+        if common.len() < 2 {
+            return (repeats, sides);
+        }
+        sides = common;
+    }
+    (baselines.len(), sides)
 }
 
 /// A simulated node restarts at once. A real one may return only after the others have dropped it.

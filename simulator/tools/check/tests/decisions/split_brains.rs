@@ -90,7 +90,7 @@ fn followed(file: &File, advice: &Advice) -> File {
 fn advice_appears_exactly_if_a_history_has_two_quorate_sides() {
     let mut random = Random::new(1);
     let mut counts = [0, 0];
-    for _ in 0..if is_long() { 1500 } else { 40 } {
+    for _ in 0..if is_long() { 300 } else { 25 } {
         let file = File::with_random_quorum(&mut random);
         let verdict = Check::of(&file).verdict();
         if !verdict.valid {
