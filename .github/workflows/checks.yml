@@ -28,7 +28,7 @@ jobs:
       options: --privileged # the tests create namespaces and mounts
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: git config --system --add safe.directory '*' # the checkout is another user's
       - run: rustup component add clippy rustfmt
       - run: echo core > /proc/sys/kernel/core_pattern # a test opens a core dump
@@ -42,7 +42,7 @@ jobs:
     runs-on: ubuntu-latest
     container: *debian
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: apt-get update && apt-get install --yes debootstrap
       - run: git config --system --add safe.directory '*'
       - run: make check-glibc
@@ -57,7 +57,7 @@ jobs:
     container: *debian
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: apt-get update && apt-get install --yes debootstrap
       - run: git config --system --add safe.directory '*'
       - run: make check-arch ARCH=${{ matrix.arch }}
@@ -65,5 +65,5 @@ jobs:
   advisories:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: make advisories

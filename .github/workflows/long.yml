@@ -15,7 +15,7 @@ jobs:
     outputs:
       names: ${{ steps.list.outputs.names }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - id: list
         run: echo "names=$(make --silent long-parts | jq --compact-output --null-input --raw-input '[inputs]')" >> "$GITHUB_OUTPUT"
 
@@ -34,7 +34,7 @@ jobs:
       QUORATE_REQUIRE_ALL: 1
       QUORATE_REQUIRE_TOOLCHAINS: 1
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # cargo and pip install from this repository
       - run: git config --system --add safe.directory '*' # the checkout is another user's

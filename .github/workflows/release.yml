@@ -18,8 +18,8 @@ jobs:
         machine: [x86_64, aarch64, ppc64le, s390x]
     runs-on: ${{ matrix.machine == 'aarch64' && 'ubuntu-24.04-arm' || 'ubuntu-latest' }}
     steps:
-      - uses: actions/checkout@v5
-      - uses: docker/setup-qemu-action@v3
+      - uses: actions/checkout@v7
+      - uses: docker/setup-qemu-action@v4
       # The images have glibc 2.28 of RHEL 8, the oldest supported one.
       - run: |
           docker run --rm --volume "$PWD:/source" --workdir /source quay.io/pypa/manylinux_2_28_${{ matrix.machine }} sh -ec '
@@ -29,7 +29,7 @@ jobs:
             PATH=$HOME/.cargo/bin:$PATH pipx run maturin build --release --out build/dist'
       - if: matrix.machine == 'x86_64' || matrix.machine == 'aarch64'
         run: PATH=$PWD/build/dist/quorate-linux-${{ matrix.machine }}/bin:$PATH quorate run --nodes 3 -- quorate status
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: portable-${{ matrix.machine }}
           path: |
@@ -42,10 +42,10 @@ jobs:
     runs-on: ubuntu-latest
     container: rust:1-bookworm
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: apt-get update && apt-get install --yes debhelper libcorosync-common-dev pkg-config
       - run: make deb
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: debian
           path: build/deb/*.deb
@@ -60,11 +60,11 @@ jobs:
       image: rust:1-trixie
       options: --privileged # the build creates namespaces and mounts
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: apt-get update && apt-get install --yes debootstrap
       - run: git config --system --add safe.directory '*'
       - run: make packages ARCH=${{ matrix.arch }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.arch }}
           path: build/${{ matrix.arch }}/source/build/deb/*.deb
@@ -76,7 +76,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
       - run: mkdir release && find . -path ./release -prune -o -type f -exec mv --target-directory=release {} +
       - run: cd release && sha256sum -- *.deb *.rpm *.tar.gz *.whl > SHA256SUMS
       - run: gh release create "$GITHUB_REF_NAME" --draft --repo "$GITHUB_REPOSITORY" release/*
