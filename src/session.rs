@@ -262,11 +262,9 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// Returns whether corosync has yet to read a message that this process has sent on any open
-    /// handle. Needs the guard.
-    pub(crate) fn have_unread_messages() -> bool {
-        let mut sessions = S::sessions().handles.open();
-        sessions.any(|(_, session)| S::event_connection(&session).unread_messages() > 0)
+    /// Returns the sessions of all open handles. Needs the guard.
+    pub(crate) fn all() -> impl Iterator<Item = HandleRef<Self>> {
+        S::sessions().handles.open().map(|(_, session)| session)
     }
 
     /// Returns whether the handle is open. Needs no guard.

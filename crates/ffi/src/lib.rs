@@ -56,6 +56,7 @@ mod cleanup;
 mod mutex;
 pub mod signal_mask;
 mod signals;
+mod stop_signals;
 
 pub use cleanup::CleanupBox;
 pub use mutex::{Mutex, MutexGuard};
@@ -64,6 +65,7 @@ use signals::{enter_guard, leave_guard};
 use std::mem::needs_drop;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
+pub use stop_signals::StopSignals;
 
 /// The Rust side of a C function panicked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

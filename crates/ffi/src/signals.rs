@@ -56,6 +56,11 @@ pub unsafe fn set_blocks_signals(blocks: bool) {
     BLOCKS_SIGNALS.store(blocks, Ordering::Relaxed);
 }
 
+#[inline(always)]
+pub(crate) fn blocks_signals() -> bool {
+    BLOCKS_SIGNALS.load(Ordering::Relaxed)
+}
+
 /// The thread's signal mask and cancellation state before [`enter_guard`].
 #[derive(Clone, Copy)]
 pub(crate) struct SavedState {
@@ -68,7 +73,7 @@ pub(crate) struct SavedState {
 /// Blocks signals and disables cancellation for this thread.
 #[inline(always)]
 pub(crate) fn enter_guard() -> SavedState {
-    let mask = if BLOCKS_SIGNALS.load(Ordering::Relaxed) {
+    let mask = if blocks_signals() {
         signal_mask::block(!NEVER_BLOCKED)
     } else {
         None

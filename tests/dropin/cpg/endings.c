@@ -10,6 +10,7 @@
 static cpg_handle_t handle;
 static int delivered, changes, departures, exits_in_callback;
 static int to_observer[2], to_sender[2];
+static pid_t sender;
 
 static void on_message(cpg_handle_t unused, const struct cpg_name *name, uint32_t node, uint32_t pid,
 		       void *data, size_t len)
@@ -72,14 +73,11 @@ static void send_some(int count, size_t bytes)
 }
 
 /*
- * Runs `send_and_end` in a process of the group, with the event of its join still queued. Corosync
- * is frozen from before the first message until a moment after the last, or until the sender has ended.
+ * Runs `send_and_end` in a process of the group, with the event of its join still queued. Freezes
+ * corosync before the first message, and returns the number of accepted messages after the last.
  */
-static void observe(void (*send_and_end)(void), bool stays_frozen)
+static int start_sender(void (*send_and_end)(void))
 {
-	int accepted, status = -1;
-	pid_t sender;
-
 	connect_and_join();
 	fflush(NULL);
 	if (pipe(to_observer) != 0 || pipe(to_sender) != 0 || (sender = fork()) == 0) {
@@ -93,13 +91,14 @@ static void observe(void (*send_and_end)(void), bool stays_frozen)
 	}
 	daemon_order("stop");
 	tell(to_sender, 0);
-	accepted = hear(to_observer);
-	if (stays_frozen) {
-		waitpid(sender, &status, 0);
-		daemon_order("continue");
-		printf("the sender has ended with status %d\n", status);
-		return;
-	}
+	return hear(to_observer);
+}
+
+/* Lets corosync go on after a moment, and compares what it delivers with what was accepted. */
+static void count_messages(int accepted)
+{
+	int status = -1;
+
 	usleep(100000);
 	daemon_order("continue");
 	while (departures == 0) {
@@ -107,6 +106,26 @@ static void observe(void (*send_and_end)(void), bool stays_frozen)
 	}
 	waitpid(sender, &status, 0);
 	printf("sender %d, %s\n", status, accepted > 0 && delivered == accepted ? "all delivered" : "some lost");
+}
+
+/* Keeps corosync frozen until the sender has ended. A sender that waits for 60 s is killed. */
+static void await_end(void)
+{
+	int status = -1;
+
+	for (int tries = 0; waitpid(sender, &status, WNOHANG) == 0; tries++) {
+		if (tries == 3000) {
+			kill(sender, SIGKILL);
+		}
+		usleep(10000);
+	}
+	daemon_order("continue");
+	printf("the sender has ended with status %d\n", status);
+}
+
+static void observe(void (*send_and_end)(void))
+{
+	count_messages(start_sender(send_and_end));
 }
 
 #define DELIVERED "sender 0, all delivered\n"
@@ -120,12 +139,124 @@ static void send_hundred(void)
 
 TEST(exit_delivers_messages, .original = LOST, .ours = DELIVERED)
 {
-	observe(send_hundred, false);
+	observe(send_hundred);
 }
 
-TEST(exit_gives_up_on_frozen_daemon, .both = ENDED)
+TEST(exit_gives_up_after_timeout, .both = ENDED)
 {
-	observe(send_hundred, true);
+	setenv("QUORATE_TIMEOUT_MS", "3000", 1);
+	start_sender(send_hundred);
+	await_end();
+}
+
+static void *send_for_ever(void *unused)
+{
+	while (multicast(handle, "more", 4) == CS_OK) {
+	}
+	return unused;
+}
+
+static void exit_beside_sending_thread(void)
+{
+	pthread_t thread;
+
+	send_hundred();
+	pthread_create(&thread, NULL, send_for_ever, NULL);
+}
+
+TEST(exit_does_not_wait_for_later_messages_of_other_thread, .ours = ENDED)
+{
+	start_sender(exit_beside_sending_thread);
+	daemon_order("continue");
+	await_end();
+}
+
+static void signal_during_wait(int number)
+{
+	usleep(500000);
+	kill(sender, number);
+}
+
+TEST(sigterm_ends_wait_at_exit, .ours = "the sender has ended with status 15\n")
+{
+	start_sender(send_hundred);
+	signal_during_wait(SIGTERM);
+	await_end();
+}
+
+#define CAUGHT "caught\n"
+
+static void on_signal(int number)
+{
+	(void)number;
+	if (write(STDOUT_FILENO, CAUGHT, strlen(CAUGHT)) < 0) {
+		_exit(2);
+	}
+}
+
+static void catch_and_send(void)
+{
+	signal(SIGTERM, on_signal);
+	signal(SIGINT, on_signal);
+	send_hundred();
+}
+
+TEST(caught_sigterm_ends_wait_at_exit, .ours = CAUGHT ENDED)
+{
+	start_sender(catch_and_send);
+	signal_during_wait(SIGTERM);
+	await_end();
+}
+
+TEST(caught_sigint_ends_wait_at_exit, .ours = CAUGHT ENDED)
+{
+	start_sender(catch_and_send);
+	signal_during_wait(SIGINT);
+	await_end();
+}
+
+/* A program that polls a signalfd may exit without reading it. */
+static void exit_with_pending_sigterm(void)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	kill(getpid(), SIGTERM);
+	send_hundred();
+}
+
+TEST(sigterm_from_before_exit_does_not_end_wait, .ours = DELIVERED)
+{
+	int accepted = start_sender(exit_with_pending_sigterm);
+
+	usleep(500000);
+	count_messages(accepted);
+}
+
+TEST(second_sigterm_ends_wait_although_it_is_blocked, .ours = ENDED)
+{
+	start_sender(exit_with_pending_sigterm);
+	signal_during_wait(SIGTERM);
+	await_end();
+}
+
+static void ignore_and_send(void)
+{
+	signal(SIGINT, SIG_IGN);
+	signal(SIGUSR1, on_signal);
+	send_hundred();
+}
+
+TEST(ignored_and_other_signals_do_not_end_wait, .ours = CAUGHT DELIVERED)
+{
+	int accepted = start_sender(ignore_and_send);
+
+	signal_during_wait(SIGINT);
+	signal_during_wait(SIGUSR1);
+	usleep(500000);
+	count_messages(accepted);
 }
 
 static bool sends_in_destructor;
@@ -144,7 +275,7 @@ static void send_in_destructor(void)
 
 TEST(exit_delivers_messages_of_destructor, .original = LOST, .ours = DELIVERED)
 {
-	observe(send_in_destructor, false);
+	observe(send_in_destructor);
 }
 
 static void exit_in_callback(void)
@@ -157,7 +288,7 @@ static void exit_in_callback(void)
 
 TEST(exit_in_callback_delivers_messages, .original = LOST, .ours = DELIVERED)
 {
-	observe(exit_in_callback, false);
+	observe(exit_in_callback);
 }
 
 static void *ask(void *unused)
@@ -177,7 +308,7 @@ static void exit_during_call(void)
 
 TEST(exit_during_call_of_other_thread_delivers_message, .ours = DELIVERED)
 {
-	observe(exit_during_call, false);
+	observe(exit_during_call);
 }
 
 static void exit_in_background(void)
@@ -195,7 +326,7 @@ static void exit_in_background(void)
 
 TEST(exit_after_daemon_delivers_messages_of_parent, .original = LOST, .ours = DELIVERED)
 {
-	observe(exit_in_background, false);
+	observe(exit_in_background);
 }
 
 static void exit_in_worker(void)
@@ -213,7 +344,8 @@ static void exit_in_worker(void)
 
 TEST(exit_of_worker_does_not_wait_for_messages_of_parent, .both = ENDED)
 {
-	observe(exit_in_worker, true);
+	start_sender(exit_in_worker);
+	await_end();
 }
 
 static void fill_ring_and_finalize(void)
@@ -235,5 +367,5 @@ static void fill_ring_and_finalize(void)
 
 TEST(finalize_with_full_ring_delivers_messages, .ours = DELIVERED)
 {
-	observe(fill_ring_and_finalize, false);
+	observe(fill_ring_and_finalize);
 }

@@ -179,6 +179,27 @@ fn send_after_shutdown_in_flow_control_returns_library() {
     }
 }
 
+/// Corosync reads nothing while its queue is full, which lasts until it has dropped the dead node.
+#[quorate_testkit::test(NEEDS)]
+fn exit_during_failover_loses_no_message() {
+    let cluster = Cluster::builder().nodes(2).token(3000).start();
+    let mut command = cluster.node(1).command(program("failover"));
+    Library::Ours.apply(&mut command, Load::Path);
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null());
+    let mut program = command.spawn().expect("the program starts");
+    let printed = program.run_with_commands(|line| {
+        let is_order = line == "kill";
+        if is_order {
+            cluster.node(2).kill();
+        }
+        is_order
+    });
+    assert_eq!(printed, "all delivered\n");
+}
+
 /// Messages in all, for `make check-long`.
 const MESSAGES: &str = "QUORATE_CPG_MESSAGES";
 

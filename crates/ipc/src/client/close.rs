@@ -9,6 +9,8 @@ use super::transport::Transport;
 use super::{Call, Connection, relaxed};
 use crate::error::Error;
 use crate::{process, side_channels, sys};
+use std::mem;
+use std::ops::ControlFlow;
 use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -16,6 +18,10 @@ use std::time::{Duration, Instant};
 /// How long a connection without a timeout waits for a daemon that reads nothing. Corosync reads
 /// nothing while it recovers from a node's failure, which takes seconds.
 const PATIENCE: Duration = Duration::from_secs(60);
+
+/// The daemon does not announce that it has read a message, so the wait looks at growing intervals.
+const SHORTEST_SLEEP: Duration = Duration::from_millis(1);
+const LONGEST_SLEEP: Duration = Duration::from_millis(20);
 
 impl Connection {
     /// Closes the connection for this process. Waits in other threads fail with [`Error::Closed`]
@@ -34,16 +40,10 @@ impl Connection {
         }
         // A thread that has found the connection open may still be writing a message.
         drop(self.lock(&Call::new()));
-        let unread = || self.unread_messages();
-        if let Some(timeout) = self.timeout {
-            wait_while(timeout, || unread() > 0);
-        } else {
-            while let before @ 1.. = unread() {
-                if !wait_while(PATIENCE, || unread() >= before) {
-                    break;
-                }
-            }
-        }
+        self.wait_until_read(|time| {
+            side_channels::sleep(time);
+            ControlFlow::Continue(())
+        });
         self.close_at_once();
     }
 
@@ -72,14 +72,37 @@ impl Connection {
         }
     }
 
-    /// Returns how many requests the running daemon has yet to read, up to this process's last
-    /// message. A child that has taken over by `daemon(3)` counts its parent's messages as its own.
-    /// Takes no lock.
-    pub fn unread_messages(&self) -> u32 {
+    /// Waits by the rule of [`Self::close`] for the messages that were sent before this call, and
+    /// returns false if it has given up. It also gives up if `sleep` breaks. Takes no lock.
+    pub fn wait_until_read(&self, mut sleep: impl FnMut(Duration) -> ControlFlow<()>) -> bool {
+        // A thread that goes on sending must not prolong the wait.
+        let last_message = relaxed::get(&self.last_message);
+        let mut unread = self.unread_requests(last_message);
+        let (mut start, mut slept) = (None, Duration::ZERO);
+        while unread > 0 {
+            // The sleeps are counted too, because a test's manual clock stands still meanwhile.
+            let waited = start.get_or_insert_with(Instant::now).elapsed().max(slept);
+            let time = (waited / 16).clamp(SHORTEST_SLEEP, LONGEST_SLEEP);
+            if waited >= self.timeout.unwrap_or(PATIENCE) || sleep(time).is_break() {
+                return false;
+            }
+            slept += time;
+            let before = mem::replace(&mut unread, self.unread_requests(last_message));
+            if unread < before && self.timeout.is_none() {
+                (start, slept) = (None, Duration::ZERO);
+            }
+        }
+        true
+    }
+
+    /// Returns how many requests the running daemon has yet to read, up to this process's message
+    /// `last_message`. A child that has taken over by `daemon(3)` counts its parent's messages as its
+    /// own.
+    fn unread_requests(&self, last_message: u32) -> u32 {
         let count = || -> Result<u32, Error> {
             // Read in this order, a concurrent request can only raise the result.
             let posts = self.state.get().posts.load(Ordering::Acquire);
-            let later = posts.wrapping_sub(relaxed::get(&self.last_message));
+            let later = posts.wrapping_sub(last_message);
             let unread = with_transport!(&self.channel, t => t.unread_requests())?;
             let unread = unread.saturating_sub(later);
             let sender = relaxed::get(&self.sender);
@@ -99,20 +122,4 @@ impl Drop for Connection {
     fn drop(&mut self) {
         self.close();
     }
-}
-
-/// Sleeps while `condition` holds. Returns false if it has held for all of `limit`.
-pub fn wait_while(limit: Duration, condition: impl Fn() -> bool) -> bool {
-    let mut start = None;
-    // The sleeps are counted too, because a test's manual clock stands still meanwhile.
-    for _ in 0..=limit.as_millis() {
-        if !condition() {
-            return true;
-        }
-        if start.get_or_insert_with(Instant::now).elapsed() >= limit {
-            break;
-        }
-        side_channels::sleep(Duration::from_millis(1));
-    }
-    false
 }
