@@ -138,18 +138,26 @@ void measure_parts(long bytes, long count)
 	free(data);
 }
 
-/* The time of each dispatch that finds a single message. */
+/* The times to send a single message, and to dispatch it. The wait for its fragments does not count. */
 void measure_receipt(long bytes, long count)
 {
-	struct iovec part = { calloc(1, (size_t)bytes), (size_t)bytes };
+	struct iovec part = { memset(malloc((size_t)bytes), 1, (size_t)bytes), (size_t)bytes };
 
 	join();
-	for (long i = 0; i < count; i++) {
+	delivered = 0;
+	for (long sent = 1; sent <= count; sent++) {
+		uint64_t start = now(), sending, receiving = 0;
+
 		send_times(1, &part, 1);
-		poll(&event, 1, -1);
-		uint64_t start = now();
-		must("cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ONE));
-		sample("receipt", (double)(now() - start));
+		sending = now() - start;
+		while (delivered < sent) {
+			poll(&event, 1, -1);
+			start = now();
+			must("cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ONE));
+			receiving += now() - start;
+		}
+		sample("send", (double)sending);
+		sample("receipt", (double)receiving);
 	}
 	free(part.iov_base);
 }

@@ -1,6 +1,6 @@
 //! `make bench-client`: compares the client libraries with the originals on one corosync. Writes
-//! its section of the page on performance, and the growth with connections and threads to
-//! `build/bench`. `cargo bench --bench client -- published` (or `scale`) measures only that part.
+//! its section of the page on performance, and the growth with connections, threads and sizes to
+//! `build/bench`. `cargo bench --bench client -- published` (or `scale` or `sizes`) measures one part.
 //! `make bench-ncssdk` passes `ncssdk`, which measures libncssdk instead. Targets are printed, and
 //! are not part of the page. Memory is the client's proportional share (PSS).
 //!
@@ -28,6 +28,7 @@ mod ncssdk;
 mod published;
 mod rust_driver;
 mod scale;
+mod sizes;
 
 use quorate_testkit::bench::{document, figures, report};
 use quorate_testkit::{Cluster, Library, Requirements};
@@ -51,7 +52,9 @@ fn main() {
         return;
     }
     let program = driver::program();
-    if !asked("published") {
+    let are_all_asked = !["scale", "sizes", "published"].into_iter().any(asked);
+    let is_due = |part| are_all_asked || asked(part);
+    if is_due("scale") {
         let cluster = Cluster::builder().start();
         let node = cluster.node(1);
         let mut pair = Pair::start(node, &program);
@@ -61,7 +64,12 @@ fn main() {
         println!("{text}");
         document::save("client.md", &text);
     }
-    if !asked("scale") {
+    if is_due("sizes") {
+        let text = table(&sizes::run(&program));
+        println!("{text}");
+        document::save("sizes.md", &text);
+    }
+    if is_due("published") {
         let rows = published::run(&program);
         println!("{}\n{}", table(&rows), targets(&rows));
     }

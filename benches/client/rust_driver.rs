@@ -4,7 +4,7 @@ use std::io::stdin;
 use std::time::{Duration, Instant};
 
 use quorate_client::cpg::Event;
-use quorate_client::{Cpg, Options};
+use quorate_client::{Cpg, CsError, Options};
 
 /// The argument with which the benchmark starts itself as this driver.
 pub(crate) const ROLE: &str = "--rust-driver";
@@ -37,20 +37,32 @@ fn lock_memory() {
 }
 
 fn measure_receipt(cpg: &Cpg, bytes: usize, count: usize) {
-    let message = vec![0; bytes];
-    let mut times = Vec::new();
-    while times.len() < count {
-        cpg.multicast(&message).expect("the queue is empty");
-        loop {
-            quorate_client::wait::readable([cpg.fd()], None).expect("poll works");
-            let start = Instant::now();
-            if let Some(Ok(Event::Deliver { .. })) = cpg.events().next() {
-                times.push(start.elapsed());
-                break;
-            }
-        }
+    let message = vec![1; bytes];
+    let times = Vec::from_iter((0..count).map(|_| (send(cpg, &message), receive(cpg))));
+    for (sending, receiving) in times {
+        println!("send {}", sending.as_nanos());
+        println!("receipt {}", receiving.as_nanos());
     }
-    for time in times {
-        println!("receipt {}", time.as_nanos());
+}
+
+fn send(cpg: &Cpg, message: &[u8]) -> Duration {
+    let start = Instant::now();
+    while let Err(error) = cpg.multicast(message) {
+        assert_eq!(error.code(), CsError::CS_ERR_TRY_AGAIN);
+        std::thread::sleep(Duration::from_micros(100));
+    }
+    start.elapsed()
+}
+
+fn receive(cpg: &Cpg) -> Duration {
+    let mut time = Duration::ZERO;
+    loop {
+        quorate_client::wait::readable([cpg.fd()], None).expect("poll works");
+        let start = Instant::now();
+        let is_delivered = matches!(cpg.queued_events().next(), Some(Ok(Event::Deliver { .. })));
+        time += start.elapsed();
+        if is_delivered {
+            return time;
+        }
     }
 }

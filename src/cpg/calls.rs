@@ -12,6 +12,7 @@
 
 use super::exit::wait_at_exit;
 use super::iterations::free_iterations;
+use super::loans;
 use super::replacement::{GroupCall, replace_if_retired};
 use super::service::{LibCpg, Session, address};
 use super::types::{
@@ -133,6 +134,7 @@ pub extern "C-unwind" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
     let finalized = Session::finalize(handle);
     if finalized == CsError::CS_OK {
         free_iterations(handle);
+        loans::free_spare();
     }
     finalized
 }

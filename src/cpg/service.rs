@@ -9,7 +9,7 @@
 //! returned. A message of more than about 1 MiB arrives as several *fragments*, and the last one
 //! delivers it.
 
-use super::loans::{self, Borrower};
+use super::loans::{self, Borrower, Ticket};
 use super::replacement::Replacement;
 use super::types::{CPG_MAX_NAME_LENGTH, cpg_address, cpg_model_v1_data, cpg_name, cpg_ring_id};
 use crate::session::{self, Service, Sessions};
@@ -18,7 +18,7 @@ use quorate_client::raw::{
     Call, CallbackSet, Connection, CpgAddress, CpgBuffer, CpgEvent, CpgSmallBuffer, CpgState,
     DaemonService, Link, Resumable, Taken,
 };
-use quorate_client::{Cpg, Error, process};
+use quorate_client::{CPG_ATOMIC_MAX, Cpg, Error, process};
 use quorate_ffi::catch_panic;
 use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicU64, Ordering::*};
@@ -81,10 +81,10 @@ const THREAD_BITS: u32 = 48;
 impl Service for LibCpg {
     type Client<L: Link> = Cpg<L>;
     type Callbacks = cpg_model_v1_data;
-    /// A decoded event, and the borrower of its heap buffer if it has one. The event is always
+    /// A decoded event, and the ticket of its heap buffer if it has one. The event is always
     /// initialized. `MaybeUninit` only permits [`Self::call_back`] to free the memory to which its
     /// own argument refers.
-    type Event<'a> = (MaybeUninit<CpgEvent<'a>>, Option<Borrower>);
+    type Event<'a> = (MaybeUninit<CpgEvent<'a>>, Option<Ticket>);
     type Buffer = CpgSmallBuffer;
     type State = State;
 
@@ -119,9 +119,10 @@ impl Service for LibCpg {
         // `large_buffer` is called only for an event that needs the heap.
         let mut loan = None;
         let large_buffer = || {
-            loan = Some(borrower);
             // SAFETY: the small buffer does not move while the event is in use.
-            unsafe { loans::borrow(borrower, Session::exists) }
+            let (ticket, buffer) = unsafe { loans::borrow(borrower, Session::exists) }?;
+            loan = Some(ticket);
+            Some(buffer)
         };
         let call = Call::new();
         let cpg = Cpg::from(Resumable::new(Self::event_connection(session), &call));
@@ -129,9 +130,11 @@ impl Service for LibCpg {
         let take = |fragments: &mut _| cpg.try_next_small_event(buffer, large_buffer, fragments);
         let taken = session.state.client.fragments.with(take);
         // Without an event there is no `call_back`, which would free the heap buffer.
-        if loan.is_some() && !matches!(taken, Ok(Taken::Event(_))) {
+        if let Some(ticket) = loan
+            && !matches!(taken, Ok(Taken::Event(_)))
+        {
             // SAFETY: no event refers to the buffer.
-            unsafe { loans::free(borrower) };
+            unsafe { loans::free(ticket) };
         }
         Ok(taken?.map(|event| (MaybeUninit::new(event), loan)))
     }
@@ -142,11 +145,17 @@ impl Service for LibCpg {
 
     fn call_back(handle: u64, callbacks: &cpg_model_v1_data, (event, loan): Self::Event<'_>) {
         // SAFETY: `take_event` and `decode_ahead` both initialize the event.
-        run_callback(handle, callbacks, unsafe { event.assume_init() });
-        if let Some(borrower) = loan {
-            // `catch_panic` provides the guard that `free` needs.
-            // SAFETY: the callback has returned, so the event is no longer in use.
-            let _ = catch_panic(|| unsafe { loans::free(borrower) });
+        let event = unsafe { event.assume_init() };
+        // A reassembled message can have any size, so its buffer is not kept.
+        let is_long = matches!(&event, CpgEvent::Deliver(it) if it.data.len() > CPG_ATOMIC_MAX);
+        run_callback(handle, callbacks, event);
+        let Some(ticket) = loan else { return };
+        // SAFETY: the callback has returned, so the event is no longer in use.
+        if is_long || !unsafe { loans::give_back(ticket) } {
+            // SAFETY: as above.
+            let _ = catch_panic(|| unsafe { loans::free(ticket) });
+        } else if !Session::exists(handle) {
+            loans::free_spare();
         }
     }
 }

@@ -221,6 +221,7 @@ fn store_payload(words: &[AtomicU32], at: usize, payload: Parts<'_>) {
 fn load_around(words: &[AtomicU32], at: usize, len: usize, room: &mut RecvBuf<'_>) {
     let from = advance(at, CHUNK_HEADER_WORDS, words.len());
     let head = len.min((words.len() - from) * 4);
+    room.reserve(len);
     copy::load(&words[from..], head, room);
     copy::load(words, len - head, room);
 }

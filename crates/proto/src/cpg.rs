@@ -398,7 +398,7 @@ pub struct Message<'a> {
 
 impl<'a> Message<'a> {
     /// The length of an encoded [`Event::Deliver`] without the payload.
-    const FIXED_LEN: usize = 184;
+    pub const FIXED_LEN: usize = 184;
 
     /// Decodes the bytes of an [`Event::Deliver`]. The caller must have checked the event's id.
     pub fn decode(event: &'a mut [u8]) -> Result<Self, ReplyError> {
@@ -472,7 +472,26 @@ impl<'a> Event<'a> {
     /// Decodes an event. `bytes` must be aligned to four bytes. Returns `None` for an unknown
     /// event, which a newer daemon may send.
     pub fn decode(bytes: &'a [u8]) -> Result<Option<Self>, ReplyError> {
-        let (id, mut event) = Decoder::event(bytes)?;
+        let start = Self::payload_start(bytes).min(bytes.len());
+        let (fields, payload) = bytes.split_at(start);
+        Self::decode_apart(fields, payload)
+    }
+
+    /// Returns the offset of the payload in the event that starts with `head`, or `usize::MAX` if
+    /// the event is neither a message nor a fragment.
+    pub fn payload_start(head: &[u8]) -> usize {
+        match Decoder::event(head) {
+            Ok((event_id::DELIVER, _)) => Message::FIXED_LEN,
+            // A fragment also has its kind, and the length of the whole message.
+            Ok((event_id::PARTIAL_DELIVER, _)) => Message::FIXED_LEN + 2 * size_of::<Word>(),
+            _ => usize::MAX,
+        }
+    }
+
+    /// Decodes an event like [`Self::decode`], after it was split at [`Self::payload_start`].
+    pub fn decode_apart(fields: &'a [u8], payload: &'a [u8]) -> Result<Option<Self>, ReplyError> {
+        let (id, mut event) = Decoder::event(fields)?;
+        let data = |len: u32| payload.get(..len as usize).ok_or(MALFORMED);
         Ok(Some(match id {
             event_id::CONFCHG => {
                 let group = event.field::<GroupName>()?;
@@ -495,7 +514,7 @@ impl<'a> Event<'a> {
                     group,
                     nodeid: event.field::<Word>()?,
                     pid: event.field::<Word>()?,
-                    data: event.list(len)?,
+                    data: data(len)?,
                 }
             }
             event_id::PARTIAL_DELIVER => {
@@ -508,7 +527,7 @@ impl<'a> Event<'a> {
                     nodeid: event.field::<Word>()?,
                     pid: event.field::<Word>()?,
                     kind: event.field::<Word>()?,
-                    data: event.list(len)?,
+                    data: data(len)?,
                 }
             }
             event_id::TOTEM_CONFCHG => Self::TotemConfchg {

@@ -22,12 +22,6 @@ pub struct CpgBuffer {
 }
 
 impl CpgBuffer {
-    /// Frees the last reassembled message, which can have any size. The buffer then holds at most 1
-    /// MiB.
-    pub fn shrink(&mut self) {
-        self.message = Vec::new();
-    }
-
     /// Decodes a copy of an event that is still queued, so that libcpg can deliver many messages in
     /// a batch. Returns `None` unless the event is a message that was sent whole. Other events must
     /// be taken one by one, because they can affect the reassembly of long messages.
@@ -57,6 +51,16 @@ impl CpgBuffer {
                 taken => return taken.inspect(|len| self.len = len.unwrap_or(0).min(capacity)),
             }
         }
+    }
+
+    /// Stores the two pieces of an event, and returns their aligned concatenation.
+    pub(super) fn join(&mut self, head: &[u8], rest: &[u8]) -> Result<&[u8], IpcError> {
+        self.len = head.len() + rest.len();
+        self.grow(self.len)?;
+        let (event, _) = self.parts();
+        event[..head.len()].copy_from_slice(head);
+        event[head.len()..].copy_from_slice(rest);
+        Ok(event)
     }
 
     /// Makes room for an event of `len` bytes, and for the NUL behind it.

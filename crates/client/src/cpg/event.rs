@@ -1,9 +1,11 @@
 //! The events that a member of a group receives. An `Event` owns its data. A `CpgEvent` borrows the
 //! receive buffer instead, so that libcpg need not copy.
 
+use super::{CpgBuffer, CpgFragments};
+use crate::Error;
 use crate::session::{nodes, text};
 use quorate_proto::NodeId;
-use quorate_proto::cpg::{Address, Message, RingId};
+use quorate_proto::cpg::{Address, Event as RawEvent, Message, RingId};
 
 /// A process in a cpg group, identified by its node and its process id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -87,35 +89,70 @@ pub enum Event {
 }
 
 impl Event {
-    /// Copies an event out of its receive buffer. Returns `None` for a fragment of an unfinished
-    /// message.
-    pub(super) fn new(event: CpgEvent<'_>) -> Option<Self> {
-        let reason = |address: &Address| (address.into(), address.reason.get().into());
-        Some(match event {
-            CpgEvent::Deliver(message) => Self::Deliver {
-                group: text(message.group),
-                from: Member {
-                    node: message.nodeid.into(),
-                    pid: message.pid,
-                },
-                data: message.data.to_vec(),
+    /// Decodes the event that consists of `head`, which has at most `Message::FIXED_LEN` bytes, and
+    /// `rest`. Returns `None` for an unknown event, and for a fragment of an unfinished message.
+    pub(super) fn decode(
+        head: &[u8],
+        mut rest: Vec<u8>,
+        fragments: &mut CpgFragments,
+    ) -> Result<Option<Self>, Error> {
+        let further = RawEvent::payload_start(head).saturating_sub(head.len());
+        let (further, payload) = rest.split_at(further.min(rest.len()));
+        let mut buffer = CpgBuffer::default();
+        let fields = match further {
+            [] => head,
+            _ => buffer.join(head, further)?,
+        };
+        let deliver = |group, node: u32, pid, data| Self::Deliver {
+            group,
+            from: Member {
+                node: node.into(),
+                pid,
             },
-            CpgEvent::Confchg {
+            data,
+        };
+        let reason = |address: &Address| (address.into(), address.reason.get().into());
+        Ok(match RawEvent::decode_apart(fields, payload)? {
+            Some(RawEvent::Deliver {
+                group,
+                nodeid,
+                pid,
+                data,
+            }) => {
+                let (group, len) = (text(group), data.len());
+                rest.truncate(len);
+                Some(deliver(group, nodeid, pid, rest))
+            }
+            Some(RawEvent::PartialDeliver {
+                group,
+                total,
+                nodeid,
+                pid,
+                kind,
+                data,
+            }) => {
+                let whole = fragments.add((nodeid, pid), total, kind, data)?;
+                whole.map(|data| deliver(text(group), nodeid, pid, data))
+            }
+            Some(RawEvent::Confchg {
                 group,
                 members,
                 left,
                 joined,
-            } => Self::Confchg {
-                group: text(group),
-                members: members.iter().map(Member::from).collect(),
-                left: left.iter().map(reason).collect(),
-                joined: joined.iter().map(reason).collect(),
-            },
-            CpgEvent::TotemConfchg { ring, nodes: ids } => Self::TotemConfchg {
+            }) => {
+                fragments.forget(left);
+                Some(Self::Confchg {
+                    group: text(group),
+                    members: members.iter().map(Member::from).collect(),
+                    left: left.iter().map(reason).collect(),
+                    joined: joined.iter().map(reason).collect(),
+                })
+            }
+            Some(RawEvent::TotemConfchg { ring, nodes: ids }) => Some(Self::TotemConfchg {
                 ring: ring.into(),
                 nodes: nodes(ids),
-            },
-            CpgEvent::Fragment => return None,
+            }),
+            None => None,
         })
     }
 }

@@ -1,9 +1,9 @@
-//! Takes events from the connection, and decodes them in the caller's buffer.
+//! Takes events from the connection, and decodes them.
 //!
-//! There are three ways to take an event. `next_event` may block, and serves the iterators of the
-//! Rust API. `try_next_event` never blocks. `try_next_small_event` also avoids the heap for small
-//! events. All three skip events of unknown types, and pass the fragments of a long message to
-//! `CpgFragments`, which returns the message with its last fragment.
+//! `take_event` serves the iterators of the Rust API, whose events own their data. The other ways
+//! borrow it: `next_event` may block, `try_next_event` never blocks, and `try_next_small_event` also
+//! avoids the heap for small events. All skip events of unknown types, and pass the fragments of a
+//! long message to `CpgFragments`, which returns the message with its last fragment.
 
 use super::{Cpg, CpgBuffer, CpgEvent, CpgFragments, Event};
 use crate::Error;
@@ -35,17 +35,23 @@ impl Cpg {
         Ok(taken.into_event())
     }
 
+    /// Receives the fields of a message on the stack, and its payload straight into the vector that
+    /// the caller gets.
     fn take_event(&self) -> Result<Option<Event>, Error> {
-        let take = |buffer: &mut CpgBuffer| {
-            let event = self.next_event(buffer).map(|event| event.map(Event::new));
-            buffer.shrink();
-            event
-        };
         for _ in 0..MAX_SKIPPED {
-            match self.state.buffer.with(take)? {
-                // The event was a fragment of an unfinished message.
-                Some(None) => {}
-                event => return Ok(event.flatten()),
+            let taken = self.state.fragments.with(|fragments| {
+                let (mut head, mut rest) = (RecvArray::<{ Message::FIXED_LEN }>::new(), Vec::new());
+                let room = RecvBuf::from(&mut head).with_overflow(&mut rest);
+                let len = self.session.link.take_event(room)?;
+                len.map(|_| Event::decode(head.filled(), rest, fragments))
+                    .transpose()
+            });
+            match taken {
+                // The event was unknown, or a fragment of an unfinished message.
+                Ok(Some(None)) => {}
+                Ok(event) => return Ok(event.flatten()),
+                Err(Error::Reply(error)) => return Err(self.session.refused_or_malformed(error)),
+                Err(error) => return Err(error),
             }
         }
         Ok(None)

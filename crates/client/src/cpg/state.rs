@@ -3,7 +3,7 @@
 //! A [`Cpg`] contains this state. libcpg keeps the state beside its connection, because it makes a
 //! new `Cpg` each time that it resumes a call after a wait.
 
-use super::{Cpg, CpgBuffer, CpgFinalizing, CpgFragments, CpgJoining, validate_group};
+use super::{Cpg, CpgFinalizing, CpgFragments, CpgJoining, validate_group};
 use crate::Error;
 use crate::session::Link;
 use quorate_ipc::process;
@@ -17,8 +17,6 @@ pub struct CpgState {
     /// The unfinished messages. The mutex is held while an event is taken, so that concurrent
     /// threads store the fragments in order.
     pub fragments: ForkSafeMutex<CpgFragments>,
-    /// The buffer of `Cpg::events`. A new one for each large message would cost page faults.
-    pub(super) buffer: ForkSafeMutex<CpgBuffer>,
     /// The group that was joined last.
     group: ForkSafeMutex<Option<GroupName>>,
 }

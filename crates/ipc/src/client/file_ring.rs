@@ -175,6 +175,7 @@ impl SharedRing for FileRing {
         let len = payload_len(len, magic, max, self.size())?;
         // The first read has also fetched the start of the payload. Read the rest separately.
         let in_start = len.min(HEAD_LEN - CHUNK_HEADER);
+        buf.reserve(len);
         buf.push(&start[CHUNK_HEADER..][..in_start]);
         if len > in_start {
             let after = advance(at, HEAD_LEN / 4, self.size());

@@ -15,21 +15,37 @@ use std::mem::MaybeUninit;
 const BY_WORDS: bool = cfg!(any(loom, miri));
 
 /// Appends the first `len` bytes of the shared words `from` to the receive buffer `room`. Bytes
-/// that do not fit are left out.
+/// that do not fit go to its overflow, or are left out.
 #[inline(always)]
 pub(crate) fn load(from: &[AtomicU32], len: usize, room: &mut RecvBuf<'_>) {
-    // SAFETY: only initialized bytes are written to `to`.
+    // SAFETY: `fill` writes only initialized bytes.
     let to = unsafe { room.vacant(len) };
-    let len = to.len();
-    assert!(len.div_ceil(4) <= from.len());
+    let fitting = to.len();
+    fill(to, from);
+    // SAFETY: `fill` has written that many bytes.
+    unsafe { room.advance(fitting) };
+    if let Some(overflow) = room.overflow() {
+        let rest = len - fitting;
+        overflow.reserve_exact(rest);
+        fill(
+            &mut overflow.spare_capacity_mut()[..rest],
+            &from[fitting / 4..],
+        );
+        // SAFETY: as above.
+        unsafe { overflow.set_len(overflow.len() + rest) };
+    }
+}
+
+/// Fills all of `to` from the start of `from`. Panics if that is too short.
+#[inline(always)]
+fn fill(to: &mut [MaybeUninit<u8>], from: &[AtomicU32]) {
+    assert!(to.len().div_ceil(4) <= from.len());
     if BY_WORDS {
         load_words(from, to);
     } else {
-        // SAFETY: `from` contains at least `len` bytes, by the assertion.
-        unsafe { opaque_memcpy()(to.as_mut_ptr().cast(), from.as_ptr().cast(), len) };
+        // SAFETY: `from` contains enough bytes, by the assertion.
+        unsafe { opaque_memcpy()(to.as_mut_ptr().cast(), from.as_ptr().cast(), to.len()) };
     }
-    // SAFETY: both branches have written `len` bytes.
-    unsafe { room.advance(len) };
 }
 
 /// Copies `bytes` into the shared words `to`, starting at the byte `offset`. Panics if they do not
@@ -127,6 +143,23 @@ mod tests {
                 // SAFETY: `expected` was fully initialized above.
                 assert_eq!(loaded, expected.map(|byte| unsafe { byte.assume_init() }));
                 assert_eq!(loaded[..len], bytes(&words[first..])[..len]);
+            }
+        }
+    }
+
+    #[test]
+    fn load_in_two_pieces_continues_in_overflow() {
+        let words = words();
+        for first in 0..5 {
+            for len in 4 * first..=24 {
+                let (mut head, mut rest) = (crate::sys::RecvArray::<8>::new(), Vec::new());
+                let mut room = RecvBuf::from(&mut head).with_overflow(&mut rest);
+                load(&words, 4 * first, &mut room);
+                load(&words[first..], len - 4 * first, &mut room);
+                assert_eq!(
+                    (&*head.filled(), &*rest),
+                    bytes(&words)[..len].split_at(len.min(8))
+                );
             }
         }
     }

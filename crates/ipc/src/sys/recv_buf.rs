@@ -13,6 +13,8 @@ pub struct RecvBuf<'a> {
     filled: Option<&'a mut usize>,
     /// Whether an event that is too long for the buffer is cut off, instead of staying queued.
     truncates: bool,
+    /// Receives the bytes for which the buffer has no room.
+    overflow: Option<&'a mut Vec<u8>>,
 }
 
 impl<'a> RecvBuf<'a> {
@@ -22,6 +24,7 @@ impl<'a> RecvBuf<'a> {
             left: &mut [],
             filled: None,
             truncates: true,
+            overflow: None,
         }
     }
 
@@ -31,6 +34,27 @@ impl<'a> RecvBuf<'a> {
     pub fn without_truncation(self) -> Self {
         let truncates = false;
         Self { truncates, ..self }
+    }
+
+    /// Appends the bytes that do not fit to `overflow`, so that a message's header and payload can
+    /// go to different places. The buffer's capacity must be a multiple of a ring's four-byte words.
+    #[must_use]
+    pub fn with_overflow(self, overflow: &'a mut Vec<u8>) -> Self {
+        assert!(self.left().is_multiple_of(4));
+        let overflow = Some(overflow);
+        Self { overflow, ..self }
+    }
+
+    /// Announces a message of `len` bytes that arrives in pieces, so that the overflow grows once.
+    pub(crate) fn reserve(&mut self, len: usize) {
+        if let Some(overflow) = &mut self.overflow {
+            overflow.reserve_exact(len.saturating_sub(self.left.len()));
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn overflow(&mut self) -> Option<&mut Vec<u8>> {
+        self.overflow.as_deref_mut()
     }
 
     /// Returns the length in bytes of the longest event that this buffer accepts: the remaining
@@ -49,7 +73,7 @@ impl<'a> RecvBuf<'a> {
         self.left.len()
     }
 
-    /// Appends bytes, truncated to the capacity.
+    /// Appends bytes. Without an overflow, they are truncated to the capacity.
     pub(crate) fn push(&mut self, bytes: &[u8]) {
         let len = bytes.len().min(self.left());
         for (to, from) in self.left.iter_mut().zip(bytes) {
@@ -57,6 +81,9 @@ impl<'a> RecvBuf<'a> {
         }
         // SAFETY: `len` bytes were just written.
         unsafe { self.advance(len) };
+        if let Some(overflow) = self.overflow() {
+            overflow.extend_from_slice(&bytes[len..]);
+        }
     }
 
     /// Lets a system call such as `recv` write up to `max_len` bytes into the unused part of the
@@ -67,6 +94,17 @@ impl<'a> RecvBuf<'a> {
         max_len: usize,
         call: impl FnOnce(&mut [u8]) -> Result<usize, E>,
     ) -> Result<usize, E> {
+        // The call needs one piece of memory, so it writes everything into the overflow.
+        if let Some(overflow) = self.overflow.take_if(|_| max_len > self.left.len()) {
+            let start = overflow.len();
+            overflow.resize(start + max_len, 0);
+            let read = call(&mut overflow[start..])?;
+            overflow.truncate(start + read.min(max_len));
+            let fitting = self.left().min(overflow.len());
+            self.push(overflow.drain(..fitting).as_slice());
+            self.overflow = Some(overflow);
+            return Ok(read);
+        }
         let max_len = max_len.min(self.left());
         let room = &mut self.left[..max_len];
         room.fill(MaybeUninit::new(0));
@@ -113,6 +151,7 @@ impl<'a> From<&'a mut [u8]> for RecvBuf<'a> {
             left,
             filled: None,
             truncates: true,
+            overflow: None,
         }
     }
 }
@@ -130,6 +169,7 @@ impl<'a, const N: usize> From<&'a mut RecvArray<N>> for RecvBuf<'a> {
             left: &mut space.bytes,
             filled: Some(&mut space.filled),
             truncates: true,
+            overflow: None,
         }
     }
 }
@@ -191,6 +231,27 @@ mod tests {
         assert_eq!(space.filled(), [1, 2, 3, 0]);
         RecvBuf::from(&mut space).push(&[9; 17]);
         assert_eq!(space.filled(), [9; 16]);
+    }
+
+    #[test]
+    fn overflow_gets_what_does_not_fit() {
+        let message = Vec::from_iter(1..=12);
+        for len in 0..=message.len() {
+            for pushed in 0..=len {
+                let (mut head, mut rest) = (RecvArray::<4>::new(), Vec::new());
+                let mut room = RecvBuf::from(&mut head).with_overflow(&mut rest);
+                room.push(&message[..pushed]);
+                let read = room.read(message.len() - pushed, |bytes| {
+                    bytes.copy_from_slice(&message[pushed..]);
+                    Ok::<_, ()>(len - pushed)
+                });
+                assert_eq!(read, Ok(len - pushed));
+                assert_eq!(
+                    (&*head.filled(), &*rest),
+                    message[..len].split_at(len.min(4))
+                );
+            }
+        }
     }
 
     #[test]
