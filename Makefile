@@ -20,7 +20,7 @@ FISH_COMPLETION ?= $(PREFIX)/share/fish/vendor_completions.d/quorate.fish
 
 QUORATE_VERSION := $(shell sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"/\1/p' Cargo.toml)
 # The newest corosync release whose API these libraries provide, for pkg-config.
-COROSYNC_VERSION := 3.1.10
+COROSYNC_VERSION := 3.2.0
 # The daemon's directories, for corosync.pc. They do not depend on PREFIX; only Debian logs in /var/log/corosync.
 COROSYNC_CONFDIR ?= /etc/corosync
 COROSYNC_LOGDIR ?= /var/log/$(if $(wildcard /etc/debian_version),corosync,cluster)

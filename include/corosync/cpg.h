@@ -481,7 +481,7 @@ cs_error_t cpg_mcast_joined(cpg_handle_t handle,
                             unsigned int iov_len);
 
 /**
- * Allocates memory for a message. The memory comes from malloc(), as in corosync's main branch.
+ * Allocates memory for a message. The memory comes from malloc(), as in corosync 3.2.
  *
  * @param size the message's size in bytes
  * @param buffer receives the memory, on success only

@@ -137,7 +137,7 @@ fn multicast_large<'p>(
     sent
 }
 
-/// Allocates memory for a message. The memory comes from malloc(), as in corosync's main branch.
+/// Allocates memory for a message. The memory comes from malloc(), as in corosync 3.2.
 ///
 /// @param size the message's size in bytes
 /// @param buffer receives the memory, on success only

@@ -39,7 +39,7 @@ struct Replacement {
     soname: &'static str,
     /// What the program prints: an argument is refused, then a handle, by every function.
     printed: &'static str,
-    /// The number of functions that are in no release of the original.
+    /// The number of functions that the original of corosync 3.1 lacks.
     added: usize,
     /// The version script.
     map: &'static str,

@@ -56,7 +56,7 @@ pub(crate) struct ClusterArguments {
     /// The random seed
     #[arg(long, value_name = "SEED", help_heading = "Cluster")]
     seed: Option<u64>,
-    /// Add to the behaviour of corosync 3.1: corosync-main or dead-members
+    /// Add to the behaviour of corosync 3.1: corosync-3.2 or dead-members
     #[arg(
         long,
         value_name = "WORD",

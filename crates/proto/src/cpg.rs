@@ -83,7 +83,7 @@ requests! {
         };
     }
     /// One of the zero-copy requests, for which corosync up to 3.1.10 opens a path that the client
-    /// names. Its main branch has dropped them, and the reply must be `CS_ERR_NOT_SUPPORTED`, as
+    /// names. Version 3.2.0 has dropped them, and the reply must be `CS_ERR_NOT_SUPPORTED`, as
     /// there.
     9..=11 => ZeroCopy;
     without reply: MCAST;

@@ -92,7 +92,7 @@ fn votequorum_calls() -> Vec<Case> {
         start: InRealTime("three-nodes"),
         ..calls
     };
-    // No released libvotequorum exports these functions.
+    // The libvotequorum of corosync 3.1 lacks these functions.
     let extra_info = Program {
         source: "simulator/conformance/qdevice_extra_info.c",
         start: ByScript {

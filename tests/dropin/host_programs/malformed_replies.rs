@@ -46,7 +46,7 @@ fn original_refused_quorum_session_leaks_handle() {
 }
 
 /// Extra information that is longer than the message, without an error and with one. The original's
-/// function is only in upstream's library, which `QUORATE_COROSYNC` may name.
+/// function is only in the library of corosync 3.2, which `QUORATE_COROSYNC` may name.
 #[quorate_testkit::test("dropin cc")]
 fn extra_info_longer_than_message_returns_library() {
     let original = std::env::var_os("QUORATE_COROSYNC").map(|_| Library::Original);

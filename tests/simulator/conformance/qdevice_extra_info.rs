@@ -1,8 +1,7 @@
 //! Extra information of quorum devices (8.1.0): a device on node 1, a tracker on node 2.
 //!
-//! No released corosync supports it. `qdevice_extra_info.expected` is the output with upstream's library and
-//! daemon (git 65235a81 of 2026-08-13, after 3.1.10). If `QUORATE_COROSYNC` is the prefix of such a
-//! build, the test compares with it again.
+//! `qdevice_extra_info.expected` is the output with the library and daemon of corosync 3.2.0. If
+//! `QUORATE_COROSYNC` is the prefix of such a build, the test compares with it again.
 
 use std::fs;
 use std::path::Path;
@@ -27,7 +26,7 @@ fn extra_info_is_delivered_the_same() {
     let shell = Shell::new("extra");
     let config = config_with(&shell, 2, DEVICE);
     let simulated = |library| {
-        let stage = AnyCluster::with_compat("extra", &config, &["corosync-main"]);
+        let stage = AnyCluster::with_compat("extra", &config, &["corosync-3.2"]);
         run_device(&stage, &program, library)
     };
     let real = |library| {
@@ -36,10 +35,10 @@ fn extra_info_is_delivered_the_same() {
     };
     assert_same("ours, simulated", &expected, &simulated(Library::Ours));
     if has_models(Library::Original) {
-        assert_same("upstream's", &expected, &real(Library::Original));
-        assert_same("ours, on upstream's", &expected, &real(Library::Ours));
+        assert_same("the original", &expected, &real(Library::Original));
+        assert_same("ours, on a real daemon", &expected, &real(Library::Ours));
         assert_same(
-            "upstream's, simulated",
+            "the original, simulated",
             &expected,
             &simulated(Library::Original),
         );

@@ -4,7 +4,7 @@ printf 'cluster.nodes = 3\nexpect.allow = ["no-connection"]\nstep = [{ at = "1s"
 
 case_votes_above_255_split_the_brain() {
     printf 'cluster = { nodes = 3, votes = 200 }\nstep = [{ partition = [[1], [2], [3]] }]\n' > votes.toml
-    for words in corosync-main corosync-3.1,uint8-quorum,lost-tracking,wrapping-votes,no-extra-info; do
+    for words in corosync-3.2 corosync-main corosync-3.1,uint8-quorum,lost-tracking,wrapping-votes,no-extra-info; do
         fails quorate run -q --scenario votes.toml --compat "$words"
     done
     fails quorate run -q --scenario votes.toml

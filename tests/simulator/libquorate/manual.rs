@@ -75,7 +75,7 @@ fn examples_work() {
     let text = indoc! {r#"
         [cluster]
         nodes = 3
-        compat = ["corosync-main"]
+        compat = ["corosync-3.2"]
         [cluster.quorum]
         "device.model" = "net"
         "device.votes" = 1

@@ -22,7 +22,7 @@ use directory::{Content, Entry};
 use prefix::Prefix;
 
 /// The newest corosync release whose API the libraries provide. The Makefile has the same number.
-const COROSYNC_VERSION: &str = "3.1.10";
+const COROSYNC_VERSION: &str = "3.2.0";
 
 /// Write Quorate's C libraries, headers and pkg-config files into a directory.
 ///

@@ -83,7 +83,7 @@ impl Review {
         for advice in config.advice() {
             self.advise(advice);
         }
-        let notes = deprecations::notes(&self.parsed.keys, &self.parsed.settings);
+        let notes = deprecations::notes(&config, &self.parsed.keys, &self.parsed.settings);
         for note in config.note_on_expected_votes().into_iter().chain(notes) {
             self.note(note);
         }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use proptest::prelude::*;
-use quorate_conf::{ClusterConfig, Machine, Value};
+use quorate_conf::{ClusterConfig, Machine, Review, Value};
 use quorate_engine::NodeId;
 
 const FULL: &str = "\
@@ -126,6 +126,38 @@ fn file(totem: &str, nodes: &str, quorum: &str) -> String {
 }
 
 const NODE: &str = "node {\nring0_addr: 192.168.0.1\nnodeid: 1\n}\n";
+
+/// Corosync 3.1.7 starts with each of these files. The results are those of 3.2.0 with knet 1.36.
+#[test]
+fn notes_name_what_corosync_3_2_refuses() {
+    let link = |line: &str| format!("interface {{\nlinknumber: 0\n{line}\n}}");
+    let timeout = Some("totem.interface.0.knet_ping_timeout");
+    let mut cases = vec![
+        (String::new(), None),
+        ("secauth: off".into(), Some("totem.secauth")),
+        ("crypto_cipher: none".into(), Some("totem.crypto_cipher")),
+        ("token: 400".into(), None),
+        ("token: 399".into(), timeout),
+        (link("knet_ping_timeout: 200"), None),
+        (link("knet_ping_timeout: 199"), timeout),
+        (link("knet_pong_count: 256"), timeout),
+    ];
+    for value in ["", "ef", "cs7", "63", "+5", "010", "0x10"] {
+        cases.push((format!("ip_dscp: {value}"), None));
+    }
+    for value in ["EF", "af14", "64", "-1", "09"] {
+        cases.push((format!("ip_dscp: {value}"), Some("totem.ip_dscp")));
+    }
+    for (line, refused) in cases {
+        let totem = format!("secauth: on\nkey: {}\n{line}\n", "k".repeat(128));
+        let text = file(&totem, NODE, "");
+        let review = Review::of(&Machine::default(), "f", text.as_bytes());
+        assert!(review.errors.is_empty(), "{line}: {:?}", review.errors);
+        let mut notes = review.notes.iter();
+        let note = notes.find(|note| note.reason.contains("3.2.0"));
+        assert_eq!(note.map(|note| &note.key[..]), refused, "{line}");
+    }
+}
 
 /// Corosync keeps 254 bytes of a key, and refuses half a character as it does a whole one.
 #[test]

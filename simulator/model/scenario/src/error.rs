@@ -82,7 +82,7 @@ pub enum ScenarioErrorKind {
     Nodes,
     /// A word in the list `compat`, which selects the behaviours of corosync to simulate, is
     /// unknown.
-    #[error("unknown behaviour; expected corosync-main, dead-members or corosync-3.1")]
+    #[error("unknown behaviour; expected corosync-3.2, dead-members or corosync-3.1")]
     Compat,
     /// A message that names the key itself, such as "foo: unknown key", and so is not prefixed with
     /// `KEY: `.

@@ -319,7 +319,7 @@ fn invalid_arguments_are_rejected() {
         ),
         (
             &["--compat", "nothing", "--", "true"],
-            "--compat nothing: unknown behaviour; expected corosync-main",
+            "--compat nothing: unknown behaviour; expected corosync-3.2",
         ),
     ] {
         let output = unprivileged(arguments);

@@ -22,7 +22,7 @@ case_invalid_argument_is_named() {
     refused 'several nodes require a program' --node all
     refused '/nonexistent' --config /nonexistent -- true
     refused '/nonexistent' --scenario /nonexistent -- true
-    refused 'unknown behaviour; expected corosync-main' --compat nothing -- true
+    refused 'unknown behaviour; expected corosync-3.2' --compat nothing -- true
     refused '--steps' --steps 0 -- true
     refused 'PROGRAM'
 }

@@ -381,7 +381,7 @@ fn parse_errors_name_place_and_key() {
         ),
         (
             "[cluster]\nnodes = 2\ncompat = [\"x\"]\n".to_owned(),
-            "3:11: compat: unknown behaviour; expected corosync-main, dead-members or corosync-3.1",
+            "3:11: compat: unknown behaviour; expected corosync-3.2, dead-members or corosync-3.1",
         ),
         (
             "[cluster]\nnodes = 2\nquorum.two_nodes = 1\n".to_owned(),

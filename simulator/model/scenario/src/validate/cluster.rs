@@ -131,7 +131,8 @@ fn set_quorum_key(config: &mut ClusterConfig, name: &str, value: &Value) -> Resu
 /// `dead-members`. Returns `None` if the word is unknown.
 pub fn add_compat(compat: &mut Compat, word: &str) -> Option<()> {
     match word {
-        "corosync-main" => compat.has_extra_info = true,
+        // Stored files have the second word.
+        "corosync-3.2" | "corosync-main" => compat.has_extra_info = true,
         "dead-members" => compat.dead_members = true,
         // These words describe the default.
         "corosync-3.1" | "uint8-quorum" | "lost-tracking" | "wrapping-votes" | "no-extra-info" => {}
