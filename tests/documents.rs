@@ -158,7 +158,7 @@ fn visible_aliases(source: &str) -> Vec<String> {
         .split(|line| !line.starts_with("#[") && !line.starts_with("//"))
         .filter(|attributes| !attributes.contains(&"#[doc(hidden)]"))
         .flatten()
-        .filter_map(|line| line.strip_prefix("#[doc(alias = \"")?.strip_suffix("\")]"))
+        .filter_map(|line| line.strip_circumfix("#[doc(alias = \"", "\")]"))
         .map(str::to_owned)
         .collect()
 }

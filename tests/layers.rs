@@ -113,7 +113,7 @@ fn documentation(path: &Path) -> String {
     let mut text = String::new();
     for line in fs::read_to_string(path).unwrap().lines().map(str::trim) {
         if let Some(comment) = line.strip_prefix("///").or(line.strip_prefix("//!")) {
-            text += comment.strip_prefix(' ').unwrap_or(comment);
+            text += comment.trim_prefix(' ');
         } else if let Some((_, rest)) = line.split_once("doc = include_str!(\"") {
             let (name, _) = rest.split_once('"').unwrap();
             text += &fs::read_to_string(path.with_file_name(name)).unwrap();

@@ -350,7 +350,7 @@ impl<'a> Writer<'a> {
             [only] => only,
             _ => return None,
         };
-        Some(place.strip_prefix(self.page.file).unwrap_or(place))
+        Some(place.trim_prefix(self.page.file))
     }
 }
 

@@ -21,7 +21,7 @@ const CALLS: usize = 40;
 /// Total number of calls, the same for every number of clients.
 const CALLS_OF_ONE: usize = 20_000;
 const ROUNDS: usize = 5;
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 fn connect(options: &Options) -> VoteQuorum {
     let start = Instant::now();

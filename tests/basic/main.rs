@@ -24,7 +24,7 @@ fn exported() -> &'static Path {
         // cargo-nextest runs each test in a process of its own.
         std::fs::create_dir_all(&directory).expect("the target directory is writable");
         let file = std::fs::File::open(&directory).expect("the directory exists");
-        let _lock = nix::fcntl::Flock::lock(file, nix::fcntl::FlockArg::LockExclusive);
+        file.lock().expect("a directory can be locked");
         printed(&quorate_command("export", &[&directory]));
         directory
     });

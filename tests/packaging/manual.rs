@@ -140,7 +140,7 @@ fn manual_prototypes_match_headers() {
             let shown = between(&text, ".SH SYNOPSIS\n", ".SH PARAMETERS");
             let lines = shown
                 .lines()
-                .filter_map(|line| line.strip_prefix(".B \"")?.strip_suffix('"'));
+                .filter_map(|line| line.strip_circumfix(".B \"", '"'));
             let prototype: Vec<&str> = lines.collect();
             assert!(
                 prototype.concat().contains(&format!("{name}(")),

@@ -256,6 +256,6 @@ fn jenkins() -> String {
     let pipeline = file("Jenkinsfile");
     let commands = pipeline
         .lines()
-        .filter_map(|line| line.trim().strip_prefix("sh '")?.strip_suffix('\''));
+        .filter_map(|line| line.trim().strip_circumfix("sh '", '\''));
     commands.flat_map(|command| [command, "\n"]).collect()
 }

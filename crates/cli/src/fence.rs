@@ -239,6 +239,6 @@ fn parse_action(text: &str) -> anyhow::Result<Action> {
 /// Parses a delay in whole seconds. Also accepts `5s`, which is how Pacemaker's configuration
 /// spells its other durations.
 fn parse_delay(text: &str) -> anyhow::Result<u32> {
-    let seconds = text.strip_suffix('s').unwrap_or(text).parse();
+    let seconds = text.trim_suffix('s').parse();
     seconds.map_err(|_| anyhow!("invalid delay {text:?}; expected whole seconds, as in delay=5"))
 }

@@ -57,7 +57,7 @@ macro_rules! numbers {
                         bytes.try_into().ok().map($number::from_ne_bytes).map(Self::$Type)
                     })*
                     value_type::TEXT => {
-                        let text = bytes.strip_suffix(b"\0").unwrap_or(bytes);
+                        let text = bytes.trim_suffix(b"\0");
                         std::str::from_utf8(text).ok().map(Self::from)
                     }
                     value_type::BINARY => Some(Self::Binary(bytes.to_vec())),

@@ -7,6 +7,7 @@ use quorate_proto::CsError;
 use quorate_proto::ReplyError;
 use quorate_proto::votequorum::{InfoReply, RingId};
 use quorate_testkit::daemon::TestServer;
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -33,21 +34,12 @@ fn assert_closes(reply: Vec<u8>) {
     let daemon = TestServer::start(move |server, conn, _| server.reply(conn, reply.clone()));
     let session = session(&daemon);
     let first = session.info(0).unwrap_err();
-    assert!(
-        matches!(first, Error::Ipc(IpcError::Protocol(_))),
-        "{first}"
-    );
+    assert_matches!(first, Error::Ipc(IpcError::Protocol(_)), "{first}");
     let second = session.info(0).unwrap_err();
-    assert!(
-        matches!(second, Error::Ipc(IpcError::Disconnected)),
-        "{second}"
-    );
+    assert_matches!(second, Error::Ipc(IpcError::Disconnected), "{second}");
     // Poll reports it as well.
     let waited = session.wait(None).unwrap_err();
-    assert!(
-        matches!(waited, Error::Ipc(IpcError::Disconnected)),
-        "{waited}"
-    );
+    assert_matches!(waited, Error::Ipc(IpcError::Disconnected), "{waited}");
 }
 
 #[test]
@@ -86,19 +78,15 @@ fn rejection_without_fields_returns_its_error() {
     let session = session(&daemon);
     for _ in 0..2 {
         let error = session.info(0).unwrap_err();
-        assert!(
-            matches!(
-                error,
-                Error::Reply(ReplyError::Rejected(CsError::CS_ERR_TRY_AGAIN))
-            ),
+        assert_matches!(
+            error,
+            Error::Reply(ReplyError::Rejected(CsError::CS_ERR_TRY_AGAIN)),
             "{error}"
         );
         let error = session.track_stop().unwrap_err();
-        assert!(
-            matches!(
-                error,
-                Error::Reply(ReplyError::Rejected(CsError::CS_ERR_TRY_AGAIN))
-            ),
+        assert_matches!(
+            error,
+            Error::Reply(ReplyError::Rejected(CsError::CS_ERR_TRY_AGAIN)),
             "{error}"
         );
     }
@@ -143,10 +131,7 @@ fn events_of_unknown_types_are_skipped() {
     session.track_start(2, 2).unwrap();
     let mut buffer = EventBuffer::new();
     let event = session.next_event(&mut buffer).unwrap();
-    assert!(
-        matches!(event, Some(Event::NodeList { context: 2, .. })),
-        "{event:?}"
-    );
+    assert_matches!(event, Some(Event::NodeList { context: 2, .. }));
     assert_eq!(session.next_event(&mut buffer).unwrap(), None);
     assert_eq!(session.wait(Some(Duration::ZERO)).unwrap(), Wait::Nothing);
 }
@@ -162,10 +147,7 @@ fn event_with_wrong_length_closes_connection() {
     let session = session(&daemon);
     session.track_start(1, 2).unwrap();
     let error = session.next_event(&mut EventBuffer::new()).unwrap_err();
-    assert!(
-        matches!(error, Error::Ipc(IpcError::Protocol(_))),
-        "{error}"
-    );
+    assert_matches!(error, Error::Ipc(IpcError::Protocol(_)), "{error}");
     assert!(session.info(0).is_err());
 }
 
@@ -227,13 +209,10 @@ fn late_reply_is_discarded() {
         VoteQuorum::connect(&options).map_err(|error| error.to_string())
     });
     let timed_out = session.info(7).unwrap_err();
-    assert!(
-        matches!(timed_out, Error::Ipc(IpcError::TimedOut)),
-        "{timed_out}"
-    );
+    assert_matches!(timed_out, Error::Ipc(IpcError::TimedOut), "{timed_out}");
     // Nothing is sent before the late reply has arrived.
     let again = session.info(8).unwrap_err();
-    assert!(matches!(again, Error::Ipc(IpcError::TimedOut)), "{again}");
+    assert_matches!(again, Error::Ipc(IpcError::TimedOut), "{again}");
     release.store(true, Ordering::Release);
     let node = loop {
         match session.info(9) {

@@ -6,6 +6,7 @@ use quorate_ipc::header::ResponseHeader;
 use quorate_ipc::{Connection, Service};
 use quorate_proto::votequorum::Event;
 use quorate_testkit::daemon::{Relay, Stream};
+use std::assert_matches;
 use std::io::Write;
 use std::net::Shutdown;
 use std::time::Duration;
@@ -35,10 +36,7 @@ fn session(relay: &Relay) -> (VoteQuorum, Stream) {
 
 fn assert_disconnected<T: std::fmt::Debug>(result: Result<T, Error>) {
     let error = result.unwrap_err();
-    assert!(
-        matches!(error, Error::Ipc(IpcError::Disconnected)),
-        "{error}"
-    );
+    assert_matches!(error, Error::Ipc(IpcError::Disconnected), "{error}");
 }
 
 #[test]
@@ -107,5 +105,5 @@ fn close_during_event_check_returns_closed() {
     let polled = connection.event_pause().wait(Duration::MAX);
     connection.close();
     let error = connection.examine(polled).unwrap_err();
-    assert!(matches!(error, IpcError::Closed), "{error}");
+    assert_matches!(error, IpcError::Closed, "{error}");
 }

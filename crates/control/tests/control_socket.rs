@@ -1,5 +1,6 @@
 //! Malformed, slow and excessive clients of the control socket do not affect the others.
 
+use std::assert_matches;
 use std::fs::DirBuilder;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
@@ -13,7 +14,7 @@ use quorate_control::{Client, ClientError, ClusterName, ErrorKind, Pace, Request
 use quorate_sim::scenario::Scenario;
 
 /// The longest time that a test waits for anything.
-const LIMIT: Duration = Duration::from_secs(120);
+const LIMIT: Duration = Duration::from_mins(2);
 
 fn scenario() -> Scenario {
     let read = |name: &str| Err(name.to_owned());
@@ -228,11 +229,11 @@ fn late_reply_is_discarded() {
     std::fs::remove_dir_all(&directory).unwrap();
     let mut client = client.unwrap();
     let error = client.change("kill = 3").unwrap_err();
-    assert!(matches!(error, ClientError::Timeout(_)), "{error}");
+    assert_matches!(error, ClientError::Timeout(_), "{error}");
     send_reply.send(()).unwrap();
     let _open = answering.join().unwrap();
     let error = client.change("up = 3").unwrap_err();
-    assert!(matches!(error, ClientError::Connection(_)), "{error}");
+    assert_matches!(error, ClientError::Connection(_), "{error}");
 }
 
 #[test]
@@ -242,7 +243,7 @@ fn writable_directory_is_untrusted() {
     for mode in [0o722, 0o720, 0o777] {
         std::fs::set_permissions(&directory, PermissionsExt::from_mode(mode)).unwrap();
         let error = Client::find(server.0.name(), Some(LIMIT)).unwrap_err();
-        assert!(matches!(error, ClientError::Untrusted(_)), "{error}");
+        assert_matches!(error, ClientError::Untrusted(_), "{error}");
     }
     std::fs::set_permissions(&directory, PermissionsExt::from_mode(0o700)).unwrap();
     server.assert_works();

@@ -2,6 +2,7 @@
 
 use quorate_control::{Pace, Request, TestCluster};
 use quorate_scenario::Scenario;
+use std::assert_matches;
 
 #[test]
 fn step_with_command_is_reported_as_failure() {
@@ -12,10 +13,7 @@ fn step_with_command_is_reported_as_failure() {
     let advance = Request::Advance { us: 5_000_000 };
     cluster.client().unwrap().ask(&advance).unwrap();
     let failures = cluster.stop();
-    assert!(
-        matches!(&failures[..], [failure] if failure.contains("commands only run in 'quorate run'")),
-        "{failures:?}"
-    );
+    assert_matches!(&failures[..], [failure] if failure.contains("commands only run in 'quorate run'"), "{failures:?}");
 }
 
 #[test]

@@ -246,6 +246,7 @@ fn may_be_root(uid: u32) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn run_dir_is_ignored_with_raised_rights() {
@@ -256,10 +257,7 @@ mod tests {
         );
         assert_eq!(Endpoint::choose(dir(), true, false), Endpoint::Corosync);
         assert_eq!(Endpoint::choose(None, false, false), Endpoint::Corosync);
-        assert!(matches!(
-            Endpoint::choose(dir(), true, true),
-            Endpoint::Filesystem(_)
-        ));
+        assert_matches!(Endpoint::choose(dir(), true, true), Endpoint::Filesystem(_));
     }
 
     #[test]
@@ -287,6 +285,6 @@ mod tests {
         let error = Endpoint::RunDir("/tmp".into())
             .connect(Service::VoteQuorum)
             .unwrap_err();
-        assert!(matches!(error, Error::Untrusted(_)), "{error}");
+        assert_matches!(error, Error::Untrusted(_), "{error}");
     }
 }

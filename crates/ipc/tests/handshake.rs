@@ -5,6 +5,7 @@ mod fixture;
 use fixture::*;
 use quorate_ipc::server::Limits;
 use quorate_ipc::{Error, Service};
+use std::assert_matches;
 use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
@@ -62,7 +63,7 @@ fn refused_client_creates_no_files() {
         assert_eq!(stream.read(&mut [0; 1]).unwrap(), 0);
     }
     let error = server.try_client().unwrap_err();
-    assert!(matches!(&error, Error::Refused(why) if why.raw_os_error() == Some(libc::EACCES)));
+    assert_matches!(&error, Error::Refused(why) if why.raw_os_error() == Some(libc::EACCES));
 }
 
 /// Weakness 2: libqb allocates whatever message size a client requests.

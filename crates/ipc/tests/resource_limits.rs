@@ -7,6 +7,7 @@ use fixture::*;
 use quorate_ipc::handshake::ConnectionRequest;
 use quorate_ipc::server::{ClientInfo, Limits, Server, ServerEvent};
 use quorate_ipc::{Connection, Service};
+use std::assert_matches;
 use std::fs::{self, DirBuilder};
 use std::io::{Read, Write};
 use std::net::Shutdown;
@@ -87,7 +88,7 @@ fn thousand_half_open_connections_do_not_block_clients() {
     raise_limit();
     // No handshake times out.
     let limits = Limits {
-        half_open_time: Duration::from_secs(3600),
+        half_open_time: Duration::from_hours(1),
         ..Limits::default()
     };
     let server = TestServer::start(limits);
@@ -135,14 +136,11 @@ fn eviction_accepts_connection_with_complete_handshake() {
     clients.extend((0..60).map(|_| raw_client::connect_socket(&dir, Service::Cmap)));
     // The server accepts only a few clients per call.
     let events = eventually(|| {
-        let limit = Some(Duration::from_secs(60));
+        let limit = Some(Duration::from_mins(1));
         let events = server.poll(limit, |_| Ok(())).unwrap();
         (!events.is_empty()).then_some(events)
     });
-    assert!(
-        matches!(events[..], [ServerEvent::Connected { .. }]),
-        "{events:?}"
-    );
+    assert_matches!(events[..], [ServerEvent::Connected { .. }], "{events:?}");
     drop(server);
     fs::remove_dir_all(dir).unwrap();
 }
@@ -174,21 +172,19 @@ fn eviction_does_not_accept_on_paused_socket() {
         .unwrap();
     clients.push(last);
     let events = eventually(|| {
-        let limit = Some(Duration::from_secs(60));
+        let limit = Some(Duration::from_mins(1));
         let events = server.poll(limit, |_| Ok(())).unwrap();
         (!events.is_empty()).then_some(events)
     });
-    assert!(
-        matches!(
-            events[..],
-            [ServerEvent::Connected {
-                client: ClientInfo {
-                    service: Service::Cmap,
-                    ..
-                },
+    assert_matches!(
+        events[..],
+        [ServerEvent::Connected {
+            client: ClientInfo {
+                service: Service::Cmap,
                 ..
-            }]
-        ),
+            },
+            ..
+        }],
         "{events:?}"
     );
     drop((server, early, clients));

@@ -3,6 +3,7 @@
 use quorate_ipc::server::{ClientInfo, ConnId, Limits, Server, ServerEvent};
 use quorate_ipc::{Connection, Credentials, Endpoint, Error, Options, Service};
 use quorate_testkit::Suite;
+use std::assert_matches;
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
@@ -95,13 +96,13 @@ fn messages_to_disconnected_client_are_dropped() {
     let (mut server, gone, client) = votequorum(&dir);
     let call = spawn(move || client.call(&[0; 16], &mut [0; 64]).map(drop));
     let first = next(&mut server, |_| Ok(()));
-    assert!(matches!(first, ServerEvent::Request { conn, .. } if conn == gone));
+    assert_matches!(first, ServerEvent::Request { conn, .. } if conn == gone);
     assert_eq!(
         (server.unanswered(gone), server.is_drained(gone)),
         (1, false)
     );
     server.close(gone);
-    assert!(matches!(call.join().unwrap(), Err(Error::Disconnected)));
+    assert_matches!(call.join().unwrap(), Err(Error::Disconnected));
 
     let (conn, _, client) = connected(&dir, &mut server, Service::VoteQuorum);
     assert_ne!(conn, gone);
@@ -114,21 +115,18 @@ fn messages_to_disconnected_client_are_dropped() {
     assert_eq!(server.connections(), [conn]);
     assert!(server.is_drained(conn));
     let call = spawn(move || client.call(&[0; 16], &mut [0; 64]));
-    assert!(matches!(
-        next(&mut server, |_| Ok(())),
-        ServerEvent::Request { .. }
-    ));
+    assert_matches!(next(&mut server, |_| Ok(())), ServerEvent::Request { .. });
     server.reply(conn, [2; 24]);
     assert_eq!(call.join().unwrap().unwrap(), 24);
     // The thread has dropped the client.
     let last = next(&mut server, |_| Ok(()));
-    assert!(matches!(
+    assert_matches!(
         last,
         ServerEvent::Disconnected {
             why: Error::Disconnected,
             ..
         }
-    ));
+    );
 }
 
 #[quorate_testkit::test]
@@ -139,13 +137,13 @@ fn event_larger_than_message_size_disconnects() {
     assert_eq!(server.connections(), [conn]);
     server.event(conn, [0; 8193]);
     let last = next(&mut server, |_| Ok(()));
-    assert!(matches!(
+    assert_matches!(
         last,
         ServerEvent::Disconnected {
             why: Error::TooBig { .. },
             ..
         }
-    ));
+    );
 }
 
 /// Like a daemon stopped by SIGSTOP.
@@ -163,7 +161,7 @@ fn paused_socket_answers_after_resume() {
     let (other_conn, _, other) = connected(&active, &mut server, Service::Cfg);
     drop(other);
     let left = next(&mut server, |_| Ok(()));
-    assert!(matches!(left, ServerEvent::Disconnected { conn, .. } if conn == other_conn));
+    assert_matches!(left, ServerEvent::Disconnected { conn, .. } if conn == other_conn);
     for _ in 0..20 {
         let limit = Some(Duration::from_millis(2));
         assert!(server.poll(limit, |_| Ok(())).unwrap().is_empty());
@@ -298,7 +296,7 @@ fn held_messages_arrive_after_release() {
     server.hold_replies(conn, true);
     let call = spawn(move || client.call(&[0; 16], &mut [0; 64]));
     let request = next(&mut server, |_| Ok(()));
-    assert!(matches!(request, ServerEvent::Request { .. }));
+    assert_matches!(request, ServerEvent::Request { .. });
     assert!(!server.has_held_reply(conn) && !server.is_drained(conn));
     server.reply(conn, event(3));
     assert!(server.has_held_reply(conn) && server.is_drained(conn));
@@ -314,7 +312,7 @@ fn held_messages_arrive_after_release() {
     assert_eq!(sent, [(true, 1), (true, 2), (false, 3)]);
     assert!(server.take_sent().is_empty());
     let last = next(&mut server, |_| Ok(()));
-    assert!(matches!(last, ServerEvent::Disconnected { unread: 0, .. }));
+    assert_matches!(last, ServerEvent::Disconnected { unread: 0, .. });
 }
 
 /// A disconnect reports how many events the client has not read.
@@ -328,5 +326,5 @@ fn disconnect_reports_unread_events() {
     client.take_event(&mut [0; 64]).unwrap();
     drop(client);
     let last = next(&mut server, |_| Ok(()));
-    assert!(matches!(last, ServerEvent::Disconnected { unread: 2, .. }));
+    assert_matches!(last, ServerEvent::Disconnected { unread: 2, .. });
 }

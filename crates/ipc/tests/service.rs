@@ -7,6 +7,7 @@ use quorate_ipc::client::Wait;
 use quorate_ipc::server::Limits;
 use quorate_ipc::{Connection, Error};
 use quorate_testkit::{Outcome, Suite};
+use std::assert_matches;
 use std::io::Read;
 use std::os::unix::fs::FileExt;
 use std::process::ExitCode;
@@ -111,7 +112,7 @@ fn flow_control_stops_and_resumes_requests() {
     assert!(is_served(&client));
     control(1);
     let refused = client.call(&request(ECHO, b"x"), &mut [0; 256]);
-    assert!(matches!(refused, Err(Error::FlowControl)));
+    assert_matches!(refused, Err(Error::FlowControl));
     // The server reads later requests only after flow control is off.
     let mut urgent = server.hostile();
     control(2);
@@ -133,7 +134,7 @@ fn call_after_server_close_returns_disconnected() {
     let error = client
         .call(&request(ECHO, b"x"), &mut [0; 256])
         .unwrap_err();
-    assert!(matches!(error, Error::Disconnected), "{error}");
+    assert_matches!(error, Error::Disconnected, "{error}");
     assert!(is_served(&closer));
     eventually(|| (server.ring_dirs().len() == 1).then_some(()));
 }

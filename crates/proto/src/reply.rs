@@ -209,6 +209,7 @@ pub(crate) fn list_mut<T: FromBytes + IntoBytes + Immutable + KnownLayout>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn check_error_needs_only_a_header() {
@@ -230,10 +231,7 @@ mod tests {
             (ResponseHeader::new(1, 24, 1), 24),
             (ResponseHeader::new(1, 320, 1), 23),
         ] {
-            assert!(matches!(
-                check(&header, len, 1, 320),
-                Err(ReplyError::Malformed(_))
-            ));
+            assert_matches!(check(&header, len, 1, 320), Err(ReplyError::Malformed(_)));
         }
         assert_eq!(check(&ResponseHeader::new(1, 320, 1), 320, 1, 320), Ok(()));
     }

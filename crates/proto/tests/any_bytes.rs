@@ -7,6 +7,7 @@ use proptest::prelude::*;
 use quorate_ipc::header::{RequestHeader, ResponseHeader};
 use quorate_proto::CsError;
 use quorate_proto::{Fault, cmap, cpg, votequorum};
+use std::assert_matches;
 use zerocopy::IntoBytes;
 
 /// A request and a response with a valid header and this body.
@@ -117,7 +118,7 @@ fn extra_info_longer_than_message_returns_invalid_param() {
     let id = votequorum::request_id::SET_EXTRA_INFO;
     let body = [&4097u32.to_ne_bytes()[..], &[0; 4101]].concat();
     let bad = votequorum::Request::decode(&with_header(id, &body).0).unwrap_err();
-    assert!(matches!(bad.fault, Fault::Value(_)), "{bad}");
+    assert_matches!(bad.fault, Fault::Value(_), "{bad}");
 }
 
 #[test]

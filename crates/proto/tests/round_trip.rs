@@ -4,6 +4,7 @@ use quorate_ipc::header::{RequestHeader, ResponseHeader};
 use quorate_proto::CsError;
 use quorate_proto::votequorum::{self, Event, Node, RingId};
 use quorate_proto::{ReplyError, WordReply, cfg, cmap, cpg, quorum};
+use std::assert_matches;
 use zerocopy::{FromBytes, FromZeros, IntoBytes};
 
 const RING: RingId = RingId { nodeid: 3, seq: 77 };
@@ -597,10 +598,7 @@ fn truncated_event_is_malformed() {
         for len in 0..words.len() * 4 {
             let mut bytes = message(words);
             let result = Event::decode(&mut bytes.0[..len]);
-            assert!(
-                matches!(result, Err(ReplyError::Malformed(_))),
-                "{len}: {result:?}"
-            );
+            assert_matches!(result, Err(ReplyError::Malformed(_)), "{len}: {result:?}");
         }
     }
 }

@@ -110,7 +110,7 @@ impl Cluster {
     /// Advances virtual time until `condition` returns true, and calls it every 100 ms of virtual
     /// time. Fails with [`Error::Timeout`] after 60 s of virtual time.
     pub fn wait_until(&self, condition: impl FnMut() -> bool) -> Result {
-        self.wait_until_within(Duration::from_secs(60), condition)
+        self.wait_until_within(Duration::from_mins(1), condition)
     }
 
     /// Advances virtual time until `condition` returns true, and calls it every 100 ms of virtual

@@ -1,5 +1,6 @@
 //! Sessions and programs of a test in a simulated cluster.
 
+use std::assert_matches;
 use std::io::Read as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, Stdio};
@@ -162,10 +163,7 @@ fn signal_reaches_all_programs_of_one_node() -> Result {
         assert_eq!(program.wait()?.signal(), Some(15));
     }
     assert_eq!(other.try_wait()?, None);
-    assert!(matches!(
-        cluster.signal(9, Signal::Term),
-        Err(Error::UnknownNode(9))
-    ));
+    assert_matches!(cluster.signal(9, Signal::Term), Err(Error::UnknownNode(9)));
     Ok(())
 }
 
@@ -183,14 +181,8 @@ fn errors_name_their_cause() -> Result {
     assert!(text(cluster.kill(&[9])).contains('9'));
     assert!(text(cluster.reload("absent.conf")).contains("absent.conf"));
     assert!(text(cluster.node(1).run(&mut Command::new("absent")).map(drop)).contains("absent"));
-    assert!(matches!(
-        cluster.node(9).options(),
-        Err(Error::UnknownNode(9))
-    ));
-    assert!(matches!(
-        cluster.wait_until(|| false),
-        Err(Error::Timeout(_))
-    ));
+    assert_matches!(cluster.node(9).options(), Err(Error::UnknownNode(9)));
+    assert_matches!(cluster.wait_until(|| false), Err(Error::Timeout(_)));
     assert!(text(Cluster::start(Builder::config("absent.conf")).map(drop)).contains("absent.conf"));
     Ok(())
 }

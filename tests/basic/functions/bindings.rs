@@ -72,9 +72,7 @@ pub(super) fn called_by(program: &Path, logs: &Path) -> BTreeSet<Function> {
 fn parse(binding: &str) -> Option<Function> {
     let (library, symbol) = binding.split_once(" [0]: normal symbol `")?;
     let (name, rest) = symbol.split_once('\'')?;
-    let version = rest
-        .strip_prefix(" [")
-        .and_then(|rest| rest.strip_suffix(']'));
+    let version = rest.strip_circumfix(" [", ']');
     Some(Function {
         library: fs::canonicalize(library).ok()?,
         name: name.into(),

@@ -1,5 +1,6 @@
 //! Every way in which a Rust program reads events reports the daemon's end, after the events that were queued.
 
+use std::assert_matches;
 use std::net::Shutdown;
 use std::sync::mpsc;
 
@@ -71,12 +72,13 @@ fn abandoned(service: Service, ipc_type: IpcType) -> quorate_client::raw::Connec
 /// `read` returns whether there was an event.
 fn assert_events_then_end(way: &str, mut read: impl FnMut() -> Result<bool, Error>) {
     for _ in 0..QUEUED {
-        assert!(matches!(read(), Ok(true)), "{way}");
+        assert_matches!(read(), Ok(true), "{way}");
     }
     for _ in 0..2 {
         let end = read();
-        assert!(
-            matches!(end, Err(Error::Ipc(IpcError::Disconnected))),
+        assert_matches!(
+            end,
+            Err(Error::Ipc(IpcError::Disconnected)),
             "{way}: {end:?}"
         );
     }

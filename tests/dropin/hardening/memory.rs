@@ -9,7 +9,7 @@ use quorate_testkit::compare::assert_same;
 use quorate_testkit::{CProgram, Cluster, Library, Load, Node};
 
 /// Timeout of a program under valgrind.
-const LIMIT: Duration = Duration::from_secs(300);
+const LIMIT: Duration = Duration::from_mins(5);
 const SECTIONS: [&str; 7] = [
     "handles",
     "contexts",

@@ -102,8 +102,7 @@ pub(crate) fn run_with(mut command: NodeCommand, execute: impl Fn(&str) -> bool)
 fn register_error(cluster: &Cluster, command: NodeCommand) -> String {
     let printed = run_program(cluster, command.with_args([REGISTER_FAILS]));
     let code = printed
-        .strip_prefix("register ")
-        .and_then(|rest| rest.strip_suffix(" untouched\n"))
+        .strip_circumfix("register ", " untouched\n")
         .unwrap_or_else(|| panic!("{printed}"));
     code.to_owned()
 }

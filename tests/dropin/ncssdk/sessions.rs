@@ -82,11 +82,11 @@ fn use_quorum(quorum: &Quorum) {
     assert!(quorum.quorate().is_err(), "it is closed");
 }
 
-const LIMIT: Option<Duration> = Some(Duration::from_secs(60));
+const LIMIT: Option<Duration> = Some(Duration::from_mins(1));
 
 /// The next event; waits for it.
 fn next<'a>(cpg: &Cpg, buffer: &'a mut CpgBuffer) -> CpgEvent<'a> {
-    let end = Instant::now() + Duration::from_secs(60);
+    let end = Instant::now() + Duration::from_mins(1);
     loop {
         // The buffer of a returned event stays borrowed, so wait first.
         let states = cpg.wait(Some(Duration::from_secs(1))).expect("a daemon");

@@ -185,7 +185,7 @@ fn device_refuses_what_check_says() {
         test.start_qnetd();
         let mut device = test.start_device(1);
         if text.contains("the quorum device does not work") {
-            let status = device.process.wait_for(Duration::from_secs(60));
+            let status = device.process.wait_for(Duration::from_mins(1));
             assert_eq!(status.expect("corosync-qdevice exits").code(), Some(1));
         } else {
             test.expect(1, true, 2, &[(1, VOTES)]);
@@ -248,7 +248,7 @@ impl Trial {
         devices.retain(|&node, device| {
             let has_corosync = test.cluster.real().node(node).is_running();
             if !has_corosync {
-                let status = device.process.wait_for(Duration::from_secs(60));
+                let status = device.process.wait_for(Duration::from_mins(1));
                 status.expect("corosync-qdevice exits after its corosync");
             }
             has_corosync

@@ -1,5 +1,6 @@
 //! `private` and `users`: nodes with paths and namespaces of their own.
 
+use std::assert_matches;
 use std::fs::{self};
 use std::path::Path;
 use std::process::{Command, Output};
@@ -196,7 +197,7 @@ fn check_is_repeated_after_power_cut() {
     // The agent's reboot is two requests. A check that starts between them is ended by the second.
     let result = shell.read("result");
     let once_more = result.strip_suffix("began\nbegan\nended\n");
-    assert!(matches!(once_more, Some("" | "began\n")), "{result}");
+    assert_matches!(once_more, Some("" | "began\n"), "{result}");
 }
 
 #[quorate_testkit::test("user-namespaces")]

@@ -17,7 +17,7 @@ static PROGRAM: LazyLock<String> = LazyLock::new(|| build("as_on_linux", "as_on_
 fn cases(suite: &mut Suite) {
     let needs = Requirements::of("cc flock /usr/bin/python3");
     let lines = include_str!("as_on_linux.c").lines();
-    for case in lines.filter_map(|line| line.strip_prefix("\tCASE(")?.strip_suffix(");")) {
+    for case in lines.filter_map(|line| line.strip_circumfix("\tCASE(", ");")) {
         suite.test_with(case, &needs, move || compare(&[&PROGRAM, case]));
     }
 }

@@ -1,5 +1,6 @@
 //! With a seeded schedule, threads and processes run one at a time, in an order that the seed alone decides.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::{Command, Output};
@@ -297,10 +298,7 @@ fn breakpoint_holds_time() {
             .lines()
             .filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok());
         let dates = Vec::from_iter(dates.filter(|date| *date > 1_000_000_000));
-        assert!(
-            matches!(dates[..], [before, after] if before == after),
-            "{text}"
-        );
+        assert_matches!(dates[..], [before, after] if before == after, "{text}");
         assert!(text.contains("exited normally"), "{text}");
     }
 }

@@ -7,7 +7,6 @@ use std::process::Command;
 use std::sync::{Arc, OnceLock};
 use std::{env, fs};
 
-use nix::fcntl::{Flock, FlockArg};
 use parking_lot::Mutex;
 
 use crate::command::printed;
@@ -259,7 +258,7 @@ pub fn update(target: &'static str) {
     }
     // Several suites may run at once.
     let makefile = fs::File::open(source_root().join("Makefile")).expect("the tree has a Makefile");
-    let _lock = Flock::lock(makefile, FlockArg::LockExclusive).expect("a file can be locked");
+    makefile.lock().expect("a file can be locked");
     make(target, &[]);
     updated.insert(target);
 }

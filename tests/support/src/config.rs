@@ -40,7 +40,7 @@ impl Settings {
             let votes = self
                 .votes
                 .get(id as usize - 1)
-                .map_or(String::new(), |votes| format!("quorum_votes: {votes}\n"));
+                .map_or_default(|votes| format!("quorum_votes: {votes}\n"));
             let second = match self.two_links {
                 true => format!("ring1_addr: {}\n", address(1, id)),
                 false => String::new(),

@@ -16,11 +16,11 @@ pub type NodeView = (bool, u32, u64, Vec<u32>);
 pub type State = BTreeMap<u32, NodeView>;
 
 /// The time limit for a reply, for a busy machine.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
+const REPLY_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long an expected state has to last, because vqsim may still change it.
 const SETTLED: Duration = Duration::from_millis(120);
 /// How long an unexpected state has to last.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
+const SETTLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 pub struct Simulator {
     child: Child,

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use nix::time::{ClockId, clock_gettime};
 
 /// Timeout of every wait. Only failing tests reach it, however busy the machine is.
-pub const LIMIT: Duration = Duration::from_secs(300);
+pub const LIMIT: Duration = Duration::from_mins(5);
 
 /// Bounds of the interval between two questions, which is half of the time waited so far. Many questions start a
 /// program that connects to corosync: at a fixed short interval, waiting tests would keep the processors busy.

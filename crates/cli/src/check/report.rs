@@ -246,9 +246,7 @@ impl Report {
             self.title(title);
         }
         for advice in items.iter().take(SHOWN) {
-            let line = advice
-                .line
-                .map_or(String::new(), |line| format!(" (line {line})"));
+            let line = advice.line.map_or_default(|line| format!(" (line {line})"));
             let text = format!("{}{line}: {}; {}", advice.key, advice.reason, advice.change);
             self.item(color, mark, &escape(&text));
             if let Some(history) = &advice.history {

@@ -69,9 +69,7 @@ impl DebugArguments {
 /// process, so such a debugger would never hit the program's breakpoints.
 pub(super) fn advise_if_debugged(node: NodeId) {
     let own = std::process::id();
-    let tracer = process::tracer(own, own)
-        .map(process::name)
-        .unwrap_or_default();
+    let tracer = process::tracer(own, own).map_or_default(process::name);
     if tracer.contains("gdb") || tracer.contains("lldb") {
         output::warn(format_args!(
             "{tracer} is debugging quorate, and not your program; start the test without {tracer}, \

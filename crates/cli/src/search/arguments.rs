@@ -182,7 +182,7 @@ const RUNS: u64 = 1000;
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The default of `--timeout` for real daemons. It is long because their timeouts pass in real
 /// time.
-const REAL_TIMEOUT: Duration = Duration::from_secs(600);
+const REAL_TIMEOUT: Duration = Duration::from_mins(10);
 
 impl Arguments {
     /// Returns the arguments of a search without any option.

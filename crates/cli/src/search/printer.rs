@@ -127,7 +127,7 @@ impl Printer<'_> {
             .own_runs()
             .map_or("runs".to_owned(), |runs| plural(runs, "run"));
         let limit = self.arguments.duration.map(humantime::format_duration);
-        let limit = limit.map_or(String::new(), |time| format!(" for at most {time}"));
+        let limit = limit.map_or_default(|time| format!(" for at most {time}"));
         report(format_args!(
             "{runs} from seed {}{limit}",
             self.options.seed

@@ -9,6 +9,7 @@ use quorate_proto::CsError;
 use quorate_proto::HandleReply;
 use quorate_proto::cmap::{Entry, NextReply, reply_id};
 use quorate_testkit::daemon::{FakeDaemon, IpcType, MessageType};
+use std::assert_matches;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
@@ -56,10 +57,7 @@ fn endless_key_list() {
     );
     let session = Cmap::connect(&options(&daemon, LONG)).expect("nothing is wrong yet");
     let error = session.keys("").expect_err("the list never ends");
-    assert!(
-        matches!(error, Error::Ipc(IpcError::Protocol(_))),
-        "{error}"
-    );
+    assert_matches!(error, Error::Ipc(IpcError::Protocol(_)), "{error}");
     drop(session);
     drop(daemon);
     assert!(listed.load(Ordering::Relaxed) > 10_000);
@@ -83,10 +81,7 @@ fn flow_control() {
     let session = VoteQuorum::connect(&options(&daemon, LONG)).expect("nothing is wrong yet");
     for _ in 0..3 {
         let error = session.info(0).expect_err("the daemon accepts no requests");
-        assert!(
-            matches!(error, Error::Ipc(IpcError::FlowControl)),
-            "{error}"
-        );
+        assert_matches!(error, Error::Ipc(IpcError::FlowControl), "{error}");
     }
 }
 
@@ -114,5 +109,5 @@ fn full_socket() {
     let session = Cpg::from(connecting.advance().expect("nothing is wrong yet"));
     let error = (0..100_000).find_map(|_| session.multicast(b"to all").err());
     let error = error.expect("the socket is full");
-    assert!(matches!(error, Error::Ipc(IpcError::TimedOut)), "{error}");
+    assert_matches!(error, Error::Ipc(IpcError::TimedOut), "{error}");
 }

@@ -10,6 +10,7 @@ use quorate_testkit::daemon::{
 };
 use quorate_testkit::random::{is_long, rounds};
 use quorate_testkit::{Random, Scratch, Suite, wait_until};
+use std::assert_matches;
 use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, symlink};
@@ -85,10 +86,7 @@ fn daemon_of_unknown_user_cannot_name_files_of_program() {
                 bytes
             });
             let result = connect_and_ask(&daemon, LONG);
-            assert!(
-                matches!(result, Err(Error::Ipc(IpcError::Untrusted(_)))),
-                "{result:?}"
-            );
+            assert_matches!(result, Err(Error::Ipc(IpcError::Untrusted(_))));
         });
         assert_eq!(files.map(|file| fs::read(file).unwrap()), [b"kept"; 2]);
     }
@@ -237,8 +235,9 @@ fn closed_at_every_byte() {
     let count = lens.len();
     for number in lens {
         let error = connect_and_ask(&daemon, LONG).expect_err("the answer was cut");
-        assert!(
-            matches!(error, Error::Ipc(IpcError::Disconnected)),
+        assert_matches!(
+            error,
+            Error::Ipc(IpcError::Disconnected),
             "{number}: {error}"
         );
     }
@@ -257,10 +256,7 @@ fn never_answered() {
         };
         let daemon = FakeDaemon::start(&[Service::VoteQuorum], IpcType::Rings, script);
         let error = connect_and_ask(&daemon, SHORT).expect_err("there is no answer");
-        assert!(
-            matches!(error, Error::Ipc(IpcError::TimedOut)),
-            "{len}: {error}"
-        );
+        assert_matches!(error, Error::Ipc(IpcError::TimedOut), "{len}: {error}");
         wait_connections(&connections, 1);
         drop(daemon);
     }

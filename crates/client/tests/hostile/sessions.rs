@@ -12,7 +12,7 @@ use std::time::Duration;
 pub(crate) const SHORT: Duration = Duration::from_millis(20);
 
 /// The timeout where a reply is expected.
-pub(crate) const LONG: Duration = Duration::from_secs(60);
+pub(crate) const LONG: Duration = Duration::from_mins(1);
 
 /// Limit of events that a function's test takes; the daemon sends a few.
 const EVENTS: usize = 1000;

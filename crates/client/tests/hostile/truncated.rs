@@ -8,6 +8,7 @@ use quorate_ipc::Service;
 use quorate_testkit::daemon::{CorrectReplies, FakeConnection, FakeDaemon, IpcType, serve_client};
 use quorate_testkit::random::rounds;
 use quorate_testkit::{Random, Suite};
+use std::assert_matches;
 use std::fs::File;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -87,8 +88,9 @@ fn must_fail(ipc_type: IpcType, (file, len): (usize, u64)) -> bool {
 }
 
 fn assert_truncated(result: Result<(), Error>, context: &dyn std::fmt::Debug) {
-    assert!(
-        matches!(result, Err(Error::Ipc(IpcError::Protocol(_)))),
+    assert_matches!(
+        result,
+        Err(Error::Ipc(IpcError::Protocol(_))),
         "{context:?}: {result:?}"
     );
 }

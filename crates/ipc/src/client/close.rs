@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 /// How long a connection without a timeout waits for a daemon that reads nothing. Corosync reads
 /// nothing while it recovers from a node's failure, which takes seconds.
-const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE: Duration = Duration::from_mins(1);
 
 /// The daemon does not announce that it has read a message, so the wait looks at growing intervals.
 const SHORTEST_SLEEP: Duration = Duration::from_millis(1);

@@ -174,25 +174,17 @@ fn shared_path(field: &[u8], suffix: &str) -> Result<PathBuf, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn malformed_path_is_rejected() {
-        assert!(matches!(
+        assert_matches!(
             shared_path(b"/dev/shm/../etc/x\0", "-data"),
             Err(Error::Untrusted(_))
-        ));
-        assert!(matches!(
-            shared_path(b"shm/x\0", "-data"),
-            Err(Error::Untrusted(_))
-        ));
-        assert!(matches!(
-            shared_path(b"\0", "-data"),
-            Err(Error::Protocol(_))
-        ));
-        assert!(matches!(
-            shared_path(b"/dev/shm/x", "-data"),
-            Err(Error::Protocol(_))
-        ));
+        );
+        assert_matches!(shared_path(b"shm/x\0", "-data"), Err(Error::Untrusted(_)));
+        assert_matches!(shared_path(b"\0", "-data"), Err(Error::Protocol(_)));
+        assert_matches!(shared_path(b"/dev/shm/x", "-data"), Err(Error::Protocol(_)));
         assert_eq!(
             shared_path(b"/a/b\0junk", "-data").unwrap(),
             Path::new("/a/b-data")

@@ -647,6 +647,7 @@ mod tests {
     use crate::header::{RequestHeader, ResponseHeader};
     use crate::ring::Words as _;
     use crate::server::{Limits, Server, ServerEvent};
+    use std::assert_matches;
     use std::fs::{self, DirBuilder};
     use std::os::unix::fs::DirBuilderExt;
     use std::path::{Path, PathBuf};
@@ -708,7 +709,7 @@ mod tests {
 
         let waiting = Call::new();
         let result = connection.advance(&waiting, request.as_bytes(), &mut RecvBuf::none());
-        assert!(matches!(result, Err(Error::Pending { .. })), "{result:?}");
+        assert_matches!(result, Err(Error::Pending { .. }));
         assert_eq!(waiters(), 1);
         connection.send_only(&[request.as_bytes()]).unwrap();
         assert_eq!(waiters(), 1);

@@ -400,7 +400,7 @@ impl Server {
     /// Returns the messages that were sent since the last call, in order. There are none unless
     /// [`Self::record_sent`] was called.
     pub fn take_sent(&mut self) -> Vec<Sent> {
-        self.sent.as_mut().map(std::mem::take).unwrap_or_default()
+        self.sent.as_mut().map_or_default(std::mem::take)
     }
 
     fn record(&mut self, conn: ConnId, event: bool, bytes: &[u8]) {

@@ -235,6 +235,7 @@ impl Server {
 mod tests {
     use super::*;
     use crate::server::testing::private_dir as fresh_dir;
+    use std::assert_matches;
 
     #[test]
     fn bind_refuses_directory_open_to_others() {
@@ -242,7 +243,7 @@ mod tests {
         for mode in [0o755, 0o711, 0o770, 0o702] {
             fs::set_permissions(&dir, fs::Permissions::from_mode(mode)).unwrap();
             let error = Listener::bind(&dir, Service::Cmap, false).unwrap_err();
-            assert!(matches!(error, Error::Untrusted(_)), "{mode:o}: {error}");
+            assert_matches!(error, Error::Untrusted(_), "{mode:o}: {error}");
         }
         fs::remove_dir_all(dir).unwrap();
     }
@@ -270,7 +271,7 @@ mod tests {
         assert!(!path.exists());
         fs::write(&path, b"precious").unwrap();
         let error = Listener::bind(&dir, Service::Cmap, false).unwrap_err();
-        assert!(matches!(error, Error::Untrusted(_)), "{error}");
+        assert_matches!(error, Error::Untrusted(_), "{error}");
         fs::remove_dir_all(dir).unwrap();
     }
 

@@ -90,7 +90,7 @@ impl Server {
     /// of [`Self::release`].
     pub fn take_held(&mut self) -> Vec<Held> {
         let new = self.lockstep.as_mut().map(|lockstep| &mut lockstep.new);
-        new.map(std::mem::take).unwrap_or_default()
+        new.map_or_default(std::mem::take)
     }
 
     /// Returns the event that the next [`Self::release`] of the connection would send, or `None` if
@@ -250,7 +250,7 @@ impl Server {
         authorize: &mut impl FnMut(&ClientInfo) -> Result<(), i32>,
     ) -> Vec<ServerEvent> {
         let last = self.lockstep.as_mut().map(|all| &mut all.last_requests);
-        let mut events = last.map(std::mem::take).unwrap_or_default();
+        let mut events = last.map_or_default(std::mem::take);
         for id in std::mem::take(&mut self.readable) {
             self.take_requests(id, usize::MAX, &mut events);
         }

@@ -10,6 +10,7 @@ use crate::error::Error;
 use crate::ring::{COMMITTED, COUNT, WAITERS, consume, data_len, next, produce};
 use crate::sys::{Pause, RecvBuf};
 use proptest::prelude::*;
+use std::assert_matches;
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
@@ -76,7 +77,7 @@ fn send_to_server<R: Ring>(lens: &[usize]) {
     for (n, len) in lens.iter().enumerate() {
         let message = message(n, *len);
         while let Err(error) = produce(&client, &mut at, &message) {
-            assert!(matches!(error, Error::FlowControl), "{error}");
+            assert_matches!(error, Error::FlowControl, "{error}");
             assert_eq!(server.take().unwrap(), pending.pop_front().unwrap());
         }
         pending.push_back(message);
@@ -227,7 +228,7 @@ fn truncated_semaphore_returns_error() {
     dir.file("-header").set_len(4096).unwrap();
     // The page with the indexes is still there; only the futex operation fails.
     let error = producer.put(b"x").unwrap_err();
-    assert!(matches!(error, Error::Protocol(_)), "{error}");
+    assert_matches!(error, Error::Protocol(_), "{error}");
 }
 
 fn is_woken<R: Ring + Sync>() {
@@ -286,10 +287,7 @@ fn file_ring_client_survives_truncation() {
             let taken = wait(&client, Duration::ZERO)
                 .and_then(|_| consume(&client, &mut at, MAX, &mut RecvBuf::from(&mut [0; MAX])));
             let error = taken.unwrap_err();
-            assert!(
-                matches!(error, Error::Protocol(_)),
-                "{suffix} {page}: {error}"
-            );
+            assert_matches!(error, Error::Protocol(_), "{suffix} {page}: {error}");
             assert_eq!(at, 0);
         }
     }

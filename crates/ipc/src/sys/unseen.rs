@@ -136,7 +136,7 @@ mod tests {
 
     use super::*;
 
-    const LONG: Duration = Duration::from_secs(600);
+    const LONG: Duration = Duration::from_mins(10);
 
     fn shell(script: &CStr, limit: Duration, is_interrupted: bool) -> Vec<u8> {
         let (interrupt, mut other_end) = UnixStream::pair().unwrap();

@@ -43,7 +43,7 @@ impl Reporter {
     pub(super) fn called(&self, function: &str, key: &[u8]) -> Result<(), Code> {
         self.send(|| {
             // Programs often pass a string with its terminating NUL.
-            let key = key.strip_suffix(b"\0").unwrap_or(key);
+            let key = key.trim_suffix(b"\0");
             ReportKind::Call {
                 function: function.to_owned(),
                 key: key.escape_ascii().to_string(),

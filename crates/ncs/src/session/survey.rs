@@ -44,7 +44,7 @@ pub(crate) fn join_counts(cmap: &Cmap) -> Result<JoinCounts, Error> {
 /// Extracts the node id N from the key `{prefix}N.join_count`. Returns `None` for other keys, and
 /// for ids outside 1 to 32, which the SDK's node masks cannot hold.
 fn counted_node(key: &str, prefix: &str) -> Option<u32> {
-    let id = key.strip_prefix(prefix)?.strip_suffix(".join_count")?;
+    let id = key.strip_circumfix(prefix, ".join_count")?;
     id.parse().ok().filter(|node| node_bit(*node) != 0)
 }
 

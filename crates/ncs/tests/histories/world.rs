@@ -1,5 +1,6 @@
 //! Programs on a simulated cluster, and the events of a history.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -319,10 +320,7 @@ impl World {
                     self.tally.registrations += 1;
                     self.programs[p].handles.entry(handle).or_default();
                 } else {
-                    assert!(
-                        matches!(code, Code::NotMember | Code::BadHandle),
-                        "{code:?}"
-                    );
+                    assert_matches!(code, Code::NotMember | Code::BadHandle);
                 }
             }
             Effect::Callback { handle, view } if view.members == 0 => {

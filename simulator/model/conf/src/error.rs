@@ -12,7 +12,7 @@ use crate::source_span::SourceSpan;
 /// An error in a corosync.conf. `Display` prints one line, and [`render`](Self::render) also shows
 /// the file's line.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
-#[error("{}{reason} (corosync: \"{corosync}\")", .place.as_ref().map_or_else(String::new, |place| format!("{place}: ")))]
+#[error("{}{reason} (corosync: \"{corosync}\")", .place.as_ref().map_or_default(|place| format!("{place}: ")))]
 pub struct ConfigError {
     /// The place of the key or section to correct, or `None` if the configuration was not read from
     /// a file.

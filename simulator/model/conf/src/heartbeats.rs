@@ -67,7 +67,7 @@ impl ClusterConfig {
         let timeout = self.keys.u32("quorum.device.timeout").unwrap_or(10_000);
         let timeout = Duration::from_millis(timeout.into());
         Heartbeat {
-            interval: (timeout * 4 / 5).clamp(Duration::from_secs(1), Duration::from_secs(120)),
+            interval: (timeout * 4 / 5).clamp(Duration::from_secs(1), Duration::from_mins(2)),
             poll: timeout / 2,
         }
     }

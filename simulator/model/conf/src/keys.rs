@@ -181,7 +181,7 @@ impl fmt::Display for Value {
             Value::U64(n) => n.fmt(f),
             Value::Str(text) => text.fmt(f),
             Value::Other { kind, bytes } if *kind == value_type::TEXT => {
-                let text = bytes.strip_suffix(&[0]).unwrap_or(bytes);
+                let text = bytes.trim_suffix(&[0]);
                 String::from_utf8_lossy(text).fmt(f)
             }
             Value::Other { bytes, .. } => write!(f, "{} bytes", bytes.len()),

@@ -173,7 +173,7 @@ impl ClusterConfig {
             rejection.into_error(Some(place))
         };
         let mut errors = parsed.errors.clone();
-        let rejections = checked.as_ref().err().map_or(Vec::new(), Rejection::all);
+        let rejections = checked.as_ref().err().map_or_default(Rejection::all);
         for error in rejections.into_iter().take(MAX_ERRORS).map(&into_error) {
             // Report one error for each line. Otherwise a value that the parser has refused would
             // be reported again as missing.

@@ -214,7 +214,7 @@ pub fn literal_address(text: &str) -> Option<IpAddr> {
 /// Returns whether `text` has the syntax of a host name. By RFC 1123, the last label must not be a
 /// number. `_` is permitted, because resolvers accept it.
 pub(super) fn is_host_name(text: &str) -> bool {
-    let text = text.strip_suffix('.').unwrap_or(text);
+    let text = text.trim_suffix('.');
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())
             && !label.starts_with('-')

@@ -219,8 +219,8 @@ fn line_content(mut line: &[u8]) -> Result<&[u8], Range<usize>> {
     if too_long || nul_hides_break {
         return Err(text.len().min(LINE_BUFFER - 2)..text.len());
     }
-    let text = text.strip_suffix(b"\n").unwrap_or(text);
-    let text = text.strip_suffix(b"\r").unwrap_or(text);
+    let text = text.trim_suffix(b"\n");
+    let text = text.trim_suffix(b"\r");
     let end = text.iter().rposition(|byte| !is_blank(*byte));
     Ok(&text[..end.map_or(0, |last| last + 1)])
 }
@@ -396,8 +396,7 @@ impl Parser<'_> {
                 let mut key = format!("nodelist.node.{}.{name}", self.node_position);
                 // corosync cuts the name off at the end of its buffer. A character that it cuts in
                 // two stays whole here, and still makes the key invalid.
-                let end = (KEY_BUFFER - 1..key.len()).find(|at| key.is_char_boundary(*at));
-                key.truncate(end.unwrap_or(key.len()));
+                key.truncate(key.ceil_char_boundary(KEY_BUFFER - 1));
                 self.set_typed(&key, type_in(section, name), text, &place)
             }
             Section::Interface => {

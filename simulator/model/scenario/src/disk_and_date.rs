@@ -148,7 +148,7 @@ pub struct Offset {
 impl Offset {
     /// The largest permitted offset. It is fifty years, so that a jump backwards from today's date
     /// cannot end before 1970.
-    const LONGEST: Duration = Duration::from_secs(50 * 365 * 24 * 3600);
+    const LONGEST: Duration = Duration::from_hours(50 * 365 * 24);
 }
 
 impl fmt::Display for Offset {
@@ -163,7 +163,7 @@ impl std::str::FromStr for Offset {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let time = crate::time::parse(text.strip_prefix(['-', '+']).unwrap_or(text));
+        let time = crate::time::parse(text.trim_prefix(['-', '+']));
         let time = time.filter(|time| *time <= Self::LONGEST);
         let time = time.ok_or("expected a time like \"-30s\" or \"+1h\", of less than 50 years")?;
         let sign = if text.starts_with('-') { -1 } else { 1 };

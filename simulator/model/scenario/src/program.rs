@@ -14,7 +14,7 @@ use crate::error::ScenarioErrorKind;
 use crate::toml_values::node;
 
 /// How long `progress` and `eventually` are each retried if the scenario has no key `within`.
-const WITHIN: Duration = Duration::from_secs(60);
+const WITHIN: Duration = Duration::from_mins(1);
 
 /// A program that a run starts on some of its nodes, as a table `[[program]]` describes it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -301,7 +301,7 @@ impl FromStr for Signal {
 
     fn from_str(name: &str) -> Result<Self, Self::Err> {
         let name = name.to_ascii_uppercase();
-        let name = format!("SIG{}", name.strip_prefix("SIG").unwrap_or(&name));
+        let name = format!("SIG{}", name.trim_prefix("SIG"));
         let found = Self::ALL
             .into_iter()
             .find(|signal| signal.to_string() == name);

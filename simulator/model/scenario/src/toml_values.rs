@@ -148,9 +148,7 @@ pub(super) fn write_key(variant: &impl Serialize, f: &mut fmt::Formatter<'_>) ->
     let written = variant.serialize(toml::ser::ValueSerializer::new(&mut table));
     written.map_err(|_| fmt::Error)?;
     // The serializer has written an inline table, `{ key = value }`, whose braces are removed here.
-    let key = table
-        .strip_prefix('{')
-        .and_then(|key| key.strip_suffix('}'));
+    let key = table.strip_circumfix('{', '}');
     f.write_str(key.ok_or(fmt::Error)?.trim())
 }
 

@@ -13,7 +13,7 @@ use crate::toml_values::nodes;
 
 /// How long, in virtual time, a step with `on_event` waits for its event before it fails. A step
 /// with `or_after` has its own limit, and then runs anyway.
-pub const EVENT_TIMEOUT: Duration = Duration::from_secs(600);
+pub const EVENT_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The value of `on_call`, which makes a step wait until a program calls a function such as
 /// `cpg_join`.

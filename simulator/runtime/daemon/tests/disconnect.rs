@@ -10,7 +10,7 @@ use quorate_engine::{Compat, NodeId};
 use quorate_ipc::{Connection, Endpoint, Options, Service};
 use quorate_scenario::log::LogEvent;
 
-const LIMIT: Duration = Duration::from_secs(60);
+const LIMIT: Duration = Duration::from_mins(1);
 
 fn connect(daemons: &mut SimDaemons, service: Service) -> Connection {
     let endpoint = Endpoint::RunDir(daemons.run_dir(NodeId(1)));

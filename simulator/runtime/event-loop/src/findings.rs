@@ -61,7 +61,7 @@ pub fn take_activities(testbed: &mut Testbed<'_>) -> Vec<Activity> {
 /// `--check-determinism`, the connections are added to it.
 pub fn take_new_processes(testbed: &mut Testbed<'_>) -> Vec<NewProcess> {
     let daemons = testbed.backend.daemons();
-    let new = daemons.map_or(Vec::new(), SimDaemons::take_new_processes);
+    let new = daemons.map_or_default(SimDaemons::take_new_processes);
     let at = testbed.now();
     if let Some(Some(activities)) = testbed.state.scheduler.findings_mut().activities() {
         activities.extend(new.iter().map(|process| Activity {
@@ -157,7 +157,7 @@ pub(crate) fn of_daemons(testbed: &mut Testbed<'_>) -> Vec<Check> {
 
 fn oversized_group(group: &[u8], now: Duration) -> Check {
     // Programs often count the terminating NUL as a part of the group's name.
-    let group = group.strip_suffix(b"\0").unwrap_or(group).escape_ascii();
+    let group = group.trim_suffix(b"\0").escape_ascii();
     let name = format!("the CPG group \"{group}\" has at most 128 members");
     let text =
         "a real corosync corrupts its heap when its node joins a cluster with a larger group";

@@ -22,10 +22,10 @@ const EXAMINE_AFTER: Duration = Duration::from_secs(4);
 
 /// The virtual time at one step after which a run looks endless, even though its cluster or its
 /// programs are still active.
-const LONGEST_STEP: Duration = Duration::from_secs(600);
+const LONGEST_STEP: Duration = Duration::from_mins(10);
 /// The limit that replaces [`LONGEST_STEP`] if virtual time follows the wall clock. It is shorter,
 /// because the user has to sit through this time.
-const LONGEST_REAL_STEP: Duration = Duration::from_secs(60);
+const LONGEST_REAL_STEP: Duration = Duration::from_mins(1);
 
 /// The interval at which a slow run is examined for signs that it is endless. The signs must also
 /// last that long, because the processes of a busy script are all blocked for a moment now and then.

@@ -40,7 +40,7 @@ impl NodeProcesses {
     fn status(&self, id: u32, field: &str) -> Option<String> {
         let root = self
             .init
-            .map_or(String::new(), |init| format!("/proc/{init}/root"));
+            .map_or_default(|init| format!("/proc/{init}/root"));
         let status = fs::read(format!("{root}/proc/{id}/status")).ok()?;
         let status = String::from_utf8_lossy(&status);
         let value = status

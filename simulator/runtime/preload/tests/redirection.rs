@@ -1,5 +1,6 @@
 //! Socket addresses that the preload library redirects, and others that it leaves unchanged.
 
+use std::assert_matches;
 use std::fs::{self, DirBuilder, Permissions};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
@@ -56,7 +57,7 @@ fn connect_errors(run_dir: &Path, addresses: &[&str]) -> Vec<i32> {
         .env("QUORATE_RUN_DIR", run_dir);
     let text = printed(&finish(spawn(command.args(addresses))));
     let mut errors: Vec<i32> = text.lines().map(|line| line.parse().unwrap()).collect();
-    assert!(matches!(errors.pop(), Some(libc::EINVAL | libc::EFAULT)));
+    assert_matches!(errors.pop(), Some(libc::EINVAL | libc::EFAULT));
     errors
 }
 

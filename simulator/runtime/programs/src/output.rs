@@ -1,13 +1,11 @@
 //! Forwards the output of programs, and keeps the end of each program's output for reports.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, ErrorKind, Read as _};
+use std::io::{self, ErrorKind, PipeReader, Read as _};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::time::Duration;
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
-use nix::unistd::pipe2;
 use quorate_event_loop::Testbed;
 use quorate_scenario::NodeId;
 use quorate_scenario::log::{LogEvent, Record};
@@ -71,7 +69,7 @@ pub(crate) struct ProgramOutput {
 /// The reading end of a program's standard output or standard error.
 #[derive(Debug)]
 struct Pipe {
-    file: File,
+    file: PipeReader,
     program: usize,
     stream: Stream,
 }
@@ -109,15 +107,15 @@ impl ProgramOutput {
         // Creates a pipe and returns its writing end. Only the reading end is non-blocking, so that
         // a full pipe blocks the program but an empty one never blocks the event loop.
         let mut pipe = |stream| {
-            let (reader, writer) = pipe2(OFlag::O_CLOEXEC)?;
+            let (reader, writer) = io::pipe()?;
             fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
             testbed.watch_fd(reader.as_fd()).map_err(io::Error::other)?;
             self.pipes.push(Pipe {
-                file: reader.into(),
+                file: reader,
                 program,
                 stream,
             });
-            Ok::<_, io::Error>(writer)
+            Ok::<_, io::Error>(OwnedFd::from(writer))
         };
         // Only a common pipe keeps the order of the two streams.
         let is_shared = match self.mode {
@@ -213,8 +211,7 @@ impl ProgramOutput {
     pub(crate) fn last_of(&self, program: usize) -> String {
         self.programs
             .get(&program)
-            .map(|it| it.last.to_string())
-            .unwrap_or_default()
+            .map_or_default(|it| it.last.to_string())
     }
 
     /// Returns the end of each program's output for the verdict, as one text with a heading such as

@@ -12,16 +12,15 @@
 //! of the lines.
 
 use std::fs::File;
-use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
+use std::io::{self, ErrorKind, PipeReader, PipeWriter, Read as _, Write as _};
+use std::os::fd::{AsFd as _, BorrowedFd};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use nix::fcntl::OFlag;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, SigmaskHow};
-use nix::unistd::{dup2_stderr, dup2_stdout, pipe2};
+use nix::unistd::{dup2_stderr, dup2_stdout};
 use rustix::io::ioctl_fionread;
 use rustix::time::Timespec;
 
@@ -55,7 +54,7 @@ pub struct Relay {
     has_standard_error: bool,
     /// The thread that copies the output, and a descriptor that is closed to stop the thread. The
     /// thread then returns the output that it has not copied.
-    thread: Option<(JoinHandle<Option<Backlog>>, OwnedFd)>,
+    thread: Option<(JoinHandle<Option<Backlog>>, PipeWriter)>,
 }
 
 impl Relay {
@@ -68,13 +67,12 @@ impl Relay {
             return Ok(None);
         }
         let has_standard_error = are_streams_merged()?;
-        let (source, writer) = pipe2(OFlag::O_CLOEXEC)?;
-        let (stop, stopper) = pipe2(OFlag::O_CLOEXEC)?;
+        let (source, writer) = io::pipe()?;
+        let (stop, stopper) = io::pipe()?;
         let destination = original.try_clone()?;
         // The thread inherits this mask, and so takes no signal away from the command.
         let mask = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
-        let thread =
-            thread::Builder::new().spawn(move || pass_on(source.into(), &destination, &stop));
+        let thread = thread::Builder::new().spawn(move || pass_on(source, &destination, &stop));
         mask.thread_set_mask()?;
         let relay = Self {
             original,
@@ -159,7 +157,7 @@ fn duplicate(stream: BorrowedFd<'_>) -> io::Result<File> {
 /// pipe, and the bytes that have been read from it but not written.
 #[derive(Debug)]
 struct Backlog {
-    source: File,
+    source: PipeReader,
     bytes: Vec<u8>,
 }
 
@@ -192,7 +190,7 @@ impl Backlog {
 /// Copies bytes from `source` to `destination` until `stop` is closed, and then returns the bytes
 /// that are left. If the reader of `destination` has gone, discards output for a while, and then
 /// closes `source` and returns `None`.
-fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> {
+fn pass_on(source: PipeReader, destination: &File, stop: &PipeReader) -> Option<Backlog> {
     let mut backlog = Backlog {
         source,
         bytes: Vec::new(),
@@ -230,7 +228,7 @@ fn pass_on(source: File, destination: &File, stop: &OwnedFd) -> Option<Backlog> 
 /// Reads and drops output until `MAX_DISCARDED` or `MAX_DISCARD_TIME` is exceeded, or `stop` is
 /// closed. The time limit applies even without any output, because `tail -f` ends only when it sees
 /// that its pipe has no reader.
-fn discard(mut backlog: Backlog, stop: &OwnedFd) {
+fn discard(mut backlog: Backlog, stop: &PipeReader) {
     let end = Instant::now() + MAX_DISCARD_TIME;
     while backlog.bytes.len() <= MAX_DISCARDED && Instant::now() < end {
         let mut fds = [

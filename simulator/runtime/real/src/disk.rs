@@ -171,7 +171,7 @@ impl Disk {
 
     /// Returns the path on the host at which the node's `path` is stored.
     pub(crate) fn stored(&self, path: &Path) -> PathBuf {
-        self.directory.join(path.strip_prefix("/").unwrap_or(path))
+        self.directory.join(path.trim_prefix("/"))
     }
 }
 

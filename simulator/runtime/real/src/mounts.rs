@@ -161,7 +161,7 @@ pub(crate) fn c_string(path: &Path) -> Result<CString, Error> {
 /// Translates a path on the node to the path that the first process must use before its `chroot`:
 /// `/etc/hosts` becomes `/../etc/hosts`.
 fn in_new_root(path: &Path) -> Result<CString, Error> {
-    c_string(&Path::new(NEW_ROOT).join(path.strip_prefix("/").unwrap_or(path)))
+    c_string(&Path::new(NEW_ROOT).join(path.trim_prefix("/")))
 }
 
 /// The system calls that the first process will make. The methods only append to the list, and

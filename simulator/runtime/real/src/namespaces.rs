@@ -261,7 +261,7 @@ fn map_ids(process: Pid) -> io::Result<()> {
 fn failure(calls: &[Call], at: usize, errno: Errno) -> Error {
     let shown = |path: &CString| {
         let path = path.to_string_lossy();
-        path.strip_prefix(NEW_ROOT).unwrap_or(&path).to_owned()
+        path.trim_prefix(NEW_ROOT).to_owned()
     };
     let (stage, action) = match &calls[at] {
         Call::NewNetwork if at == 0 => (Stage::AsRoot, "create a network namespace".into()),

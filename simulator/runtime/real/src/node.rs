@@ -184,8 +184,7 @@ impl Node {
         let new = self
             .agent
             .as_mut()
-            .map(|(_, observations)| observations.take())
-            .unwrap_or_default();
+            .map_or_default(|(_, observations)| observations.take());
         if self.observed.is_none() && !new.is_empty() {
             self.is_qdevice_due = true;
             self.start_qdevice()?;
@@ -341,9 +340,7 @@ impl Node {
         let client = |line: &str| {
             let (directory, file) = line.split_once("/dev/shm/qb-")?.1.split_once('/')?;
             let file = file.trim_end_matches(" (deleted)");
-            let request = file
-                .strip_prefix("qb-request-")
-                .and_then(|rest| rest.strip_suffix("-header"));
+            let request = file.strip_circumfix("qb-request-", "-header");
             let service = request.or(file.strip_prefix("qb-control-"))?;
             let process = directory.split('-').nth(1)?.parse().ok()?;
             // The process may be gone and have left its connection to a child, as with daemon(3).

@@ -19,7 +19,7 @@ use quorate_ipc::server::read_proc_file;
 use quorate_preload_protocol::programs::{LIBRARY, Obstacle};
 use rustix::fs::{Dir, FileType, readlinkat};
 
-use crate::process::{ExecutableId, executable, has_signal};
+use crate::process::{ExecutableId, executable, has_signal, mappings};
 use crate::threads::{Deadlines, WallClockProgram};
 use crate::timers::Timers;
 
@@ -127,8 +127,8 @@ impl ScannedProcess {
         // The simulator's own helper processes have no timers, and yield `None` here.
         let program = executable(id);
         if program.is_some() && program != self.program {
-            let maps = || read_proc_file(format!("/proc/{id}/maps")).unwrap_or_default();
-            self.is_preloaded = is_connected || contains(&maps(), LIBRARY.as_bytes());
+            let maps = || mappings(id).unwrap_or_default();
+            self.is_preloaded = is_connected || maps().contains(LIBRARY);
             self.can_set_alarm =
                 !self.is_preloaded && fs::read(path).is_ok_and(|file| can_set_alarm(&file));
             self.runs = 0;

@@ -438,7 +438,7 @@ impl Threads for LinuxThreads {
     }
 
     fn take_stalls(&mut self) -> Vec<u32> {
-        self.waits_mut().map(Waits::take_stalls).unwrap_or_default()
+        self.waits_mut().map_or_default(Waits::take_stalls)
     }
 
     fn take_busy_process(&mut self) -> Option<u32> {

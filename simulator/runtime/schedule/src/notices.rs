@@ -1,7 +1,7 @@
 //! Explains to the user why a program runs in real time, or escapes the seeded order of threads.
 
 use std::collections::BTreeSet;
-use std::{fs, io};
+use std::fs;
 
 use memchr::memmem;
 use quorate_preload_protocol::PAGE;
@@ -83,7 +83,7 @@ fn notice(process: u32, program: WallClockProgram) -> WallClockNotice {
                 .to_owned()
         }
         WallClockProgram::Waits { call, .. } => {
-            let call = call.map_or(String::new(), |call| format!(", by {call}"));
+            let call = call.map_or_default(|call| format!(", by {call}"));
             let reason = reason(process);
             format!("waits in real time{call}: {reason}")
         }
@@ -102,15 +102,9 @@ fn message(WallClockNotice { what, .. }: &WallClockNotice, process: u32) -> Stri
     format!("{title} (pid {process}) {what}; meanwhile virtual time passes as real time does")
 }
 
-/// Reads the memory map of a process, whose paths need not be UTF-8.
-fn mappings(process: u32) -> io::Result<String> {
-    let bytes = fs::read(format!("/proc/{process}/maps"))?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
 /// Returns whether the preload library intercepts the waits of a process.
 pub(crate) fn is_intercepted(process: u32) -> bool {
-    let maps = mappings(process).unwrap_or_default();
+    let maps = process::mappings(process).unwrap_or_default();
     // The library is active once the process has mapped the clock page. Go makes its own system
     // calls even then.
     maps.contains(&format!("/{PAGE}\n")) && !is_go(process)
@@ -134,7 +128,7 @@ fn has_other_user(process: u32) -> bool {
 /// Returns the likely reason why the preload library has not intercepted a call of the process,
 /// such as `it is statically linked`.
 fn reason(process: u32) -> &'static str {
-    match mappings(process) {
+    match process::mappings(process) {
         Ok(maps)
             if maps.contains(PRELOAD)
                 && !maps.contains(&format!("/{PAGE}\n"))

@@ -250,7 +250,7 @@ pub(crate) fn node_of(process: u32) -> Option<u32> {
 
 /// Names a process for messages: `node 1: NAME`, or only the name if the process is on no node.
 pub(crate) fn title(process: u32) -> String {
-    let node = node_of(process).map_or(String::new(), |node| format!("node {node}: "));
+    let node = node_of(process).map_or_default(|node| format!("node {node}: "));
     node + &name(process)
 }
 
@@ -346,10 +346,14 @@ pub fn all() -> impl Iterator<Item = u32> {
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
+/// Reads the memory map of a process, whose paths need not be UTF-8.
+pub(crate) fn mappings(process: u32) -> std::io::Result<String> {
+    fs::read(format!("/proc/{process}/maps")).map(String::from_utf8_lossy_owned)
+}
+
 /// Returns whether a process has loaded a library through which programs use corosync.
 pub fn has_client_library(process: u32) -> bool {
-    let maps = fs::read(format!("/proc/{process}/maps")).unwrap_or_default();
-    let maps = String::from_utf8_lossy(&maps);
+    let maps = mappings(process).unwrap_or_default();
     CLIENT_LIBRARIES.iter().any(|name| maps.contains(name))
 }
 

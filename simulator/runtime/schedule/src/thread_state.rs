@@ -300,7 +300,7 @@ impl Thread {
         let call = call_name(&syscall)
             .map(str::to_owned)
             .or_else(|| self.wchan());
-        let call = call.map_or(String::new(), |call| format!(" in {call}"));
+        let call = call.map_or_default(|call| format!(" in {call}"));
         match self.present_state() {
             Some('R') => "is running".to_owned(),
             Some('S') if awaits_reader(self.process, &syscall) => {

@@ -50,6 +50,7 @@ const LISTENER: WaitId = 0;
 const TIMERS: WaitId = WaitId::MAX;
 
 /// A message that the preload library has sent to the virtual clock.
+#[derive(Debug)]
 enum Decoded {
     /// A process reports a write, a sync or another use of a file.
     Disk(DiskRequest),
@@ -354,14 +355,15 @@ fn refuse(process: u32, mismatch: Mismatch) -> io::Result<()> {
 mod tests {
     use super::*;
     use quorate_preload_protocol::timers::{TimerAction, TimerId};
+    use std::assert_matches;
 
     #[test]
     fn message_of_wrong_length_ends_connection() {
         let timer = TimerRequest(TimerId::Alarm, TimerAction::Get).to_bytes();
-        assert!(matches!(Decoded::from_bytes(&timer), Decoded::Timer(_)));
-        assert!(matches!(Decoded::from_bytes(BROKER), Decoded::Broker));
+        assert_matches!(Decoded::from_bytes(&timer), Decoded::Timer(_));
+        assert_matches!(Decoded::from_bytes(BROKER), Decoded::Broker);
         for bytes in [&[], &timer[1..], &[&timer[..], &[0]].concat()] {
-            assert!(matches!(Decoded::from_bytes(bytes), Decoded::End));
+            assert_matches!(Decoded::from_bytes(bytes), Decoded::End);
         }
     }
 }

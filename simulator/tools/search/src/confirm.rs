@@ -19,7 +19,7 @@ use crate::shrink_and_replay::SLOW_REPLAYS;
 
 /// The least time that a run on real daemons gets before it counts as hanging. A longer `--timeout`
 /// takes precedence.
-const REAL_TIMEOUT: Duration = Duration::from_secs(600);
+const REAL_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The result of trying a find on real daemons.
 #[derive(Clone, Debug)]

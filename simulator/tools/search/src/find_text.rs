@@ -80,7 +80,7 @@ pub fn text(
         let timeout = if hangs { " --timeout 600" } else { "" };
         real = format!("#\n# To try it on real daemons:\n#\n{RUN} --real{timeout}\n");
     }
-    let report = found.map(report_comment).unwrap_or_default();
+    let report = found.map_or_default(report_comment);
     format!(
         "# {}.\n{report}#\n{RUN}{}\n{real}\n{text}",
         escape(why),

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 /// The lower bound of the *overtime*: the extra time that a search gets after `--duration` to
 /// shrink and replay a failure. Within its bounds, the overtime is a tenth of `--duration`.
 const LEAST_OVERTIME: Duration = Duration::from_secs(10);
-const MOST_OVERTIME: Duration = Duration::from_secs(300);
+const MOST_OVERTIME: Duration = Duration::from_mins(5);
 
 /// The budget of real time of a search with `--duration`.
 #[derive(Clone, Copy, Debug)]

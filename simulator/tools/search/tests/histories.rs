@@ -1,5 +1,6 @@
 //! Tests the generation and shrinking of histories, which are scenarios with random steps.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 use quorate_scenario::{
@@ -149,7 +150,7 @@ fn generator_uses_only_given_kinds() {
     for seed in 0..50 {
         for step in scenario(&generator.history(seed)).steps {
             let operation = step.operation.unwrap();
-            assert!(matches!(operation, Operation::Kill(_) | Operation::Up(_)));
+            assert_matches!(operation, Operation::Kill(_) | Operation::Up(_));
         }
     }
     assert_eq!(StepKind::named("set_votes"), Some(StepKind::SetVotes));

@@ -445,8 +445,7 @@ impl Builder {
         };
         let nodes = plural(self.nodes.len(), "node");
         let failure = self.rows.iter().find(|row| row.kind.is_failure());
-        let failure =
-            failure.map_or_else(String::new, |row| format!(", failed at {}", time(row.at)));
+        let failure = failure.map_or_default(|row| format!(", failed at {}", time(row.at)));
         Timeline {
             title: format!("{name}: {nodes}, {source}, {}{failure}", time(self.end)),
             columns,

@@ -71,9 +71,8 @@ fn trigger_text(when: &When) -> String {
         [] => String::new(),
         ids => format!(" on {}", nodes(ids)),
     };
-    let at_latest = |limit: Option<Duration>| {
-        limit.map_or(String::new(), |limit| format!(" (or after {limit:?})"))
-    };
+    let at_latest =
+        |limit: Option<Duration>| limit.map_or_default(|limit| format!(" (or after {limit:?})"));
     match when {
         When::Idle => String::new(),
         When::At(time) => format!("at {time:?}, "),

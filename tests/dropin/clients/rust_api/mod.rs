@@ -2,6 +2,7 @@
 //!
 //! Each test starts this program again on a real node, where it runs one of [`PROGRAMS`].
 
+use std::assert_matches;
 use std::process::Stdio;
 use std::time::Duration;
 use std::{env, thread};
@@ -174,10 +175,7 @@ fn statistics_are_added_and_deleted() {
 /// To corosync, that is the empty name, which the C libraries refuse.
 fn device_name_that_starts_with_nul_is_refused() {
     let votes = VoteQuorum::connect(&options()).unwrap();
-    assert!(matches!(
-        votes.qdevice_register("\0name"),
-        Err(Error::Argument(_))
-    ));
+    assert_matches!(votes.qdevice_register("\0name"), Err(Error::Argument(_)));
 }
 
 /// Around the longest whole message, event and request, and the longest pair of fragments.

@@ -151,7 +151,7 @@ fn until<T>(mut done: impl FnMut() -> Option<T>) -> T {
         if let Some(value) = done() {
             return value;
         }
-        assert!(start.elapsed() < Duration::from_secs(60), "timed out");
+        assert!(start.elapsed() < Duration::from_mins(1), "timed out");
         std::thread::sleep(Duration::from_millis(1));
     }
 }

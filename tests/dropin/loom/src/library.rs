@@ -1,5 +1,6 @@
 //! Models of the handle table and of per-process state after fork.
 
+use std::assert_matches;
 use crate::error::Failure;
 use crate::handles::{Handles, try_box};
 use crate::per_process::PerProcess;
@@ -50,7 +51,7 @@ fn concurrent_remove_succeeds_once() {
         let handle = handles.insert(session).unwrap();
         let reader = thread::spawn(move || match handles.get(handle) {
             Ok(session) => session.is_used(),
-            Err(failure) => assert!(matches!(failure, Failure::BadHandle)),
+            Err(failure) => assert_matches!(failure, Failure::BadHandle),
         });
         let remover = thread::spawn(move || handles.remove(handle).is_ok());
         let mine = handles.remove(handle).is_ok();
@@ -94,7 +95,7 @@ fn context_is_never_that_of_next_handle_in_slot() {
         let reader = thread::spawn(move || handles.context(first).map(|context| context.addr()));
         drop(handles.remove(first));
         open(2);
-        assert!(matches!(reader.join().unwrap(), None | Some(1)));
+        assert_matches!(reader.join().unwrap(), None | Some(1));
     });
 }
 

@@ -1,5 +1,6 @@
 //! Models of the ring of `quorate-ipc` and its semaphore.
 
+use std::assert_matches;
 use crate::atomic::{AtomicU32, AtomicU64, Ordering};
 use crate::error::Error;
 use crate::futex;
@@ -137,7 +138,7 @@ fn chunk_space_is_reused_after_copy() {
                 let mut at = 0;
                 for message in [b"one!", b"two!"] {
                     while let Err(error) = produce(&*ring, &mut at, message) {
-                        assert!(matches!(error, Error::FlowControl));
+                        assert_matches!(error, Error::FlowControl);
                         thread::yield_now();
                     }
                 }

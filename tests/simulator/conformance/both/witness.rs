@@ -1,5 +1,6 @@
 //! Judges the lines of `witness.c`: checks virtual synchrony, and sums up what each step has shown to each node.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs;
@@ -250,7 +251,7 @@ fn missed_message_is_detected() {
         summary(&log.concat())
     };
     assert!(judge("message 1 1;").is_ok());
-    assert!(matches!(judge(""), Err(Error::Atomicity { .. })));
+    assert_matches!(judge(""), Err(Error::Atomicity { .. }));
 }
 
 /// The lines of `passing` are those of a real node 1, while a node 3 with an older file joins and stops.

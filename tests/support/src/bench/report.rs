@@ -129,7 +129,7 @@ impl Row {
 
     fn noise_text(&self) -> String {
         let percent = |noise: f64| format!("{:.0} %", 100.0 * noise);
-        self.noise.map(percent).unwrap_or_default()
+        self.noise.map_or_default(percent)
     }
 
     fn unguarded_text(&self) -> String {

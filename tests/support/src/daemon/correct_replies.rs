@@ -148,7 +148,7 @@ fn votequorum(request: &[u8]) -> Messages {
     use votequorum::{Event, Request};
     let request = match Request::decode(request) {
         Ok(request) => request,
-        Err(bad) => return bad.reply().map(reply).unwrap_or_default(),
+        Err(bad) => return bad.reply().map_or_default(reply),
     };
     let done = (
         MessageType::Reply,

@@ -85,7 +85,7 @@ pub fn word(bytes: &[u8], at: usize) -> u32 {
 fn connect(endpoint: &Endpoint, service: Service) -> Connection {
     let options = Options {
         max_msg_size: 8192,
-        timeout: Some(Duration::from_secs(60)),
+        timeout: Some(Duration::from_mins(1)),
         busy_poll: true,
     };
     Connection::connect(service, endpoint, options).unwrap()

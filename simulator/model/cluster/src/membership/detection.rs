@@ -67,7 +67,7 @@ impl RingMerge {
                 let alone = parts.iter().filter_map(|part| plan_for(&[*part], Some(at)));
                 alone
                     .min_by_key(|plan| plan.at)
-                    .map_or_else(Vec::new, |plan| plan.from)
+                    .map_or_default(|plan| plan.from)
             }
             _ => Vec::new(),
         };

@@ -38,7 +38,7 @@ pub struct RecordedRing {
 
 /// The longest time for which a recorded ring is postponed while a member's previous ring is still
 /// synchronizing or has a stopping node. After this time the ring forms anyway.
-const MAX_WAIT: Duration = Duration::from_secs(600);
+const MAX_WAIT: Duration = Duration::from_mins(10);
 /// The interval between the attempts to form a postponed ring.
 const RETRY: Duration = Duration::from_micros(100);
 

@@ -213,7 +213,7 @@ impl Qnetd {
                 best = Some(report);
             }
         }
-        self.quorate_part = best.map_or_else(Vec::new, |report| report.members.clone());
+        self.quorate_part = best.map_or_default(|report| report.members.clone());
         let part = &self.quorate_part;
         let vote = |report: &Report| (report.node, part.contains(&report.node));
         self.reports.iter().map(vote).collect()

@@ -3,6 +3,7 @@
 use quorate_cluster::player::{Due, ScenarioPlayer};
 use quorate_scenario::When;
 use quorate_scenario::fault::{Action, CallFilter, Function};
+use std::assert_matches;
 
 use crate::scenarios::parse;
 
@@ -26,7 +27,7 @@ fn parse_fault_sets_all_fields() {
         (CallFilter::Probability(250_000), true)
     );
     assert_eq!(second.action, Action::DropReply);
-    assert!(matches!(&scenario.steps[1].when, When::Call(trigger) if trigger.nth == 2));
+    assert_matches!(&scenario.steps[1].when, When::Call(trigger) if trigger.nth == 2);
     let mut cluster = quorate_cluster::player::start(&scenario).unwrap();
     let mut player = ScenarioPlayer::new(&scenario);
     player.run_step(&mut cluster);

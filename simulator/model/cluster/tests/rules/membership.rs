@@ -4,6 +4,7 @@ use quorate_cluster::OperationError;
 use quorate_engine::NodeId;
 use quorate_scenario::DaemonState;
 use quorate_scenario::log::LogEvent;
+use std::assert_matches;
 
 use crate::{cluster, config, down, heal, ids, ms, quorate, split, up, view, votes};
 
@@ -232,13 +233,13 @@ fn start_with_invalid_configuration_keeps_node_down() {
     let config = config(&[1, 1], &[("two_node", "1"), ("device.model", "net")]);
     let mut cluster = quorate_cluster::Cluster::new(config, quorate_engine::Compat::default(), 1);
     let error = cluster.up(NodeId(1)).unwrap_err();
-    assert!(matches!(
+    assert_matches!(
         error,
         OperationError::Refused {
             node: NodeId(1),
             ..
         }
-    ));
+    );
     assert_eq!(cluster.daemon_state(NodeId(1)), Some(DaemonState::Down));
     let refused = |what: &LogEvent| matches!(what, LogEvent::StartFailed { .. });
     assert!(cluster.log().iter().any(|record| refused(&record.event)));

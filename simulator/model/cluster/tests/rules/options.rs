@@ -4,6 +4,7 @@ use quorate_cluster::ViolationKind;
 use quorate_conf::Value;
 use quorate_engine::NodeId;
 use quorate_proto::CsError;
+use std::assert_matches;
 
 use crate::{cluster, config, down, heal, ms, quorate, split, up, view, votes};
 
@@ -44,10 +45,7 @@ fn tie_breaker_list_decides_by_previous_ring() {
     cluster.run_until_idle();
     assert_eq!(view(&cluster, 3), (3, vec![3, 4], true));
     let kinds: Vec<_> = cluster.violations().iter().map(|v| &v.kind).collect();
-    assert!(
-        matches!(kinds[..], [ViolationKind::TwoQuorate(_)]),
-        "{kinds:?}"
-    );
+    assert_matches!(kinds[..], [ViolationKind::TwoQuorate(_)], "{kinds:?}");
 }
 
 /// Observed on corosync 3.1.7.
@@ -167,8 +165,9 @@ fn two_node_survivor_stays_quorate() {
     assert_eq!(quorate(&cluster, &[1, 2]), [true; 2]);
     split(&mut cluster, &[&[1], &[2]]);
     let kinds: Vec<_> = cluster.violations().iter().map(|v| &v.kind).collect();
-    assert!(
-        matches!(kinds[..], [ViolationKind::TwoQuorate(_)]),
+    assert_matches!(
+        kinds[..],
+        [ViolationKind::TwoQuorate(_)],
         "fencing decides: {kinds:?}"
     );
 }

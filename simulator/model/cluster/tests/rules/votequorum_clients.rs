@@ -4,6 +4,7 @@ use quorate_cluster::{Cluster, OutputKind};
 use quorate_engine::{ClientId, NodeId, NodeState, Notification, Reply, Request, track};
 use quorate_proto::CsError;
 use quorate_scenario::DaemonState;
+use std::assert_matches;
 
 use crate::{cluster, down, ms};
 
@@ -117,10 +118,7 @@ fn request_to_paused_node_returns_after_resume() {
             }
         )
     };
-    assert!(
-        matches!(&outputs[..], [output] if reply(&output.kind)),
-        "{outputs:?}"
-    );
+    assert_matches!(&outputs[..], [output] if reply(&output.kind), "{outputs:?}");
 }
 
 #[test]

@@ -372,7 +372,7 @@ struct RingAddress {
 fn ring_addresses(keys: &Keys, position: usize) -> Vec<RingAddress> {
     let prefix = format!("nodelist.node.{position}.");
     let parse = |(name, value): (&str, &Value)| {
-        let number = name.strip_prefix("ring")?.strip_suffix("_addr")?;
+        let number = name.strip_circumfix("ring", "_addr")?;
         Some(RingAddress {
             key: format!("{prefix}{name}"),
             link: number.parse().ok()?,

@@ -5,6 +5,7 @@ use quorate_engine::{
 };
 use quorate_proto::CsError;
 use quorate_testkit::engines::Cluster;
+use std::assert_matches;
 
 use crate::{quorate, set_expected, set_votes, track, with_votes};
 
@@ -166,14 +167,11 @@ fn setexpected_makes_inquorate_partition_quorate() {
     assert_eq!(cluster.status(1, set_expected(3)), CsError::CS_OK);
     assert_eq!(cluster.votes(2), (3, 2, 2, true));
     let notifications = cluster.notifications(1);
-    assert!(matches!(
+    assert_matches!(
         notifications[0],
         Notification::ExpectedVotes { expected_votes: 3 }
-    ));
-    assert!(matches!(
-        notifications[1],
-        Notification::Quorum { quorate: true, .. }
-    ));
+    );
+    assert_matches!(notifications[1], Notification::Quorum { quorate: true, .. });
 }
 
 #[test]

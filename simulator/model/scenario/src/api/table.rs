@@ -85,7 +85,7 @@ fn sorted(ids: &[u32]) -> Vec<u32> {
 
 /// Decodes bytes as UTF-8, without a final NUL. Invalid sequences become U+FFFD.
 fn text(bytes: &[u8]) -> String {
-    let bytes = bytes.strip_suffix(&[0]).unwrap_or(bytes);
+    let bytes = bytes.trim_suffix(&[0]);
     String::from_utf8_lossy(bytes).into_owned()
 }
 

@@ -353,7 +353,7 @@ fn date(value: &Value) -> Option<SystemTime> {
         ""
     };
     let local = humantime::parse_rfc3339_weak(&format!("{written}{midnight}")).ok()?;
-    let offset = Duration::from_secs(60 * u64::from(minutes_east.unsigned_abs()));
+    let offset = Duration::from_mins(minutes_east.unsigned_abs().into());
     let date = if minutes_east < 0 {
         local + offset
     } else {

@@ -21,7 +21,7 @@ use crate::testbed::Testbed;
 use crate::{advance, findings, hardware_faults};
 
 /// The most virtual time that a control client can skip with one request.
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 impl ControlServer {
     /// Carries out a request that has come on the connection `client` from the process with the id

@@ -71,10 +71,7 @@ impl Backtrace {
                 .args(["--functions", "--demangle", "--basenames", "--exe"])
                 .arg(&object);
             command.args(frames.iter().map(|frame| format!("{:x}", frame.address)));
-            let printed = command
-                .output()
-                .map(|output| output.stdout)
-                .unwrap_or_default();
+            let printed = command.output().map_or_default(|output| output.stdout);
             let printed = String::from_utf8_lossy(&printed);
             // `addr2line` prints two lines for each address: the function, and then `FILE:LINE`.
             // Question marks stand for what it does not know.

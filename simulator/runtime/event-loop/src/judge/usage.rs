@@ -20,7 +20,7 @@ use crate::node_processes::NodeProcesses;
 use crate::testbed::Testbed;
 
 /// The further virtual time that a program gets if it seems to misuse corosync.
-pub(crate) const GRACE: Duration = Duration::from_secs(60);
+pub(crate) const GRACE: Duration = Duration::from_mins(1);
 
 /// The running programs of a served cluster that seem to misuse corosync.
 #[derive(Default)]

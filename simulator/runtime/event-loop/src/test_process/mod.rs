@@ -27,7 +27,7 @@ pub(crate) use watchdog::Watchdog;
 
 /// The most virtual time that passes automatically while a test waits in `NCS_Lock` for a lock that
 /// a program holds.
-const LONGEST_LOCK_WAIT: Duration = Duration::from_secs(600);
+const LONGEST_LOCK_WAIT: Duration = Duration::from_mins(10);
 
 /// The longest real time for which virtual time is held back because a background thread of
 /// libncssdk, in a test's process, has reported unfinished work but is blocked. Without a limit

@@ -2,6 +2,7 @@
 
 mod fakes;
 
+use std::assert_matches;
 use std::time::Duration;
 
 use fakes::Does::{Check, Hesitate, Run, SleepUntil, WaitUnseen};
@@ -105,9 +106,7 @@ fn wait_by_wall_clock_makes_time_follow_it_with_one_notice() {
     waiting.max_passes = 31;
     let outcome = run(Pace::Idle, STEP_AT_20, waiting);
     assert_eq!(outcome.world.time, outcome.began + PASS * 30);
-    assert!(
-        matches!(&outcome.notices[..], [notice] if notice.contains("waits in real time, by poll"))
-    );
+    assert_matches!(&outcome.notices[..], [notice] if notice.contains("waits in real time, by poll"));
 
     let outcome = run(Pace::Idle, STEP_AT_20, world(&[WaitUnseen(50)]));
     assert_eq!(outcome.world.history, [("step", s(20)), ("settled", s(20))]);

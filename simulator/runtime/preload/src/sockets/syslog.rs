@@ -83,7 +83,7 @@ fn send(socket: c_int, text: &[u8]) {
         } else {
             CStr::from_ptr(name).to_bytes()
         };
-        let text = text.strip_suffix(b"\n").unwrap_or(text);
+        let text = text.trim_suffix(b"\n");
         let parts = [name, b": ", text, b"\n"].map(iovec_of);
         if OPTIONS.load(Relaxed) & libc::LOG_PERROR != 0 {
             direct!(SYS_writev(libc::STDERR_FILENO, parts.as_ptr(), parts.len()));

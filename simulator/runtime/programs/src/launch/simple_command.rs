@@ -29,7 +29,7 @@ pub(super) fn words<'a>(
 ) -> Option<Vec<OsString>> {
     let mut words = Vec::new();
     let mut rest = command.trim_start_matches(' ');
-    rest = rest.strip_prefix("exec ").unwrap_or(rest);
+    rest = rest.trim_prefix("exec ");
     while let Some(start) = rest.find(|c| c != ' ') {
         let (word, after) = word(&rest[start..], &variable)?;
         words.push(word);

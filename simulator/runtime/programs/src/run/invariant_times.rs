@@ -20,7 +20,7 @@ const SHORTEST_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Once this much virtual time has passed since the last step, no further check is scheduled, so
 /// that virtual time can come to rest.
-const HORIZON: Duration = Duration::from_secs(24 * 60 * 60);
+const HORIZON: Duration = Duration::from_hours(24);
 
 /// The upper bounds for the delay between a membership change and an extra check. One bound is
 /// picked each time, so that the checks can catch both a quick and a slow failover while it is half
@@ -102,7 +102,7 @@ impl InvariantTimes {
 /// step's operation, and not from the index, which changes when a search removes earlier steps.
 fn seed_of_step(scenario: &Scenario, index: usize) -> u64 {
     let operation = scenario.steps[index].operation.as_ref();
-    let text = operation.map(ToString::to_string).unwrap_or_default();
+    let text = operation.map_or_default(ToString::to_string);
     text.bytes().fold(scenario.seed, |seed, byte| {
         Rng::new(seed).next_u64() ^ u64::from(byte)
     })

@@ -15,7 +15,7 @@ const MIN_ADVANCE: Duration = Duration::from_secs(1);
 
 /// The virtual time, on top of the scenario's `settle`, after which a run that stays at one step is
 /// taken to hang.
-const ENDLESS_AFTER: Duration = Duration::from_secs(120);
+const ENDLESS_AFTER: Duration = Duration::from_mins(2);
 
 /// The number of passes of the event loop for which all programs must stay blocked after SIGTERM to
 /// count as deadlocked. Unlike real time, passes do not add up while the machine gives the run no
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn deadline_moves_with_steps_and_with_virtual_time_until_that_is_ample() {
-        let mut deadline = Deadline::new(Duration::from_secs(3600), Duration::ZERO);
+        let mut deadline = Deadline::new(Duration::from_hours(1), Duration::ZERO);
         for (step, seconds, is_wait_bounded, advances, is_endless) in [
             (0, 0, false, false, false),
             (1, 0, false, true, false),

@@ -51,7 +51,7 @@ impl Failed {
             Some(report) => ProgramEnd::Sanitizer(report.summary.clone()),
             None => end_with(ended.code),
         };
-        let subject = ended.subject().map_or(String::new(), |it| format!("{it} "));
+        let subject = ended.subject().map_or_default(|it| format!("{it} "));
         let mut message = format!("{subject}{end} at {:?}", ended.at);
         if missed_steps > 0 {
             message += ", before the scenario was over: ";

@@ -415,8 +415,7 @@ impl RealCluster {
     pub fn last_words(&self, node: NodeId) -> String {
         self.nodes
             .get(&node)
-            .map(|node| node.last_errors("corosync"))
-            .unwrap_or_default()
+            .map_or_default(|node| node.last_errors("corosync"))
     }
 
     /// Returns a file name, such as `node1-corosync.log`, and the log's content for each daemon

@@ -344,7 +344,7 @@ impl Disks {
 /// `None` if its memory map cannot be read. Device numbers are left out, because some file systems
 /// show another device in the map than `stat` does.
 fn mapped_inodes(process: u32, (start, end): (u64, u64)) -> Option<Vec<u64>> {
-    let maps = fs::read(format!("/proc/{process}/maps")).ok()?;
+    let maps = crate::process::mappings(process).ok()?;
     // A line reads `7f10a000-7f10c000 rw-s 00000000 08:01 4711 /path`, where 4711 is the inode.
     let inode = |line: &str| {
         let mut fields = line.split_whitespace();
@@ -354,6 +354,5 @@ fn mapped_inodes(process: u32, (start, end): (u64, u64)) -> Option<Vec<u64>> {
         let number: u64 = fields.nth(3)?.parse().ok()?;
         (from < end && start < to).then_some(number)
     };
-    let maps = String::from_utf8_lossy(&maps);
     Some(maps.lines().filter_map(inode).collect())
 }

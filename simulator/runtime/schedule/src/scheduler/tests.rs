@@ -1,6 +1,7 @@
 //! Tests what the scheduler lets happen next, with a program that exists only as a deadline.
 
 use super::*;
+use std::assert_matches;
 
 /// A blocked program that wakes up after 10 seconds of virtual time.
 #[derive(Debug)]
@@ -83,7 +84,7 @@ fn busy_program_keeps_time_and_idle_step_waiting() {
         ..Agenda::default()
     };
     let next = next(Pace::Idle, ProgramsState::Busy, agenda);
-    assert!(matches!(next, Next::Wait { until, .. } if until.is_zero()));
+    assert_matches!(next, Next::Wait { until, .. } if until.is_zero());
 }
 
 #[test]

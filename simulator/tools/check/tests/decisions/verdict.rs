@@ -2,6 +2,7 @@
 
 use quorate_check::{CheckError, Effect};
 use quorate_testkit::check_files::{DEVICE, File};
+use std::assert_matches;
 
 use crate::Check;
 
@@ -14,7 +15,7 @@ fn file_with_errors_gets_all_errors_and_no_plan() {
     assert_eq!(verdict.errors.len(), 2);
     assert!(verdict.rows.is_empty() && verdict.edit.is_none());
     let answer = Check::of_edit(&bad, &good).answer();
-    assert!(matches!(answer, Err(CheckError::OldFile(_))), "{answer:?}");
+    assert_matches!(answer, Err(CheckError::OldFile(_)));
 }
 
 #[test]

@@ -73,7 +73,7 @@ pub(super) fn narrower(name: &str) -> Vec<String> {
 /// them, because they have no reply that a fault could replace. The step `flow_control` refuses
 /// multicasts.
 fn refused_by(name: &str) -> impl Iterator<Item = Function> {
-    let name = name.strip_suffix(FOR_LONG).unwrap_or(name);
+    let name = name.trim_suffix(FOR_LONG);
     Function::all().filter(move |function| {
         if function.is_refusable() && function.has_reply() {
             name == function.name || name == BUSY

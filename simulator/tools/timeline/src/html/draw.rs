@@ -36,7 +36,7 @@ impl Page {
         let body = format!(
             "<h1>{}</h1>\n{}{}<main>\n{}{end}<svg aria-hidden=\"true\"></svg>\n</main>\n<script>\n{}</script>\n",
             escape(title),
-            lead.map(Lead::to_html).unwrap_or_default(),
+            lead.map_or_default(Lead::to_html),
             self.header(&lines),
             String::from_iter(parts.map(|part| self.fold(part))),
             include_str!("timeline.js")
@@ -115,7 +115,7 @@ impl Page {
             _ if !line.is_routine => "notable",
             _ => "routine",
         };
-        let node = line.node.map(|node| node.to_string()).unwrap_or_default();
+        let node = line.node.map_or_default(|node| node.to_string());
         let label = match (line.step, line.node) {
             (Some(number), _) => format!("step {number}"),
             (None, Some(node)) => format!("node {node}"),

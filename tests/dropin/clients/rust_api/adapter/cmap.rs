@@ -1,5 +1,6 @@
 //! libcmap.
 
+use std::assert_matches;
 use std::cell::{Cell, RefCell};
 use std::ffi::{CString, c_char};
 use std::os::fd::{AsRawFd, RawFd};
@@ -62,7 +63,7 @@ fn call_back(handle: u64, cookie: u64, event: Event) {
         _ => TrackFlags::MODIFY,
     };
     let key = CString::new(event.key).expect("a key has no NUL");
-    let values = [event.new, event.old].map(|value| value.map(stored).unwrap_or_default());
+    let values = [event.new, event.old].map(|value| value.map_or_default(stored));
     let [new, old] = values.each_ref().map(|(kind, bytes)| NotifyValue {
         kind: u32::from(*kind),
         len: bytes.len(),
@@ -97,7 +98,7 @@ fn write(
     if value.len() <= VALUE_MAX {
         return Ok(set()?);
     }
-    assert!(matches!(set(), Err(Error::Argument(_))));
+    assert_matches!(set(), Err(Error::Argument(_)));
     Ok(cmap.try_set_bytes(key, kind, value)?)
 }
 

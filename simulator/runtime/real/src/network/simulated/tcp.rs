@@ -27,13 +27,13 @@ use crate::network::switch::HardwareAddress;
 const FIRST_RETRY: Duration = Duration::from_millis(204);
 const SLACK: Duration = Duration::from_millis(25);
 const FIRST_SYN_RETRY: Duration = Duration::from_secs(1);
-const LONGEST_RETRY: Duration = Duration::from_secs(120);
+const LONGEST_RETRY: Duration = Duration::from_mins(2);
 /// The kernel's defaults `tcp_retries2` and `tcp_synack_retries`.
 const RETRIES: u32 = 15;
 const SYN_ACK_RETRIES: u32 = 5;
 /// The time after which ARP gives up.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(3);
-const TIME_WAIT: Duration = Duration::from_secs(60);
+const TIME_WAIT: Duration = Duration::from_mins(1);
 /// A smaller window may keep the kernel from sending its next segment.
 const FULL_SEGMENT: u16 = 1460;
 
