@@ -42,7 +42,7 @@ pub(crate) fn run(program: &Path) -> Vec<Row> {
                 receiving.push(side, median(&of_kind(&samples, "receipt")));
             }
             for (verb, both) in [("sending", sending), ("receiving", receiving)] {
-                let what = format!("{verb} {bytes} bytes, in {language}");
+                let what = format!("{verb} {bytes} B, in {language}");
                 rows.push(
                     both.row(&what, Unit::Microseconds)
                         .target(Bound::AtMost(1.1)),

@@ -285,12 +285,23 @@ impl Taken<()> {
 
 /// Carries a session's requests to the daemon, and decides how they wait.
 pub trait Link {
-    /// Sends a request and receives the reply; returns the reply's length.
+    /// Sends a request from up to [`quorate_ipc::client::MAX_PARTS`] slices, and receives the reply;
+    /// returns the reply's length.
     ///
     /// # Errors
     ///
     /// As [`Connection::call`].
-    fn call(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError>;
+    fn call_parts(&self, request: &[&[u8]], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError>;
+
+    /// Like [`Self::call_parts`], for a request in one piece.
+    ///
+    /// # Errors
+    ///
+    /// As [`Connection::call`].
+    #[inline(always)]
+    fn call(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
+        self.call_parts(&[request], reply)
+    }
 
     /// Like [`Self::call`], but waits beyond the timeout. This is for a request that corosync must
     /// answer before the client disconnects.
@@ -321,7 +332,7 @@ pub trait Link {
 }
 
 impl Link for Connection {
-    fn call(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
+    fn call_parts(&self, request: &[&[u8]], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
         self.call_into(request, reply)
     }
 
@@ -365,7 +376,7 @@ impl<'a> Resumable<'a> {
 
 impl Link for Resumable<'_> {
     #[inline(always)]
-    fn call(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
+    fn call_parts(&self, request: &[&[u8]], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
         self.connection.advance(self.call, request, reply)
     }
 
@@ -548,7 +559,16 @@ impl<L: Link> Session<L> {
     /// Sends a request whose reply is only a header with this id. The header reports success or an
     /// error.
     pub(crate) fn status(&self, request: &[u8], id: i32) -> Result<(), Error> {
-        self.call::<ResponseHeader>(request, id).map(drop)
+        self.status_of_parts(&[request], id)
+    }
+
+    /// Sends a request like [`Self::status`], from several slices.
+    pub(crate) fn status_of_parts(&self, request: &[&[u8]], id: i32) -> Result<(), Error> {
+        let mut reply = [0; size_of::<ResponseHeader>()];
+        let len = self
+            .link
+            .call_parts(request, &mut RecvBuf::from(&mut reply))?;
+        self.check(&reply, len, id, reply.len())
     }
 
     /// Sends a request like [`Self::status`], but waits beyond the timeout: see

@@ -128,12 +128,14 @@ impl PartialMcast {
     /// The request's length in bytes without the fragment's data.
     pub const FIXED_LEN: usize = size_of::<Self>();
 
-    /// Turns a buffer that contains a fragment into a request, by filling in its first
-    /// [`Self::FIXED_LEN`] bytes. The rest of `request` must be the fragment's data. `total` is the
-    /// length of the whole message, and `kind` is one of the values in `fragment_kind`.
-    pub fn complete(request: &mut [u8], guarantee: u32, total: u32, kind: u32) {
-        let fixed = Self::new(guarantee, total, &request[Self::FIXED_LEN..], kind);
-        wire::write_fixed(request, 0, fixed);
+    /// Encodes the part of the request that precedes a fragment of `len` bytes. `total` is the length
+    /// of the whole message, and `kind` is one of the values in `fragment_kind`.
+    pub fn header(guarantee: u32, total: u32, kind: u32, len: usize) -> [u8; Self::FIXED_LEN] {
+        let mut header = [0; Self::FIXED_LEN];
+        let mut fixed = Self::new(guarantee, total, &[], kind);
+        fixed.data = Data(Word::new(len as u32));
+        wire::write_fixed(&mut header, len, fixed);
+        header
     }
 
     /// Encodes the complete request that sends `data` as one fragment of a message of `total`

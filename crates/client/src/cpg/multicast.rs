@@ -47,8 +47,8 @@ impl Guarantee {
 /// `Cpg::multicast_fragments` can be called again after a wait.
 #[derive(Debug, Default)]
 pub struct CpgOutgoing {
-    /// The encoded request for the current fragment, or empty if it has yet to be built.
-    request: Vec<u8>,
+    /// A copy of the current fragment, if it has too many parts for one request.
+    gathered: Vec<u8>,
     /// Bytes of the message that the daemon has accepted.
     sent: usize,
     /// Failed attempts to send the current fragment.
@@ -124,35 +124,10 @@ impl<L: Link> Cpg<L> {
                 sent => sent,
             };
         }
-        if let Some(sent) = self.multicast_in_place(guarantee, parts.clone()) {
-            return Ok(sent?);
-        }
-        let mut data = Vec::new();
-        gather(&mut data, 0, parts, 0, total)?;
         let header = Mcast::header(guarantee.0, total);
-        Ok(self.session.link.send(&[&header, &data])?)
-    }
-
-    /// Multicasts `parts` as one message, without first copying them into one buffer. Returns
-    /// `None`, and sends nothing, if there are too many parts for that.
-    #[inline(always)]
-    fn multicast_in_place<'p>(
-        &self,
-        guarantee: Guarantee,
-        parts: impl Iterator<Item = &'p [u8]>,
-    ) -> Option<Result<(), IpcError>> {
-        let mut request: [&[u8]; MAX_PARTS] = [&[]; MAX_PARTS];
-        // Element 0 is left for the header, which needs the total length.
-        let mut count = 1;
-        let mut len = 0;
-        for part in parts {
-            *request.get_mut(count)? = part;
-            count += 1;
-            len += part.len();
-        }
-        let header = Mcast::header(guarantee.0, len);
-        request[0] = &header;
-        Some(self.session.link.send(&request[..count]))
+        with_request(&header, parts, &mut Vec::new(), |request| {
+            Ok(self.session.link.send(request)?)
+        })
     }
 
     /// Multicasts `parts` as one message of more than [`CPG_ATOMIC_MAX`] bytes, in fragments.
@@ -175,23 +150,19 @@ impl<L: Link> Cpg<L> {
         };
         loop {
             let len = (total - message.sent).min(CPG_ATOMIC_MAX);
-            // Build the fragment's request once, and keep it for repeated attempts.
-            if message.request.is_empty() {
-                let kind = match message.sent {
-                    0 => fragment_kind::FIRST,
-                    sent if sent + len == total => fragment_kind::LAST,
-                    _ => fragment_kind::CONTINUED,
-                };
-                let fixed = PartialMcast::FIXED_LEN;
-                let request = &mut message.request;
-                gather(request, fixed, parts.clone(), message.sent, len)?;
-                PartialMcast::complete(request, guarantee.0, total_word, kind);
-            }
-            match self.send_fragment(message) {
+            let kind = match message.sent {
+                0 => fragment_kind::FIRST,
+                sent if sent + len == total => fragment_kind::LAST,
+                _ => fragment_kind::CONTINUED,
+            };
+            let header = PartialMcast::header(guarantee.0, total_word, kind, len);
+            let fragment = window(parts.clone(), message.sent, len);
+            let send = |request: &[&[u8]]| self.send_fragment(request, &mut message.is_admitted);
+            match with_request(&header, fragment, &mut message.gathered, send) {
                 Ok(()) => {
                     message.sent += len;
                     message.tries = 0;
-                    message.request.clear();
+                    message.gathered.clear();
                     if message.sent == total {
                         return Ok(());
                     }
@@ -213,17 +184,16 @@ impl<L: Link> Cpg<L> {
         }
     }
 
-    /// Sends the current fragment, which is encoded in `message.request`, and takes the daemon's
-    /// reply. After `IpcError::Pending`, the next call resumes the same request. Fails without
-    /// sending if the daemon applies flow control.
-    fn send_fragment(&self, message: &mut CpgOutgoing) -> Result<(), Error> {
-        if !message.is_admitted {
+    /// Sends a fragment, and takes the daemon's reply. After `IpcError::Pending`, the next call
+    /// resumes the same request. Fails without sending if the daemon applies flow control.
+    fn send_fragment(&self, request: &[&[u8]], is_admitted: &mut bool) -> Result<(), Error> {
+        if !*is_admitted {
             self.session.link.connection().check_flow_control()?;
         }
         let reply = self
             .session
-            .status(&message.request, reply_id::PARTIAL_MCAST);
-        message.is_admitted = matches!(reply, Err(Error::Ipc(IpcError::Pending(_))));
+            .status_of_parts(request, reply_id::PARTIAL_MCAST);
+        *is_admitted = matches!(reply, Err(Error::Ipc(IpcError::Pending(_))));
         reply
     }
 }
@@ -243,29 +213,54 @@ fn is_rejection(error: &Error, code: CsError) -> bool {
     matches!(error, Error::Reply(ReplyError::Rejected(found)) if *found == code)
 }
 
-/// Copies `len` bytes of a message into `request`, behind `fixed` bytes of room for the header. The
-/// message consists of `parts`, and the copy starts at its offset `skip`.
-fn gather<'p>(
-    request: &mut Vec<u8>,
-    fixed: usize,
-    parts: impl Iterator<Item = &'p [u8]>,
-    mut skip: usize,
-    mut len: usize,
+/// Returns those pieces of a message's `parts` that hold `len` bytes from the offset `skip` on.
+fn window<'p>(
+    parts: impl Iterator<Item = &'p [u8]> + Clone,
+    skip: usize,
+    len: usize,
+) -> impl Iterator<Item = &'p [u8]> + Clone {
+    let pieces = parts.scan((skip, len), |(skip, len), part| {
+        let skipped = part.len().min(*skip);
+        let piece = &part[skipped..][..(part.len() - skipped).min(*len)];
+        let was_complete = *len == 0;
+        (*skip, *len) = (*skip - skipped, *len - piece.len());
+        (!was_complete).then_some(piece)
+    });
+    pieces.filter(|piece| !piece.is_empty())
+}
+
+/// Calls `send` with `header` and `parts` as the slices of one request. If there are too many parts
+/// for that, they are copied into `gathered`, unless an earlier attempt has done so.
+#[inline(always)]
+fn with_request<'p>(
+    header: &[u8],
+    parts: impl Iterator<Item = &'p [u8]> + Clone,
+    gathered: &mut Vec<u8>,
+    send: impl FnOnce(&[&[u8]]) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    request
-        .try_reserve(fixed + len)
-        .map_err(|_| IpcError::NoMemory)?;
-    request.resize(fixed, 0);
-    for part in parts {
-        // Cut off what lies before the offset, and what exceeds the length.
-        let skipped = skip.min(part.len());
-        let part = &part[skipped..];
-        let part = &part[..part.len().min(len)];
-        request.extend_from_slice(part);
-        (skip, len) = (skip - skipped, len - part.len());
-        if len == 0 {
+    let mut request = [header; MAX_PARTS];
+    let mut count = 1;
+    for part in parts.clone() {
+        if count == MAX_PARTS {
+            gather(parts, gathered)?;
+            (request[1], count) = (gathered, 2);
             break;
         }
+        request[count] = part;
+        count += 1;
+    }
+    send(&request[..count])
+}
+
+#[cold]
+fn gather<'p>(
+    parts: impl Iterator<Item = &'p [u8]> + Clone,
+    gathered: &mut Vec<u8>,
+) -> Result<(), IpcError> {
+    if gathered.is_empty() {
+        let len = parts.clone().map(<[u8]>::len).sum();
+        gathered.try_reserve(len).map_err(|_| IpcError::NoMemory)?;
+        parts.for_each(|part| gathered.extend_from_slice(part));
     }
     Ok(())
 }

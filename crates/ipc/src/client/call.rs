@@ -190,14 +190,14 @@ pub(super) struct CallStep<'a, T> {
 impl<T: Transport> CallStep<'_, T> {
     /// Sends a request, once the replies to all earlier requests have been taken.
     #[inline(always)]
-    pub(super) fn request(&mut self, request: &[u8]) -> Result<(), Error> {
+    pub(super) fn request(&mut self, request: &[&[u8]]) -> Result<(), Error> {
         if self.state.awaits_reply() {
             // The earlier call may have left before it sent its notification byte. Without that
             // byte, the daemon would not read the earlier request.
             self.conn.notify(self.transport, self.call)?;
             self.wait_for_turn()?;
         }
-        self.send(&[request], true)?;
+        self.send(request, true)?;
         // Only one call is woken at a time, so a call that had to wait must wake the next.
         set(&self.state.contended, self.call.contended.get().into());
         let thread = process::this_thread();

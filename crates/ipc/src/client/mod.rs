@@ -163,16 +163,17 @@ impl Connection {
     /// request may have been carried out; [`Error::Closed`], [`Error::Disconnected`],
     /// [`Error::Protocol`], [`Error::System`]: the connection is unusable.
     pub fn call<'a>(&self, request: &[u8], reply: impl Into<RecvBuf<'a>>) -> Result<usize, Error> {
-        self.call_into(request, &mut reply.into())
+        self.call_into(&[request], &mut reply.into())
     }
 
-    /// Sends a request like [`Self::call`], but only borrows the receive buffer.
-    pub fn call_into(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
+    /// Sends a request like [`Self::call`], but from up to [`MAX_PARTS`] slices, and only borrows the
+    /// receive buffer.
+    pub fn call_into(&self, request: &[&[u8]], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         let call = Call::new();
         complete(|| self.advance(&call, request, reply))
     }
 
-    /// Runs one step of [`Self::call`], and records the progress in `call`. Returns the reply's
+    /// Runs one step of [`Self::call_into`], and records the progress in `call`. Returns the reply's
     /// length. Must be given the same request each time.
     ///
     /// # Errors
@@ -181,10 +182,10 @@ impl Connection {
     pub fn advance(
         &self,
         call: &Call,
-        request: &[u8],
+        request: &[&[u8]],
         reply: &mut RecvBuf<'_>,
     ) -> Result<usize, Error> {
-        check_size(request.len(), self.max_msg_size)?;
+        check_size(parts_len(request), self.max_msg_size)?;
         call.start(self.timeout);
         let capacity = reply.left();
         let has_spun = call.spins();
@@ -224,13 +225,13 @@ impl Connection {
         request: &[u8],
         reply: &mut RecvBuf<'_>,
     ) -> Result<usize, Error> {
-        let result = self.advance(call, request, reply);
+        let result = self.advance(call, &[request], reply);
         let is_overdue = matches!(result, Err(Error::TimedOut)) && call.ticket().is_some();
         let is_corosync = self.daemon == Daemon::System;
         // Keep waiting if corosync would execute the request even after a disconnect.
         if is_overdue && is_corosync && with_transport!(&self.channel, t => t.is_irrevocable())? {
             call.remove_timeout();
-            return self.advance(call, request, reply);
+            return self.advance(call, &[request], reply);
         }
         result
     }
@@ -238,7 +239,12 @@ impl Connection {
     /// Runs one step of a call: writes the request unless an earlier step has done so, wakes the
     /// daemon, and looks for the reply. Releases the lock between these three parts.
     #[inline(always)]
-    fn step(&self, call: &Call, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
+    fn step(
+        &self,
+        call: &Call,
+        request: &[&[u8]],
+        reply: &mut RecvBuf<'_>,
+    ) -> Result<usize, Error> {
         with_transport!(&self.channel, transport => {
             // Each use of `exchange()` takes the lock, until the end of its statement.
             let exchange = || {
@@ -708,7 +714,7 @@ mod tests {
         let request = RequestHeader::new(0, size_of::<RequestHeader>());
 
         let waiting = Call::new();
-        let result = connection.advance(&waiting, request.as_bytes(), &mut RecvBuf::none());
+        let result = connection.advance(&waiting, &[request.as_bytes()], &mut RecvBuf::none());
         assert_matches!(result, Err(Error::Pending { .. }));
         assert_eq!(waiters(), 1);
         connection.send_only(&[request.as_bytes()]).unwrap();
