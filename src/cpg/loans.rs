@@ -132,6 +132,20 @@ pub(super) unsafe fn borrow<'a>(
     Some((ticket, unsafe { buffer.as_mut() }))
 }
 
+/// Frees the reassembled message in the buffer that `borrow` has lent with this ticket. Needs the
+/// guard.
+///
+/// # Safety
+///
+/// The buffer must no longer be in use.
+pub(super) unsafe fn shrink(ticket: Ticket) {
+    let Ok(loans) = LOANS.get() else { return };
+    if let Some(loan) = loans.lock().iter_mut().find(|loan| loan.ticket == ticket) {
+        // SAFETY: the loan owns the buffer, and nobody else uses it.
+        unsafe { loan.buffer.as_mut() }.shrink();
+    }
+}
+
 /// Makes a buffer the spare one, unless there is one already, and returns whether it has done so.
 /// Needs no guard.
 ///

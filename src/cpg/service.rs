@@ -146,12 +146,15 @@ impl Service for LibCpg {
     fn call_back(handle: u64, callbacks: &cpg_model_v1_data, (event, loan): Self::Event<'_>) {
         // SAFETY: `take_event` and `decode_ahead` both initialize the event.
         let event = unsafe { event.assume_init() };
-        // A reassembled message can have any size, so its buffer is not kept.
         let is_long = matches!(&event, CpgEvent::Deliver(it) if it.data.len() > CPG_ATOMIC_MAX);
         run_callback(handle, callbacks, event);
         let Some(ticket) = loan else { return };
-        // SAFETY: the callback has returned, so the event is no longer in use.
-        if is_long || !unsafe { loans::give_back(ticket) } {
+        if is_long {
+            // SAFETY: the callback has returned, so the event is no longer in use.
+            let _ = catch_panic(|| unsafe { loans::shrink(ticket) });
+        }
+        // SAFETY: as above.
+        if !unsafe { loans::give_back(ticket) } {
             // SAFETY: as above.
             let _ = catch_panic(|| unsafe { loans::free(ticket) });
         } else if !Session::exists(handle) {

@@ -22,6 +22,12 @@ pub struct CpgBuffer {
 }
 
 impl CpgBuffer {
+    /// Frees the last reassembled message, which can have any size. The buffer then holds at most 1
+    /// MiB.
+    pub fn shrink(&mut self) {
+        self.message = Vec::new();
+    }
+
     /// Decodes a copy of an event that is still queued, so that libcpg can deliver many messages in
     /// a batch. Returns `None` unless the event is a message that was sent whole. Other events must
     /// be taken one by one, because they can affect the reassembly of long messages.

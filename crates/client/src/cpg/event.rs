@@ -6,6 +6,7 @@ use crate::Error;
 use crate::session::{nodes, text};
 use quorate_proto::NodeId;
 use quorate_proto::cpg::{Address, Event as RawEvent, Message, RingId};
+use std::mem;
 
 /// A process in a cpg group, identified by its node and its process id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -90,10 +91,11 @@ pub enum Event {
 
 impl Event {
     /// Decodes the event that consists of `head`, which has at most `Message::FIXED_LEN` bytes, and
-    /// `rest`. Returns `None` for an unknown event, and for a fragment of an unfinished message.
+    /// `rest`. A message takes `rest` for its data. Returns `None` for an unknown event, and for a
+    /// fragment of an unfinished message.
     pub(super) fn decode(
         head: &[u8],
-        mut rest: Vec<u8>,
+        rest: &mut Vec<u8>,
         fragments: &mut CpgFragments,
     ) -> Result<Option<Self>, Error> {
         let further = RawEvent::payload_start(head).saturating_sub(head.len());
@@ -121,7 +123,8 @@ impl Event {
             }) => {
                 let (group, len) = (text(group), data.len());
                 rest.truncate(len);
-                Some(deliver(group, nodeid, pid, rest))
+                rest.shrink_to_fit();
+                Some(deliver(group, nodeid, pid, mem::take(rest)))
             }
             Some(RawEvent::PartialDeliver {
                 group,

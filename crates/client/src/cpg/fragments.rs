@@ -11,7 +11,12 @@ use quorate_proto::cpg::{Address, fragment_kind};
 
 /// The messages of which a session has received some fragments, but not yet the last.
 #[derive(Debug, Default)]
-pub struct CpgFragments(Vec<Unfinished>);
+pub struct CpgFragments {
+    unfinished: Vec<Unfinished>,
+    /// The vector in which the Rust API has received the last fragment. A new one for each
+    /// fragment would cost page faults.
+    pub(super) spare: Vec<u8>,
+}
 
 /// The node id and the process id of a message's sender. Each sender has at most one unfinished
 /// message.
@@ -58,8 +63,10 @@ impl CpgFragments {
             let is_whole = message.data.len() == message.total;
             return Ok(is_whole.then_some(message.data));
         }
-        self.0.try_reserve(1).map_err(|_| IpcError::NoMemory)?;
-        self.0.push(message);
+        self.unfinished
+            .try_reserve(1)
+            .map_err(|_| IpcError::NoMemory)?;
+        self.unfinished.push(message);
         Ok(None)
     }
 
@@ -71,15 +78,21 @@ impl CpgFragments {
     }
 
     fn remove(&mut self, sender: Sender) -> Option<Unfinished> {
-        let at = self.0.iter().position(|message| message.sender == sender)?;
-        Some(self.0.swap_remove(at))
+        let at = self
+            .unfinished
+            .iter()
+            .position(|message| message.sender == sender)?;
+        Some(self.unfinished.swap_remove(at))
     }
 
     /// Returns the bytes that are allocated for the contents of unfinished messages, so that tests
     /// can check that a sender's lengths do not waste memory.
     #[cfg(any(test, fuzzing))]
     pub fn allocated(&self) -> usize {
-        self.0.iter().map(|message| message.data.capacity()).sum()
+        self.unfinished
+            .iter()
+            .map(|message| message.data.capacity())
+            .sum()
     }
 }
 
@@ -122,7 +135,7 @@ mod tests {
         let of_sender = |&(total, kind, text)| (SENDER, total, kind, text);
         let mut fragments = CpgFragments::default();
         let messages = add_all(&mut fragments, &Vec::from_iter(all.iter().map(of_sender)));
-        assert!(fragments.0.is_empty(), "{fragments:?}");
+        assert!(fragments.unfinished.is_empty(), "{fragments:?}");
         messages
     }
 

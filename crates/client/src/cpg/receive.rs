@@ -12,6 +12,7 @@ use quorate_ipc::Error as IpcError;
 use quorate_ipc::client::{RecvArray, RecvBuf};
 use quorate_proto::ReplyError;
 use quorate_proto::cpg::{Event as RawEvent, Message};
+use std::mem;
 
 /// The size in bytes of a `CpgSmallBuffer`. That is enough for a message of 8 KiB, or for a
 /// membership change of a group with a hundred members.
@@ -40,11 +41,14 @@ impl Cpg {
     fn take_event(&self) -> Result<Option<Event>, Error> {
         for _ in 0..MAX_SKIPPED {
             let taken = self.state.fragments.with(|fragments| {
-                let (mut head, mut rest) = (RecvArray::<{ Message::FIXED_LEN }>::new(), Vec::new());
+                let mut head = RecvArray::<{ Message::FIXED_LEN }>::new();
+                let mut rest = mem::take(&mut fragments.spare);
+                rest.clear();
                 let room = RecvBuf::from(&mut head).with_overflow(&mut rest);
                 let len = self.session.link.take_event(room)?;
-                len.map(|_| Event::decode(head.filled(), rest, fragments))
-                    .transpose()
+                let event = len.map(|_| Event::decode(head.filled(), &mut rest, fragments));
+                fragments.spare = rest;
+                event.transpose()
             });
             match taken {
                 // The event was unknown, or a fragment of an unfinished message.
