@@ -133,25 +133,25 @@ fn single_messages(program: &Path) -> [Row; 4] {
             &mut Pair::start_on("1", rings.node(1), program).with_locked_memory(),
             large,
             "receiving 9,000 bytes, with locked memory",
-            2.0,
+            1.2,
         ),
         time(
             &mut Pair::start_rust_on("1", rings.node(1), program).with_locked_memory(),
             large,
             "receiving 9,000 bytes, with locked memory, in Rust",
-            2.0,
+            1.1,
         ),
         time(
             &mut Pair::start_rust_on("1", rings.node(1), program),
             ["receipt 500000 3", "receipt"],
             "receiving 500,000 bytes, in Rust",
-            2.0,
+            1.1,
         ),
         time(
             &mut Pair::start_on("1", sockets.node(1), program),
             ["receipt 64 20", "receipt"],
             "receiving a small message, with `qb_ipc_type: socket`",
-            2.0,
+            1.1,
         ),
     ]
 }
