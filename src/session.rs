@@ -262,9 +262,11 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// Returns the sessions of all open handles. Needs the guard.
-    pub(crate) fn all() -> impl Iterator<Item = HandleRef<Self>> {
-        S::sessions().handles.open().map(|(_, session)| session)
+    /// Returns the open handles with their sessions, from the place of `first` in the table on. Needs
+    /// the guard.
+    pub(crate) fn all_from(first: u64) -> impl Iterator<Item = (u64, HandleRef<Self>)> {
+        let all = S::sessions().handles.open();
+        all.skip_while(move |(handle, _)| (*handle as u32) < first as u32)
     }
 
     /// Returns whether the handle is open. Needs no guard.

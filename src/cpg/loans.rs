@@ -24,7 +24,7 @@
 //! handle must stay open and no other coroutine may dispatch it. See `docs/differences.md`.
 //!
 //! Freeing a buffer needs the guard, whose system calls cost more than copying 9,000 bytes. So one
-//! buffer that was given back stays as the *spare*, until the next loan or a `cpg_finalize`.
+//! buffer that was given back stays as the *spare*, until the next loan, `cpg_finalize` or `dlclose`.
 
 use std::mem::ManuallyDrop;
 use std::ptr::{self, NonNull};

@@ -8,7 +8,6 @@
 use crate::signal_mask::{self, Mask};
 use crate::signals::blocks_signals;
 use libc::c_int;
-use std::ops::ControlFlow;
 use std::time::Duration;
 use std::{mem, ptr};
 
@@ -22,6 +21,7 @@ pub struct StopSignals {
     blocked: Mask,
     /// The signals that the waits have taken from the program.
     taken: Mask,
+    has_arrived: bool,
 }
 
 impl StopSignals {
@@ -34,20 +34,25 @@ impl StopSignals {
         } else {
             Mask::MAX
         };
-        Self { blocked, taken: 0 }
+        Self {
+            blocked,
+            taken: 0,
+            has_arrived: false,
+        }
     }
 
-    /// Sleeps at most for `time`, and breaks if one of the signals has arrived that the program does
-    /// not ignore. Returns at once if a sandbox refuses the system call.
-    pub fn wait(&mut self, time: Duration) -> ControlFlow<()> {
-        let blocked = mem::take(&mut self.blocked);
-        for signal in members(blocked) {
+    /// Sleeps until one of the signals arrives that the program does not ignore, at most for `time`.
+    /// Returns at once if a sandbox refuses the system call.
+    pub fn wait(&mut self, time: Duration) {
+        for signal in members(mem::take(&mut self.blocked)) {
             self.take([signal], Duration::ZERO);
         }
-        if self.take(SIGNALS.into_iter().filter(|&it| !is_ignored(it)), time) {
-            return ControlFlow::Break(());
-        }
-        ControlFlow::Continue(())
+        self.has_arrived |= self.take(SIGNALS.into_iter().filter(|&it| !is_ignored(it)), time);
+    }
+
+    /// Returns whether a wait has met one of the signals.
+    pub fn has_arrived(&self) -> bool {
+        self.has_arrived
     }
 
     /// Sends the signals that the waits have taken to the process again.

@@ -8,15 +8,16 @@
 #include <sys/wait.h>
 
 static cpg_handle_t handle;
-static int delivered, changes, departures, exits_in_callback;
+static int delivered, changes, departures, has_own_message, exits_in_callback;
 static int to_observer[2], to_sender[2];
 static pid_t sender;
 
 static void on_message(cpg_handle_t unused, const struct cpg_name *name, uint32_t node, uint32_t pid,
 		       void *data, size_t len)
 {
-	(void)unused, (void)name, (void)node, (void)pid, (void)data, (void)len;
-	delivered++;
+	(void)unused, (void)name, (void)node, (void)data, (void)len;
+	has_own_message |= (pid_t)pid == getpid();
+	delivered += (pid_t)pid == sender;
 }
 
 static void on_change(cpg_handle_t unused, const struct cpg_name *name, const struct cpg_address *members,
@@ -102,6 +103,11 @@ static void count_messages(int accepted)
 	usleep(100000);
 	daemon_order("continue");
 	while (departures == 0) {
+		cpg_dispatch(handle, CS_DISPATCH_ONE);
+	}
+	/* If the pause has caused a new ring, the departure can overtake messages that corosync has read. */
+	multicast(handle, "end", 3);
+	while (!has_own_message) {
 		cpg_dispatch(handle, CS_DISPATCH_ONE);
 	}
 	waitpid(sender, &status, 0);
@@ -215,6 +221,18 @@ TEST(caught_sigint_ends_wait_at_exit, .ours = CAUGHT ENDED)
 	await_end();
 }
 
+static void send_with_watchdog(void)
+{
+	send_hundred();
+	alarm(2);
+}
+
+TEST(other_signal_is_delivered_during_wait_at_exit, .ours = "the sender has ended with status 14\n")
+{
+	start_sender(send_with_watchdog);
+	await_end();
+}
+
 /* A program that polls a signalfd may exit without reading it. */
 static void exit_with_pending_sigterm(void)
 {
@@ -231,7 +249,7 @@ TEST(sigterm_from_before_exit_does_not_end_wait, .ours = DELIVERED)
 {
 	int accepted = start_sender(exit_with_pending_sigterm);
 
-	usleep(500000);
+	usleep(1500000);
 	count_messages(accepted);
 }
 

@@ -10,7 +10,6 @@ use super::{Call, Connection, relaxed};
 use crate::error::Error;
 use crate::{process, side_channels, sys};
 use std::mem;
-use std::ops::ControlFlow;
 use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -22,6 +21,25 @@ const PATIENCE: Duration = Duration::from_mins(1);
 /// The daemon does not announce that it has read a message, so the wait looks at growing intervals.
 const SHORTEST_SLEEP: Duration = Duration::from_millis(1);
 const LONGEST_SLEEP: Duration = Duration::from_millis(20);
+
+/// The progress of a wait until the daemon has read a connection's messages.
+#[derive(Clone, Copy, Debug)]
+pub struct Draining {
+    last_message: u32,
+    unread: u32,
+    /// When the time limit has begun, or `None` before the first sleep.
+    start: Option<Instant>,
+    slept: Duration,
+}
+
+/// What the caller of [`Connection::drain`] does next.
+#[derive(Clone, Copy, Debug)]
+pub enum Drain {
+    /// The daemon has read the messages, or has ended.
+    Done,
+    GivenUp,
+    Sleep(Duration),
+}
 
 impl Connection {
     /// Closes the connection for this process. Waits in other threads fail with [`Error::Closed`]
@@ -40,10 +58,10 @@ impl Connection {
         }
         // A thread that has found the connection open may still be writing a message.
         drop(self.lock(&Call::new()));
-        self.wait_until_read(|time| {
+        let mut draining = self.start_draining();
+        while let Drain::Sleep(time) = self.drain(&mut draining) {
             side_channels::sleep(time);
-            ControlFlow::Continue(())
-        });
+        }
         self.close_at_once();
     }
 
@@ -72,27 +90,42 @@ impl Connection {
         }
     }
 
-    /// Waits by the rule of [`Self::close`] for the messages that were sent before this call, and
-    /// returns false if it has given up. It also gives up if `sleep` breaks. Takes no lock.
-    pub fn wait_until_read(&self, mut sleep: impl FnMut(Duration) -> ControlFlow<()>) -> bool {
-        // A thread that goes on sending must not prolong the wait.
-        let last_message = relaxed::get(&self.last_message);
-        let mut unread = self.unread_requests(last_message);
-        let (mut start, mut slept) = (None, Duration::ZERO);
-        while unread > 0 {
-            // The sleeps are counted too, because a test's manual clock stands still meanwhile.
-            let waited = start.get_or_insert_with(Instant::now).elapsed().max(slept);
-            let time = (waited / 16).clamp(SHORTEST_SLEEP, LONGEST_SLEEP);
-            if waited >= self.timeout.unwrap_or(PATIENCE) || sleep(time).is_break() {
-                return false;
-            }
-            slept += time;
-            let before = mem::replace(&mut unread, self.unread_requests(last_message));
-            if unread < before && self.timeout.is_none() {
-                (start, slept) = (None, Duration::ZERO);
-            }
+    /// Begins a wait for the messages that were sent until now. A thread that goes on sending does
+    /// not prolong it.
+    pub fn start_draining(&self) -> Draining {
+        Draining {
+            last_message: relaxed::get(&self.last_message),
+            unread: 0,
+            start: None,
+            slept: Duration::ZERO,
         }
-        true
+    }
+
+    /// Decides by the rule of [`Self::close`] how the wait goes on. Takes no lock.
+    pub fn drain(&self, wait: &mut Draining) -> Drain {
+        let before = mem::replace(&mut wait.unread, self.unread_requests(wait.last_message));
+        if wait.unread == 0 && !(wait.start.is_some() && self.may_synchronize()) {
+            return Drain::Done;
+        }
+        if wait.unread < before && self.timeout.is_none() {
+            (wait.start, wait.slept) = (None, Duration::ZERO);
+        }
+        // The sleeps are counted too, because a test's manual clock stands still meanwhile.
+        let start = wait.start.get_or_insert_with(Instant::now);
+        let waited = start.elapsed().max(wait.slept);
+        if waited >= self.timeout.unwrap_or(PATIENCE) {
+            return Drain::GivenUp;
+        }
+        let time = (waited / 16).clamp(SHORTEST_SLEEP, LONGEST_SLEEP);
+        wait.slept += time;
+        Drain::Sleep(time)
+    }
+
+    /// Returns whether a new ring may be synchronizing. The notice of a process's end then overtakes
+    /// the messages that corosync has just read, and other nodes drop those.
+    fn may_synchronize(&self) -> bool {
+        let level = with_transport!(&self.channel, t => t.flow_control());
+        matches!(level, Ok(1..)) && matches!(self.has_daemon_ended(), Ok(false))
     }
 
     /// Returns how many requests the running daemon has yet to read, up to this process's message

@@ -51,6 +51,7 @@ pub use crate::sys::{EventWait, MAX_PARTS, Pause, PollResult, RecvArray, RecvBuf
 pub use call::Call;
 use call::{CHECK_INTERVAL, CallStep, OOM_RETRY_DELAY};
 use channel::{Channel, with_transport};
+pub use close::{Drain, Draining};
 pub use connect::Connecting;
 pub use offer::Offer;
 use shared_state::SharedState;
