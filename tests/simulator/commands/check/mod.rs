@@ -91,9 +91,9 @@ Advice
     the cluster; add a second network, unless the first is redundant by itself
 
 Notes
-  - totem.crypto_cipher (line 7): corosync's main branch refuses a cluster
-    without encryption unless it is built with --enable-unencrypted; turn
-    encryption on, with a key from corosync-keygen
+  - totem.crypto_cipher (line 7): corosync 3.2.0 refuses a cluster without
+    encryption unless it is built with --enable-unencrypted; turn encryption on,
+    with a key from corosync-keygen
   - totem.token (line 5): a failure stalls the cluster for up to 16 s, above
     sbd's default watchdog timeout of 5 s; if the nodes run sbd, state its
     timeout with --watchdog
