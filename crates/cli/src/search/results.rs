@@ -14,7 +14,6 @@ use anyhow::anyhow;
 use quorate_conf::input::is_stdio;
 use quorate_scenario::{Check, Verdict};
 use quorate_search::histories::History;
-use quorate_search::runner::LongRuns;
 use quorate_search::stored::Remark;
 use quorate_search::{FailedRun, Find, FindStatus, Options, Search, find_text};
 use quorate_timeline::text::plural;
@@ -87,8 +86,7 @@ pub(super) fn write_results(
         ),
         ..Verdict::default()
     };
-    let too_short = timeout_warning(search.long_runs());
-    let warnings = Vec::from_iter(report.skipped().map(Check::warning).chain(too_short));
+    let warnings = Vec::from_iter(report.skipped().map(Check::warning));
     warnings.iter().for_each(output::warn);
 
     // Write the HTML overview and the JUnit report, and return the first error of all three
@@ -184,17 +182,6 @@ fn test_cases(
         checks.extend(warnings.map(|(name, reason)| Check::skipped(name, Duration::ZERO, reason)));
     }
     checks
-}
-
-/// Returns a warning if some runs have passed only because they got more time than `--timeout`.
-fn timeout_warning(runs: LongRuns) -> Option<String> {
-    (runs.count > 0).then(|| {
-        format!(
-            "--timeout is too short for this machine: {} passed only with more time, up to {:.1?}",
-            plural(runs.count, "run"),
-            runs.longest
-        )
-    })
 }
 
 /// Returns the test case of a find. The case fails if the find has failed or could not run, and is

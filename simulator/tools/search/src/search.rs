@@ -12,7 +12,7 @@ use crate::histories::{Generator, History};
 use crate::observer::{Event, Observer};
 use crate::options::Options;
 use crate::retry::{self, Passed};
-use crate::runner::{HistoryRunner, LongRuns};
+use crate::runner::HistoryRunner;
 use crate::shrink_and_replay::{
     Likeness, is_explained_by_load, replay, run_and_rule_out_load, shrink_and_replay,
 };
@@ -62,12 +62,6 @@ impl<'a> Search<'a> {
         self.campaign
             .as_ref()
             .map_or(&[], |campaign| &campaign.finds)
-    }
-
-    /// Returns how many runs have passed only with more real time than `--timeout`.
-    #[must_use]
-    pub fn long_runs(&self) -> LongRuns {
-        self.cx.runner.long_runs()
     }
 
     /// Returns whether the search must report a failure: a history has failed, or a stored find

@@ -44,7 +44,7 @@ ticks() { read -ra stat < /proc/$$/stat; ((stat[13] + stat[14] >= $1)); }
 until ticks 20; do :; done
 END
     passes quorate search --retry --runs 0 --timeout 3 --scenario s.toml -- ./daemon
-    has 'warning: --timeout is too short'
+    lacks 'too short'
 }
 
 case_timeout_that_no_replay_shows_is_no_find() {

@@ -52,14 +52,6 @@ const TIME_TO_END: Duration = Duration::from_secs(2);
 /// wanted, for example because an earlier run has failed, and the run is then cancelled.
 pub(crate) type IsObsolete<'a> = &'a dyn Fn() -> bool;
 
-/// Counts the runs that have passed, but have needed more real time than `--timeout`.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct LongRuns {
-    pub count: u64,
-    /// The real time of the longest run.
-    pub longest: Duration,
-}
-
 /// Runs histories, and returns their verdicts. Parallel jobs share one runner.
 #[derive(Debug)]
 pub struct HistoryRunner {
@@ -71,7 +63,6 @@ pub struct HistoryRunner {
     /// Parallel runs share this lock. A run that must have the machine to itself takes it
     /// exclusively.
     machine: RwLock<()>,
-    long_runs: Mutex<LongRuns>,
     /// Shows the user a notice from a run, such as that a program forces the simulation to run in
     /// real time.
     show_notice: fn(&str),
@@ -96,7 +87,6 @@ impl HistoryRunner {
             interrupt,
             places: Arc::new(Places::new(jobs)),
             machine: RwLock::new(()),
-            long_runs: Mutex::default(),
             show_notice,
             shown: Mutex::default(),
         }
@@ -111,10 +101,6 @@ impl HistoryRunner {
             places: Arc::clone(&self.places),
             ..Self::new(options, timeout, 0, interrupt, self.show_notice)
         }
-    }
-
-    pub fn long_runs(&self) -> LongRuns {
-        *self.long_runs.lock()
     }
 
     /// Runs a history. If a busy machine may have made the run time out, runs the history again,
@@ -173,7 +159,6 @@ impl HistoryRunner {
         if let Some(directory) = directory.and_then(Path::to_str) {
             scenario = format!("directory = {}\n{scenario}", toml::Value::from(directory));
         }
-        let began = Instant::now();
         let output = self.output(timeout, &scenario, options, is_obsolete);
         // A cancelled or interrupted run has no meaningful result, so rule that out first.
         self.ensure_wanted(is_obsolete)?;
@@ -193,12 +178,6 @@ impl HistoryRunner {
         if has_escaped || (!verdict.is_success() && verdict.is_void()) {
             let messages = Vec::from_iter(verdict.failure_messages());
             return Err(SearchError::Broken(anyhow!(messages.join("\n"))));
-        }
-        // Count a run that has passed, but has needed more time than `--timeout`.
-        if began.elapsed() > self.timeout && verdict.is_success() {
-            let mut long_runs = self.long_runs.lock();
-            long_runs.count += 1;
-            long_runs.longest = long_runs.longest.max(began.elapsed());
         }
         for notice in &verdict.notices {
             let is_new = self.shown.lock().insert(signature(notice));
