@@ -218,6 +218,7 @@ impl Arguments {
         self.properties
             .add_to(&mut scenario, directory.as_deref())?;
         scenario.timeout = self.timeout.or(scenario.timeout);
+        scenario.is_in_search = self.in_search;
         // Decide which programs run on which nodes.
         let names = NodeNames::of_config(&scenario.config);
         let placement = self.programs.place(&mut scenario, recorded)?;

@@ -65,6 +65,8 @@ pub struct Scenario {
     /// If `quorate search` has written the scenario to reproduce a failure, the release that did
     /// so, such as `quorate 0.1.1`.
     pub found_by: Option<String>,
+    /// Whether the scenario is a history that a search is trying.
+    pub is_in_search: bool,
     /// The real time that a run may take.
     pub timeout: Option<Duration>,
     /// Whether the programs use the installed client libraries or Quorate's.

@@ -97,3 +97,22 @@ case_clients_get_no_signals() {
     fails search --scenario plain.toml --runs 8 --operations sigkill,sigterm
     has 'File exists'
 }
+
+case_generated_step_may_be_late_after_any_expectation() {
+    local failures=(kill leave pause restart) times=('' 'after = "1ms"' 'at = "3s"')
+    RANDOM=7
+    for seed in {1..8}; do
+        {
+            printf '%s\n' 'cluster.nodes = 5' 'expect.allow = ["no-connection"]'
+            for node in $(seq $((5 - RANDOM % 2)) 5); do
+                printf '%s\n' '[[step]]' "${failures[RANDOM % 4]} = $node"
+                if ((node == 5)); then
+                    echo 'expect = { node = 1, quorate = true }'
+                else
+                    echo "${times[RANDOM % 3]}"
+                fi
+            done
+        } > late.toml
+        passes quorate search --seed "$seed" --runs 25 --steps 1 --operations partition --scenario late.toml -- sleep 1d
+    done
+}

@@ -500,7 +500,7 @@ impl<'a> ScenarioPlayer<'a> {
             return None;
         }
         let step = self.next_step()?;
-        if let (Some(at), When::At(_) | When::After(_)) = (late, &step.when) {
+        if let Some(at) = late.filter(|_| self.must_be_on_time(step)) {
             let text = format!("this was due at {at:?} and it is {:?}", cluster.now());
             self.check(cluster, step.line, "the step is on time", Some(text));
         }
@@ -508,6 +508,16 @@ impl<'a> ScenarioPlayer<'a> {
         self.state = Awaiting::of(&step.conditions);
         self.events.unchecked = &step.received;
         Some(step)
+    }
+
+    /// A search times its steps by `after`, without knowing how long the step before them takes.
+    fn must_be_on_time(&self, step: &Step) -> bool {
+        let is_of_search = self.scenario.is_in_search || self.scenario.found_by.is_some();
+        match step.when {
+            When::At(_) => true,
+            When::After(_) => !is_of_search || !step.expect.is_empty(),
+            When::Idle | When::Call(_) | When::Event(_) => false,
+        }
     }
 
     /// Advances the cluster until the next step is due. It counts after each event, because that
