@@ -180,6 +180,27 @@ fn search_of_ended_program_fails_without_property_or_fault() {
     }
 }
 
+#[quorate_testkit::test]
+fn search_has_no_verdict_if_named_disk_error_hits_nothing() {
+    let shell = Shell::new("named");
+    for (directory, operations, allowed, status) in [
+        ("$QUORATE_NODE_DIR", "disk_error", "", 0),
+        (".", "disk_error", "", 125),
+        (".", "kill,disk_error", "", 125),
+        (".", "disk_error", "'untested'", 0),
+        (".", "all", "", 0),
+    ] {
+        let scenario = formatdoc! {"
+            cluster.nodes = 1
+            program = [{{ command = 'while :; do echo x >> {directory}/file; sleep 1; done' }}]
+            expect.allow = ['no-connection', {allowed}]"};
+        shell.write("s.toml", scenario);
+        let search = "quorate search --seed 1 --runs 4 --timeout 300 --scenario s.toml";
+        let shown = shell.expect(&format!("{search} --operations {operations}"), status, &[]);
+        assert_eq!(shown.contains("failed no call"), status != 0, "{shown}");
+    }
+}
+
 #[quorate_testkit::test("cc corosync/votequorum.h")]
 fn evicted_program_fails_once_node_has_quorum() {
     let shell = inputs();

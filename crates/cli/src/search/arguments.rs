@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::{Args as _, FromArgMatches as _};
-use quorate_scenario::Scenario;
+use quorate_scenario::{Allowed, Scenario};
 use quorate_search::histories::StepKind;
 use quorate_search::{Options, Shard, TimeLimit};
 
@@ -234,6 +234,8 @@ impl Arguments {
                 TIMEOUT
             }),
             is_real: self.real.real,
+            needs_disk_error: self.names(StepKind::DiskError)
+                && !scenario.allow.contains(&Allowed::Untested),
             confirms: self.confirm,
             replay_options,
             keep: self.keep.clone(),
@@ -309,6 +311,12 @@ impl Arguments {
             bail!("--operations: no operation is left");
         }
         Ok(kinds)
+    }
+
+    /// Returns whether `--operations` asks for this kind by its own name, and not only by `all`.
+    fn names(&self, kind: StepKind) -> bool {
+        let has = |word: String| self.operations.contains(&word);
+        has(kind.to_string()) && !has(format!("-{kind}"))
     }
 
     /// Returns the value of `--seed`, or else a new seed from the clock.

@@ -122,6 +122,7 @@ pub(crate) fn explore(
     Explored {
         rate: explored.runs as f64 / began.elapsed().as_secs_f64(),
         novelty,
+        needs_disk_error: cx.options.needs_disk_error,
         ..explored
     }
 }

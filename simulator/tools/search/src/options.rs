@@ -24,6 +24,8 @@ pub struct Options {
     /// The real time without progress after which a run counts as hanging.
     pub timeout: Duration,
     pub is_real: bool,
+    /// Whether the user has named `disk_error`, so that there is no verdict unless one fails a call.
+    pub needs_disk_error: bool,
     /// Whether a history that fails in the simulation is also tried on real daemons, as `--confirm`
     /// asks.
     pub confirms: bool,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use quorate_scenario::Coverage;
+use quorate_scenario::{Coverage, Errno};
 
 use crate::error::SearchError;
 use crate::histories::Novelty;
@@ -11,6 +11,9 @@ use crate::histories::Novelty;
 /// The error message for a search whose runs have all passed, but prove nothing.
 const NOTHING_TESTED: &str = "the search has tested nothing, because no step or fault has \
     reached a living program; keep your program running, or give the search a property";
+
+const NO_DISK_ERROR: &str = "not examined: disk_error: it has failed no call in any run; keep your \
+    program's files in $QUORATE_NODE_DIR or a private path, or raise --runs";
 
 /// The statistics of all random histories of a search.
 #[derive(Default)]
@@ -22,6 +25,8 @@ pub struct Explored {
     /// Whether any run has put the programs to a test: a step or a fault has reached a living
     /// program, or the command of a check or property has run.
     pub(crate) has_tested_programs: bool,
+    /// Whether a `disk_error` must have failed a call.
+    pub(crate) needs_disk_error: bool,
     /// Whether no signal or error has cut the histories short.
     pub(crate) is_complete: bool,
     /// The number of histories that were derived from a passing run by inserting a failure.
@@ -51,7 +56,12 @@ impl Explored {
             return None;
         }
         let untested = self.untested.as_ref()?.first().map(String::as_str);
-        untested.or((!self.has_tested_programs).then_some(NOTHING_TESTED))
+        let has_met = |error: Errno| self.coverage.errors.0.contains_key(&error.to_string());
+        let lacks_disk_error =
+            self.needs_disk_error && !has_met(Errno::NoSpace) && !has_met(Errno::Io);
+        untested
+            .or((!self.has_tested_programs).then_some(NOTHING_TESTED))
+            .or(lacks_disk_error.then_some(NO_DISK_ERROR))
     }
 }
 
