@@ -51,7 +51,7 @@ pub(crate) fn interval(text: &str) -> anyhow::Result<Duration> {
     time.context("expected a time like 500ms or 2s, from 10ms to 1h")
 }
 
-/// Parses the shell command of an option such as `--check` or `--invariant`. An empty command is
+/// Parses the shell command of an option such as `--invariant`. An empty command is
 /// refused, because it would always succeed.
 pub(crate) fn command(text: &str) -> Result<String, &'static str> {
     if is_empty_command(text) {

@@ -168,7 +168,7 @@ fn search_of_ended_program_fails_without_property_or_fault() {
         assert!(shell.read("r.xml").contains("failures=\"1\""));
         for options in [
             "ends.toml --invariant true",
-            "ends.toml --check true",
+            "ends.toml --eventually true",
             "slow.toml",
         ] {
             shell.expect(

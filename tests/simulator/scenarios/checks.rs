@@ -247,9 +247,9 @@ fn first_step_runs_on_formed_cluster() {
     printed(&run(scenario, MONITORS).0);
 }
 
-/// The check is part of the scenario that is printed.
+/// The property is part of the scenario that is printed.
 #[quorate_testkit::test("corosync-quorumtool")]
-fn search_finds_history_that_fails_check() {
+fn search_finds_history_that_fails_property() {
     let script = format!("while :; do {MONITORS}; sleep 1; done");
     for (check, runs, expected) in [("true", "2", 0), ("corosync-quorumtool -s", "30", 123)] {
         let shell = Shell::new("search");
@@ -264,15 +264,21 @@ fn search_finds_history_that_fails_check() {
             "kill,up",
         ]);
         command.args(["--timeout", "300", "--junit"]).arg(&junit);
-        command.args(["--runs", runs, "--check", check, "--", "sh", "-c", &script]);
+        command.args([
+            "--runs",
+            runs,
+            "--invariant",
+            check,
+            "--",
+            "sh",
+            "-c",
+            &script,
+        ]);
         let output = finish(spawn(&mut command));
         assert_eq!(output.status.code(), Some(expected), "{}", errors(&output));
         let found = String::from_utf8_lossy(&output.stdout);
-        let step = formatdoc! {r#"
-            [[step]]
-            check = "{check}"
-        "#};
-        assert_eq!(found.contains(&step), expected != 0, "{found}");
+        let property = format!("invariant = [\"{check}\"]");
+        assert_eq!(found.contains(&property), expected != 0, "{found}");
         let junit = fs::read_to_string(junit).expect("it is written");
         let failures = format!(
             "tests=\"1\" skipped=\"0\" failures=\"{}\"",

@@ -39,7 +39,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "N", help_heading = "Histories")]
     pub(super) runs: Option<u64>,
     /// Check a fix: run --scenario again with other seeds and timings
-    #[arg(long, requires = "scenario", conflicts_with_all = ["finds", "duration", "shard", "steps", "operations", "faults", "check"], help_heading = "Histories")]
+    #[arg(long, requires = "scenario", conflicts_with_all = ["finds", "duration", "shard", "steps", "operations", "faults"], help_heading = "Histories")]
     pub(super) retry: bool,
     /// Search for this much real time, as in 8h
     #[arg(long, value_name = "TIME", value_parser = value_parsers::timeout, help_heading = "Histories")]
@@ -81,18 +81,7 @@ pub(crate) struct Arguments {
         hide_short_help = true
     )]
     faults: bool,
-    /// A shell command that must exit with 0 at the end of every history, within 10 s of virtual time
-    #[arg(long, value_name = "COMMAND", value_parser = value_parsers::command, help_heading = "Properties", hide_short_help = true)]
-    pub(super) check: Option<String>,
-    /// Run --check after every step, while corosync runs on the program's node
-    #[arg(
-        long,
-        requires = "check",
-        help_heading = "Properties",
-        hide_short_help = true
-    )]
-    pub(super) always: bool,
-    /// The most runs at once [default: by the number of processors; 1 with --check]
+    /// The most runs at once [default: by the number of processors]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024), help_heading = "Histories", hide_short_help = true)]
     pub(super) jobs: Option<u16>,
     /// A run hangs if it stands still for this real time; a number is seconds [default: 30; with --real, 600]
@@ -333,13 +322,11 @@ impl Arguments {
     /// Returns the number of parallel runs: the value of `--jobs`, or else a default.
     fn jobs(&self, is_in_lockstep: bool) -> usize {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        let default = match self.check {
-            // The command of `--check` looks at files that parallel runs may share.
-            Some(_) => 1,
-            // In lockstep, the simulator and the programs take turns, and leave a fifth of a
-            // processor idle.
-            None if is_in_lockstep => processors + processors.div_ceil(2),
-            None => processors,
+        // In lockstep, the simulator and the programs take turns, and leave a fifth of a processor idle.
+        let default = if is_in_lockstep {
+            processors + processors.div_ceil(2)
+        } else {
+            processors
         };
         self.jobs.map_or(default, usize::from)
     }

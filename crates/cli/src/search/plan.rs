@@ -16,9 +16,9 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow, bail};
-use quorate_scenario::{Main, NodeId, Program, Scenario};
+use quorate_scenario::{Main, Program, Scenario};
 use quorate_search::base_scenario;
-use quorate_search::histories::{BaseScenario, Generator, History, HistoryCheck, StepKind};
+use quorate_search::histories::{BaseScenario, Generator, History, StepKind};
 use quorate_search::stored::{Adopted, Given, GivenPrograms, StoredFind};
 use toml::{Table, Value};
 
@@ -60,8 +60,6 @@ impl Work {
 pub(super) struct Combined {
     table: Table,
     pub(super) given: Given,
-    /// The node of the main program, where the command of `--check` runs too.
-    node: NodeId,
     /// Whether the user has named a program on the command line, after `--` or with `--on`. Its
     /// path is relative to the user's working directory, so the search must then stay in that
     /// directory.
@@ -163,12 +161,10 @@ impl Arguments {
             properties: scenario.properties,
             // The timeout of a simulated find is too short for real daemons.
             has_timeout: self.timeout.is_some() || self.real.real,
-            check: self.check.clone(),
         };
         Ok(Combined {
             table,
             given,
-            node,
             has_typed_program,
         })
     }
@@ -213,22 +209,13 @@ impl Arguments {
                 remarks: Vec::new(),
             }));
         }
-        self.generator(base, combined.node).map(Work::Explore)
+        self.generator(base).map(Work::Explore)
     }
 
     /// Returns the generator that appends random steps to `base`, with the kinds of `--operations`
-    /// and at most `--steps` of them. `node` is where the command of `--check` runs.
-    fn generator(&self, base: BaseScenario, node: NodeId) -> anyhow::Result<Generator> {
+    /// and at most `--steps` of them.
+    fn generator(&self, base: BaseScenario) -> anyhow::Result<Generator> {
         let kinds = self.kinds(base.scenario())?;
-        let check = self.check.clone().map(|command| HistoryCheck {
-            command,
-            node,
-            always: self.always,
-        });
-        let base = match check {
-            Some(check) => base.with_check(check),
-            None => base,
-        };
         // Failures of quorum devices and changes of votes can make two partitions quorate by
         // design. Generate such histories only if `--operations` names these steps explicitly.
         let mut named = self
@@ -272,8 +259,7 @@ impl Arguments {
             .iter()
             .flat_map(|main| &main.words)
             .map(AsRef::as_ref);
-        let check = self.check.iter().map(AsRef::as_ref);
-        inputs.extend(named_by(scenario, words.chain(check)));
+        inputs.extend(named_by(scenario, words));
         validate_outputs(
             &[("--output", &self.output), ("--junit", &self.junit)],
             &inputs,

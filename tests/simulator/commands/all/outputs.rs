@@ -48,7 +48,7 @@ fn output_that_is_an_input_is_refused() {
             "the input script",
         ),
         (
-            "search --check 'cd .; sh ./script' -o script -- true",
+            "search --eventually 'cd .; sh ./script' -o script -- true",
             "the input ./script",
         ),
         ("timeline log --svg ./log", "the input log"),
@@ -86,7 +86,7 @@ fn search_examines_outputs_first() {
         );
     }
     shell.expect(
-        "quorate search --seed 1 --runs 1 -o old.toml --keep kept --check true -- sh -c 'quorate status; exec sleep 1d'",
+        "quorate search --seed 1 --runs 1 -o old.toml --keep kept --eventually true -- sh -c 'quorate status; exec sleep 1d'",
         0,
         &[],
     );

@@ -99,7 +99,11 @@ fn empty_check_is_refused() {
             64,
             &["s.toml:3:9: check: is empty"],
         );
-        shell.expect("quorate search --check ' ' -- true", 64, &["--check"]);
+        shell.expect(
+            "quorate search --eventually ' ' -- true",
+            64,
+            &["--eventually"],
+        );
     }
 }
 

@@ -12,9 +12,9 @@ step = [{ at = "1s", kill = 2 }, { pace = "idle", expect = { node = 1, quorate =
 expect.exit_code = 3
 END
     sed 's/quorate = false/quorate = true/' own/right.toml > own/wrong.toml
-    passes search --scenario own/right.toml --runs 5 --check true -- sh -c 'exit 3'
-    fails search --scenario own/right.toml --runs 5 --check true -- sh -c 'exit 4'
-    fails search --scenario own/wrong.toml --runs 5 --check true -- sh -c 'exit 3'
+    passes search --scenario own/right.toml --runs 5 --invariant true -- sh -c 'exit 3'
+    fails search --scenario own/right.toml --runs 5 --invariant true -- sh -c 'exit 4'
+    fails search --scenario own/wrong.toml --runs 5 --invariant true -- sh -c 'exit 3'
     has 'the program fails without any steps: node 1: quorate: quorate: expected true, found false'
 }
 
@@ -23,7 +23,7 @@ case_history_ends_with_all_programs_up() {
 for n in 1 2 3; do grep -q 'State:.[SR]' /proc/$(cat $QUORATE_SHARED_DIR/$n)/status || exit; done
 quorate ctl status --json | grep -c '"quorate": true' | grep -x 3
 END
-    passes search --scenario plain.toml --runs 24 --node all --check 'sh all-run' -- \
+    passes search --scenario plain.toml --runs 24 --node all --eventually 'sh all-run' -- \
         sh -c 'echo $$ > $QUORATE_SHARED_DIR/$QUORATE_NODE; exec sleep 999999'
 }
 

@@ -17,7 +17,8 @@ build broken 'abort()'
 
 case_check_may_read_file_that_parallel_runs_would_share() {
     echo 'echo "$QUORATE_NODE_DIR" > state; exec ./broken' > service
-    fails search --finds finds --runs 20 --operations partition --check 'grep -qx "$QUORATE_NODE_DIR" state' -- sh service
+    printf '%s\n' 'cluster.nodes = 3' '[[step]]' "check = 'grep -qx \"\$QUORATE_NODE_DIR\" state'" > check.toml
+    fails search --finds finds --runs 20 --jobs 1 --operations partition --scenario check.toml -- sh service
     test "$(count_finds)" = 1
     same fails
     cp daemon broken

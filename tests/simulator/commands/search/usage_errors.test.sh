@@ -28,7 +28,7 @@ case_invalid_argument_is_named() {
 }
 
 case_command_that_cannot_be_executed_is_no_find() {
-    for words in '--invariant ./typo -- ./daemon' '--eventually ./daemon.c -- ./daemon' '--check typo -- ./daemon' \
+    for words in '--invariant ./typo -- ./daemon' '--eventually ./daemon.c -- ./daemon' '--invariant typo -- ./daemon' \
         '-- ./typo' '--node all -- ./typo'; do
         # shellcheck disable=SC2086 # several words
         is_refused search --finds finds $words

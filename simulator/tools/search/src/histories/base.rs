@@ -26,7 +26,6 @@ pub struct BaseScenario {
     state: PredictedState,
     /// The node that a `reload` step adds, and the text of a corosync.conf that lists that node.
     pub(super) added_node: Option<(NodeId, String)>,
-    pub(super) check: Option<HistoryCheck>,
     /// Whether generated changes of votes are limited, as `with_safe_votes` describes.
     pub(super) has_safe_votes: bool,
     /// Whether shrinking may simplify a clean stop, pause or restart of corosync to `kill`.
@@ -46,16 +45,6 @@ pub(crate) struct RunSettings {
     pub(crate) directory: Option<PathBuf>,
     /// The time limit for a run. Only a find that hangs has a timeout of its own.
     pub(crate) timeout: Option<Duration>,
-}
-
-/// The command of `--check`, which must succeed at the end of every history.
-#[derive(Clone, Debug)]
-pub struct HistoryCheck {
-    pub command: String,
-    /// The node of the program under test. The command runs only while corosync is up there.
-    pub node: NodeId,
-    /// Whether the command must also succeed after each generated step.
-    pub always: bool,
 }
 
 impl BaseScenario {
@@ -91,7 +80,6 @@ impl BaseScenario {
                 Some(_) => None,
             },
             scenario,
-            check: None,
             has_safe_votes: false,
             may_kill: false,
             is_complete: false,
@@ -127,12 +115,6 @@ impl BaseScenario {
         self
     }
 
-    #[must_use]
-    pub fn with_check(mut self, check: HistoryCheck) -> Self {
-        self.check = Some(check);
-        self
-    }
-
     /// Limits generated changes of votes to those that can neither cause a split brain nor leave
     /// the complete cluster without quorum.
     #[must_use]
@@ -141,11 +123,9 @@ impl BaseScenario {
         self
     }
 
-    /// Copies from `other` the rules of the search, which a scenario file does not store: the
-    /// command of `--check`, whether steps may risk a split brain, and whether shrinking may
-    /// simplify a step to `kill`.
+    /// Copies from `other` the rules of the search, which a scenario file does not store: whether
+    /// steps may risk a split brain, and whether shrinking may simplify a step to `kill`.
     pub(super) fn with_rules_of(mut self, other: &Self) -> Self {
-        self.check.clone_from(&other.check);
         self.has_safe_votes = other.has_safe_votes;
         self.may_kill = other.may_kill;
         self.state.permits_overlaps = other.state.permits_overlaps;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_scenario::{DaemonState, Losses, Operation, Step, When};
+use quorate_scenario::{Losses, Operation, Step, When};
 
 use super::base::{ADDED_NODE, BaseScenario};
 use super::faults;
@@ -18,9 +18,9 @@ pub(super) const STOPPING: Duration = Duration::from_millis(100);
 /// The user's scenario with added random steps, such as node failures and their repairs.
 ///
 /// Repairs follow the last random step, so that programs can finish. Paused nodes resume, and
-/// faults are switched off. Corosync starts on the node that runs the command of `--check`. If the
-/// scenario declares programs, all nodes and programs start and the network heals. With a
-/// `progress` or `eventually` property, `quorate run` makes such repairs itself.
+/// faults are switched off. If the scenario declares programs, all nodes and programs start and the
+/// network heals. With a `progress` or `eventually` property, `quorate run` makes such repairs
+/// itself.
 #[derive(Clone, Debug)]
 pub struct History {
     pub(super) base: Arc<BaseScenario>,
@@ -142,13 +142,6 @@ impl History {
         state
     }
 
-    /// Returns whether each generated step becomes exactly one step of the parsed scenario, so that
-    /// the measurements of a run can be matched to steps by index. With `--always`, a step's table
-    /// can also have a check, which parses as a second step.
-    pub(super) fn has_plain_steps(&self) -> bool {
-        self.base.check.as_ref().is_none_or(|check| !check.always)
-    }
-
     #[must_use]
     pub fn loses_writes(&self) -> bool {
         if let Some(losses) = &self.losses {
@@ -226,25 +219,8 @@ impl History {
             .into_iter()
             .flat_map(|name| faults::tables(name))
             .collect();
-        let check = self.base.check.as_ref();
-        // Write the random steps and the final repairs. The command of `--check` runs at the end,
-        // and with `--always` also after each step that leaves its node up.
-        let command = check.map(|check| toml::Value::from(check.command.as_str()));
-        let mut state = self.base.state();
-        let mut steps = Vec::new();
-        for step in self.steps.iter().cloned().chain(self.ending()) {
-            let mut text = step.to_toml();
-            if let Some(operation) = &step.operation {
-                state.carry_out(operation);
-            }
-            let is_up = |node| state.nodes.get(node) == Some(&DaemonState::Up);
-            let runs_check = check.is_some_and(|check| check.always && is_up(&check.node));
-            if let Some(command) = command.as_ref().filter(|_| runs_check) {
-                text += &format!("check = {command}\n");
-            }
-            steps.push(text);
-        }
-        steps.extend(command.map(|command| format!("[[step]]\ncheck = {command}\n")));
+        let steps = self.steps.iter().cloned().chain(self.ending());
+        let steps = Vec::from_iter(steps.map(|step| step.to_toml()));
         self.scenario_with(&fault_tables.join("\n"), &steps.join("\n"))
     }
 
@@ -310,20 +286,13 @@ impl History {
             return Vec::new();
         }
         let scenario = self.base.scenario();
-        let check = self.base.check.as_ref();
-        if scenario.properties.follow_repairs() && check.is_none() {
+        if scenario.properties.follow_repairs() {
             // With a `progress` or `eventually` property, the run repairs the cluster itself.
             return Vec::new();
         }
         let state = self.state_after(self.len());
         let heals = !scenario.programs.is_empty() && scenario.properties.progress.is_empty();
-        let mut repairs = state.repairs(&scenario.programs, heals);
-        // Unless all nodes start anyway, start the one that runs the check command.
-        if let Some(check) = check.filter(|_| !heals) {
-            repairs.extend(state.possible(&Operation::PowerOn(vec![check.node])));
-            repairs.extend(state.possible(&Operation::Up(vec![check.node])));
-            repairs.dedup();
-        }
+        let repairs = state.repairs(&scenario.programs, heals);
         repairs
             .into_iter()
             .map(|repair| Step::new(0, When::Idle, Some(repair)))

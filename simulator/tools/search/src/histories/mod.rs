@@ -56,8 +56,8 @@ mod stored;
 mod timing;
 mod votes;
 
+pub use base::BaseScenario;
 pub(crate) use base::{ADDED_NODE, RunSettings};
-pub use base::{BaseScenario, HistoryCheck};
 pub use generator::Generator;
 pub use history::History;
 pub use kind::StepKind;

@@ -151,7 +151,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Processes a run that has passed: counts its new behaviours, and keeps its history as a
-    /// parent if it is fresh, is repeatable and does not use `--always`.
+    /// parent if it is fresh and repeatable.
     fn learn(&mut self, planned: Planned, seen: Observations) {
         let Planned { run, history, .. } = planned;
         let known = self.behaviours.len();
@@ -163,7 +163,7 @@ impl<'a> Planner<'a> {
             self.novelty.last = Some(run);
         }
         let is_fresh = planned.parent.is_none();
-        if !(is_fresh && self.generator.is_repeatable() && history.has_plain_steps()) {
+        if !(is_fresh && self.generator.is_repeatable()) {
             return;
         }
         // Keep the points among the random steps, and count their steps from there.

@@ -45,8 +45,6 @@ pub struct Given {
     pub properties: Properties,
     /// Whether the command line has `--timeout`, which then overrides a find's stored timeout.
     pub has_timeout: bool,
-    /// The command of `--check`.
-    pub check: Option<String>,
 }
 
 /// A find with its stored programs and properties. `adopt` merges it with the present command.

@@ -10,7 +10,7 @@ use quorate_scenario::STEP_KEYS;
 use toml::{Table, Value};
 
 use super::properties::successors;
-use super::{Merge, Remark, command, list, set_list};
+use super::{Merge, Remark, list, set_list};
 
 impl Merge<'_> {
     /// Replaces the find's own steps by the present steps, and keeps the generated steps after
@@ -24,7 +24,6 @@ impl Merge<'_> {
             .or_else(|| count_own_steps(&own, &present));
         // If the boundary is unknown, treat all steps as generated, and replace none.
         let mut generated = own.split_off(count.unwrap_or(0));
-        self.update_checks(&mut generated);
 
         // `follow_checks` also adds remarks on the replaced checks, if it returns true.
         let can_replace = count.is_some()
@@ -63,38 +62,6 @@ impl Merge<'_> {
         }
         self.remarks.append(&mut remarks);
         true
-    }
-
-    /// Replaces the checks in the `generated` steps by the present `--check`. An essential check is
-    /// replaced only if the present command tests the same rule, or if the stored script is gone.
-    fn update_checks(&mut self, generated: &mut [Table]) {
-        for old in checks(generated) {
-            let is_essential = self.find.essential_commands.contains(&old);
-            let is_gone = command::is_gone(&old, self.find.directory.as_deref());
-            let new = match &self.given.check {
-                Some(new) if !is_essential || is_gone || command::are_same_rule(&old, new) => new,
-                // Replace a check whose script is gone by `true`. The step must stay, because later
-                // steps count their time from it.
-                None if is_gone && !is_essential => "true",
-                _ => {
-                    self.remarks.push(Remark::Kept {
-                        kind: "check",
-                        command: old.clone(),
-                    });
-                    let new = self.given.check.as_ref();
-                    self.remarks
-                        .extend(new.and_then(|new| Remark::of_same_tool(&old, new)));
-                    continue;
-                }
-            };
-            self.remarks.extend(Remark::of_property(&old, new));
-            for step in generated
-                .iter_mut()
-                .filter(|step| check(step) == Some(&old))
-            {
-                step.insert("check".to_owned(), new.into());
-            }
-        }
     }
 
     /// Replaces the `[[fault]]` tables if the present scenario has any. A stored fault stays if a

@@ -99,7 +99,7 @@ pub fn shrink_losses(history: &History, lost: &BTreeSet<String>, first_failing: 
 pub fn without_triggers(history: &History, waits: &[Duration]) -> Option<History> {
     let is_trigger = |step: &Step| matches!(step.when, When::Call(_) | When::Event(_));
     let waits = waits.get(history.first_step()..)?;
-    if !history.has_plain_steps() || !history.steps.iter().any(is_trigger) {
+    if !history.steps.iter().any(is_trigger) {
         return None;
     }
     Some(changed(history, |timed| {
