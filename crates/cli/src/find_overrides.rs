@@ -24,14 +24,10 @@ pub(crate) fn show(remarks: &[Remark]) {
 pub(crate) fn text(remark: &Remark) -> String {
     let short = |command: &str| truncate(&command.replace('\n', " "), COMMAND_WIDTH);
     match remark {
-        Remark::Replaced { stored, present } | Remark::Rewritten { stored, present } => {
+        Remark::Replaced { stored, present } => {
             format!("with '{}' in place of '{}'", short(present), short(stored))
         }
         Remark::Kept { kind, command } => format!("with its stored {kind} '{}'", short(command)),
-        Remark::SameTool(command) => format!(
-            "with '{}' although your command uses the same tool; to retire it, replace or delete it in the find's scenario.toml",
-            short(command)
-        ),
         Remark::Added(command) => format!("with '{}' in addition", short(command)),
         Remark::Unused(reason) => format!("without the program after --, because {reason}"),
         Remark::Present(part) => format!("with the present {part}"),

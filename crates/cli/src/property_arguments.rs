@@ -53,7 +53,7 @@ impl PropertyArguments {
     }
 
     /// Adds the properties of the command line, and `--within`, to `scenario`, whose commands run
-    /// in `directory`. If the scenario is a find, the new properties replace their stored versions.
+    /// in `directory`. A find also learns from them where its scripts have moved.
     pub(crate) fn add_to(
         &self,
         scenario: &mut Scenario,
@@ -61,7 +61,8 @@ impl PropertyArguments {
     ) -> anyhow::Result<()> {
         let given = self.given()?;
         if scenario.found_by.is_some() {
-            let (properties, remarks) = stored::merged_properties(scenario, &given, directory);
+            let (properties, remarks) =
+                stored::merged_properties(&scenario.properties, &given, directory)?;
             scenario.properties = properties;
             crate::find_overrides::show(&remarks);
         } else {

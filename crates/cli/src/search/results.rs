@@ -14,7 +14,6 @@ use anyhow::anyhow;
 use quorate_conf::input::is_stdio;
 use quorate_scenario::{Check, Verdict};
 use quorate_search::histories::History;
-use quorate_search::stored::Remark;
 use quorate_search::{FailedRun, Find, FindStatus, Options, Search, find_text};
 use quorate_timeline::text::plural;
 
@@ -172,7 +171,6 @@ fn test_cases(
         checks.push(Check::skipped("stored finds", Duration::ZERO, reason));
     }
     checks.extend(search.finds().iter().map(test_case_of_find));
-    checks.extend(search.finds().iter().flat_map(rewritten_properties));
     if let Some(retried) = &search.passed {
         let skipped = |what| Check::skipped(what, Duration::ZERO, "with the stored seed");
         checks.extend(retried.skipped.iter().map(skipped));
@@ -203,22 +201,6 @@ fn test_case_of_find(find: &Find) -> Check {
         _ => find.found().map(|found| found.failure.to_string()),
     };
     Check::new(name, Duration::ZERO, failure)
-}
-
-/// Returns skipped test cases that warn of a doubtful pass: `find` now passes, but the command line
-/// has replaced one of its properties. There is one case for each replaced command, which was not
-/// tested.
-fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
-    find.remarks
-        .iter()
-        .filter_map(|remark| match (remark, &find.status) {
-            (Remark::Rewritten { stored, present }, FindStatus::Passes(_)) => Some(Check::skipped(
-                format!("{}: '{stored}'", find.directory.display()),
-                Duration::ZERO,
-                format!("'{present}' has replaced it; to examine both, pass both"),
-            )),
-            _ => None,
-        })
 }
 
 /// Saves a history that has exceeded `--timeout` in parallel with other runs, but has passed alone,

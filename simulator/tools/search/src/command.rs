@@ -88,7 +88,7 @@ pub(crate) fn wrapped_by<'a>(wrapper: &str, command: &'a str) -> Option<&'a str>
 }
 
 /// Returns whether two commands have the same words, apart from the directories in paths.
-pub(crate) fn differ_only_in_paths(one: &str, other: &str) -> bool {
+fn differ_only_in_paths(one: &str, other: &str) -> bool {
     words(one)
         .into_iter()
         .map(file_name)
@@ -100,43 +100,33 @@ pub(crate) fn are_versions(one: &str, other: &str) -> bool {
     one == other || name(one).is_some_and(|own| name(other) == Some(own))
 }
 
-/// Returns whether the `present` command of a property or check tests the same rule as the `stored`
-/// command, and so can replace it.
-///
-/// That is the case if both start the same program or script of the user. A system tool such as
-/// grep serves many rules, so two commands that start such a tool may differ only in the paths of
-/// files that have moved.
-pub(crate) fn are_same_rule(stored: &str, present: &str) -> bool {
-    // A word counts as a moved file if it is a script or the program itself, or if its old
-    // directory is gone and its new directory exists.
-    let has_directory = |word: &str| Path::new(".").join(word).parent().is_some_and(Path::exists);
-    let has_moved = |old: &str, new: &str| {
-        is_script(old)
-            || subject(stored) == Some(old)
-            || (!has_directory(old) && has_directory(new))
+/// Returns that one of the `present` commands which stands for the `stored` command of a property or
+/// check: the same command, or else the same words with another directory if a script is gone.
+pub(crate) fn counterpart<'a>(
+    stored: &str,
+    mut present: impl Iterator<Item = &'a str> + Clone,
+    directory: Option<&Path>,
+) -> Option<&'a str> {
+    let is_gone_script = |word: &str| {
+        (is_script(word) || subject(stored) == Some(word)) && is_missing(stored, word, directory)
     };
-    let mut pairs = words(stored).into_iter().zip(words(present));
-    let starts_own_file = |command| subject(command).is_some_and(is_own_file);
-    (are_versions(stored, present) && (starts_own_file(stored) || starts_own_file(present)))
-        || (differ_only_in_paths(stored, present)
-            && pairs.all(|(old, new)| old == new || has_moved(old, new)))
+    let has_moved = |new: &&str| {
+        let mut pairs = words(stored).into_iter().zip(words(new));
+        differ_only_in_paths(stored, new)
+            && pairs.any(|(old, new)| old != new && is_gone_script(old))
+    };
+    let same = present.clone().find(|new| *new == stored);
+    same.or_else(|| present.find(has_moved))
 }
 
-/// Returns whether the program of a command is the user's, and not a tool of the system.
-fn is_own_file(word: &str) -> bool {
-    let is_of_system = ["/bin/", "/sbin/", "/usr/bin/", "/usr/sbin/"]
-        .iter()
-        .any(|it| word.starts_with(it));
-    is_script(word) || (word.contains('/') && !is_of_system)
-}
-
-/// Returns whether the script or program of a stored command has been deleted or moved: it exists
-/// neither in the working directory, nor in `directory` (where the command first ran), nor in
-/// `PATH`. In case of doubt, the answer is false.
+/// Returns whether the script or program of a stored command has been deleted or moved.
 pub(crate) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
-    let Some(file) = subject(command) else {
-        return false;
-    };
+    subject(command).is_some_and(|file| is_missing(command, file, directory))
+}
+
+/// Returns whether `file`, a word of `command`, exists neither in the working directory, nor in
+/// `directory`, nor in `PATH`. In case of doubt, the answer is false.
+fn is_missing(command: &str, file: &str, directory: Option<&Path>) -> bool {
     // After an expansion or a `cd`, only the shell knows which file the command means.
     let before = command.split(file).next().unwrap_or_default();
     let is_plain =
@@ -168,22 +158,18 @@ mod tests {
     }
 
     #[test]
-    fn same_tool_does_not_make_same_rule() {
+    fn only_same_words_replace_command_whose_script_is_gone() {
         for (stored, present, expected) in [
-            ("sh /old/rule.sh", "checks/rule.sh --strict", true),
-            ("./rule 1", "./rule 2", true),
+            ("sh /old/rule.sh safe", "sh checks/rule.sh safe", true),
             ("cat log | old/rule.sh", "cat log | new/rule.sh", true),
-            ("grep a /moved/away/log", "/bin/grep a src/log", true),
-            ("! grep a log", "! grep b log", false),
-            ("/usr/bin/test -e a", "/usr/bin/test -e b", false),
-            ("grep a $D/one/log", "grep a $D/two/log", false),
-            ("awk '/a/' log", "awk '/b/' log", false),
+            ("sh /old/rule.sh safe", "sh checks/rule.sh alive", false),
+            ("sh /old/rule.sh", "sh other.sh", false),
+            ("./Cargo.toml", "new/Cargo.toml", false),
+            ("test -e old/fixed", "test -e new/fixed", false),
+            ("sh rule.sh one/log", "sh rule.sh two/log", false),
         ] {
-            assert_eq!(
-                are_same_rule(stored, present),
-                expected,
-                "{stored}, {present}"
-            );
+            let found = counterpart(stored, [present].into_iter(), None);
+            assert_eq!(found.is_some(), expected, "{stored}, {present}");
         }
     }
 

@@ -1,16 +1,14 @@
 #!/bin/bash
-# A find keeps its properties and expectations, until the command line has their successors.
+# A find keeps its properties, and keeps its expectations until a scenario has others.
 build daemon
 echo 'test -e fixed' > rule.sh
 printf '%s\n' 'cluster.nodes = 2' 'main.command = ["./daemon"]' > s.toml
 
 case_missing_property_comes_from_find() {
-    for property in invariant check; do
-        fails search --finds $property --$property 'test -e fixed' -- ./daemon
-        fails search --finds $property --runs 0 --invariant true --junit report.xml -- ./daemon
-        has "it ran with its stored $property 'test -e fixed'"
-        has '<failure' report.xml
-    done
+    fails search --finds finds --invariant 'test -e fixed' -- ./daemon
+    fails search --finds finds --runs 0 --invariant true --junit report.xml -- ./daemon
+    has "it ran with its stored invariant 'test -e fixed'"
+    has '<failure' report.xml
 }
 
 case_same_command_as_other_kind_of_property_replaces_nothing() {
@@ -20,28 +18,58 @@ case_same_command_as_other_kind_of_property_replaces_nothing() {
     has "it ran with its stored invariant"
 }
 
-case_renamed_script_is_not_examined_until_it_is_given() {
-    fails search --finds finds --invariant 'sh rule.sh' -- ./daemon
-    touch fixed
-    mv rule.sh renamed.sh
-    fails search --finds finds --runs 0 --junit report.xml -- ./daemon
-    has 'not examined'
-    has '<failure' report.xml
-    passes search --finds finds --runs 0 --invariant 'sh renamed.sh' -- ./daemon
-    has "'sh renamed.sh' has replaced it"
-    passes search --retry --runs 1 --scenario finds/* --invariant 'sh renamed.sh'
-    passes quorate run --scenario finds/* --invariant 'sh renamed.sh'
+# Each row has what the user does, the invariant that is then given, and the outcome.
+case_no_command_lets_find_lose_its_property() {
+    # shellcheck disable=SC2016 # The script expands its argument.
+    echo 'test "$1" = alive || test -e fixed' > rules.sh
+    fails search --finds finds --invariant 'sh rules.sh safe' -- ./daemon
+    while IFS='|' read -r -u 3 change given outcome; do
+        eval "$change"
+        find=$(echo finds/*)
+        for command in "quorate run --scenario $find" "search --retry --runs 1 --scenario $find" 'search --runs 0 --finds finds'; do
+            read -ra words <<< "$command"
+            if [[ $outcome != gone ]]; then
+                "$outcome" "${words[@]}" --invariant "$given"
+            elif [[ $command = *--finds* ]]; then
+                fails "${words[@]}" --invariant "$given"
+                has "not examined: $find/scenario.toml:$(grep -n ^invariant "$find/scenario.toml" | cut -d : -f 1):"
+            else
+                is_refused "${words[@]}" --invariant "$given"
+                has "the script of 'sh rules.sh safe' is gone"
+            fi
+        done
+    done 3<< 'END'
+true|sh rules.sh alive|fails
+true|true|fails
+mkdir new; echo true > new/rules.sh|sh new/rules.sh safe|fails
+mv rules.sh new|sh new/rules.sh alive|gone
+cp new/rules.sh other.sh|sh other.sh safe|gone
+true|sh new/rules.sh safe|fails
+touch fixed|sh new/rules.sh safe|passes
+END
 }
 
-case_other_rule_with_same_tool_replaces_nothing_until_stored_rule_is_retired() {
+case_stored_rule_runs_until_it_is_edited() {
     touch fixed
-    for property in invariant check; do
-        fails search --finds $property --$property 'test -e obsolete' -- ./daemon
-        fails search --finds $property --runs 0 --$property 'test -e fixed' -- ./daemon
-        has retire
-        sed -i s/obsolete/fixed/ $property/*/scenario.toml
-        passes search --finds $property --runs 0 --$property 'test -e fixed' -- ./daemon
-    done
+    fails search --finds finds --invariant 'test -e obsolete' -- ./daemon
+    fails search --finds finds --runs 0 --invariant 'test -e fixed' -- ./daemon
+    sed -i s/obsolete/fixed/ finds/*/scenario.toml
+    passes search --finds finds --runs 0 --invariant 'test -e fixed' -- ./daemon
+}
+
+case_find_that_has_lost_its_failed_check_is_not_examined() {
+    cat s.toml - <<< 'step = [{ check = "sh rule.sh" }]' > checked.toml
+    cat s.toml - <<< 'step = [{ check = "sh rule.sh other" }]' > other.toml
+    fails search --scenario checked.toml --finds finds
+    touch fixed
+    fails search --scenario other.toml --finds finds --runs 0
+    has "not examined: it failed in the check 'sh rule.sh'"
+    mkdir new
+    mv rule.sh new
+    fails search --finds finds --runs 0
+    has "the script of 'sh rule.sh' is gone"
+    sed -i 's|rule.sh|new/&|' checked.toml
+    passes search --scenario checked.toml --finds finds --runs 0
 }
 
 case_corrected_step_counts_only_if_scenario_is_given() {

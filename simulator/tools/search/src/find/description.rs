@@ -85,7 +85,7 @@ impl Description {
         let mut description = self.clone();
         for remark in remarks {
             match remark {
-                Remark::Replaced { stored, present } | Remark::Rewritten { stored, present }
+                Remark::Replaced { stored, present }
                     if self.failed_command(scenario) == Some(stored) =>
                 {
                     description.failure = self.failure.replace(stored, present);

@@ -81,7 +81,7 @@ impl Find {
             .with_context(|| format!("--finds: {}", directory.join(DESCRIPTION).display()))?;
         let mut stored = StoredFind::load(&directory.join(SCENARIO))?;
         // If the user has edited the command of the failed property, it cannot be identified, so
-        // all stored properties must keep running.
+        // all stored commands count.
         let failed = description.failed_command(&stored.scenario);
         if failed.is_some() || !description.is_of_property() {
             stored.essential_commands = Vec::from_iter(failed.map(str::to_owned));

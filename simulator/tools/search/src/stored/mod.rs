@@ -5,8 +5,9 @@
 //! stores `./old/server` runs `./new/server` if that follows `--`. The rules are:
 //!
 //! 1. The find contributes its generated steps and faults, its seed and its schedule.
-//! 2. What the command gives explicitly replaces its counterpart in the find: programs, properties,
-//!    expectations, the scenario's own steps, and the cluster. A default replaces nothing.
+//! 2. What the command gives explicitly replaces its counterpart in the find: programs,
+//!    expectations, the scenario's own steps, and the cluster. A default replaces nothing. Properties
+//!    are added instead.
 //! 3. What the command lacks comes from the find, and runs with the present programs.
 //! 4. A find of other programs runs as it was stored.
 //!
@@ -54,8 +55,7 @@ pub struct StoredFind {
     table: Table,
     /// The working directory of the search that has made the find.
     directory: Option<PathBuf>,
-    /// The commands of the properties and checks that may have caused the stored failure. They keep
-    /// running even if the present command omits them, unless it has a replacement.
+    /// The commands of the properties and checks that may have caused the stored failure.
     pub(crate) essential_commands: Vec<String>,
     /// How many leading `[[step]]` tables the user wrote, if that is known.
     pub(crate) own_steps: Option<usize>,
@@ -73,17 +73,11 @@ pub struct Adopted {
 pub enum Remark {
     /// A program, property or check runs with another command.
     Replaced { stored: String, present: String },
-    /// Like `Replaced`, but the commands of the property or check differ in more than paths, and so
-    /// may test different things.
-    Rewritten { stored: String, present: String },
     /// The program with this command runs in addition, because it replaces no stored program.
     Added(String),
     /// A stored program, property or check still runs, because it has no replacement. `kind` is a
     /// word such as `check`.
     Kept { kind: &'static str, command: String },
-    /// This stored command still runs, although a present command starts the same tool, such as
-    /// grep, and may be meant as its replacement.
-    SameTool(String),
     /// The named part, such as `[expect]`, differs, and the present version is used.
     Present(&'static str),
     /// The named part differs, and the stored version is used.
@@ -96,23 +90,6 @@ pub enum Remark {
 }
 
 impl Remark {
-    /// Returns the remark for a property or check whose `stored` command is replaced by `present`,
-    /// or `None` if the two are equal.
-    fn of_property(stored: &str, present: &str) -> Option<Self> {
-        if command::differ_only_in_paths(stored, present) {
-            return Self::replaced(stored, present);
-        }
-        Some(Self::Rewritten {
-            stored: stored.to_owned(),
-            present: present.to_owned(),
-        })
-    }
-
-    /// Returns a `SameTool` remark if the two commands start the same tool.
-    fn of_same_tool(stored: &str, present: &str) -> Option<Self> {
-        (command::name(stored) == command::name(present)).then(|| Self::SameTool(stored.to_owned()))
-    }
-
     fn replaced(stored: &str, present: &str) -> Option<Self> {
         (stored != present).then(|| Self::Replaced {
             stored: stored.to_owned(),
@@ -130,6 +107,15 @@ pub enum AdoptError {
     /// The find tests other programs than the present command does. The list has their names.
     #[error("it is a find of other programs: {}", .0.join(", "))]
     OtherPrograms(Vec<String>),
+    #[error(
+        "{place}: the script of '{command}' is gone; give the same command with its new directory, or edit that line"
+    )]
+    ScriptGone { place: String, command: String },
+    /// The steps of the present scenario replace the step with this failed `check`.
+    #[error(
+        "it failed in the check '{0}', which your scenario no longer has; put that check back, or leave out --scenario"
+    )]
+    CheckLost(String),
     /// The merged scenario is invalid, for example because its steps do not fit the present
     /// cluster.
     #[error("the find does not fit the present cluster and programs: {0:#}")]
@@ -177,15 +163,22 @@ impl StoredFind {
     /// Merges this find with the present command. Returns the history to run, with remarks on what
     /// was replaced or kept.
     pub fn adopt(&self, given: &Given) -> Result<Adopted, AdoptError> {
+        let mut settings = self.settings(given);
+        // The stored directory is for finding the stored programs. Present programs do not need it.
+        if !given.programs.is_empty() {
+            settings.directory = None;
+        }
+        let directory = settings.directory.clone();
         let mut merge = Merge {
             find: self,
             given,
+            directory: directory.as_deref(),
             table: self.table.clone(),
             remarks: Vec::new(),
         };
         merge.programs()?;
-        merge.properties();
-        let own_steps = merge.steps();
+        merge.properties()?;
+        let own_steps = merge.steps()?;
         merge.faults();
         merge.cluster();
         merge.expectations();
@@ -193,11 +186,6 @@ impl StoredFind {
         let history = runnable(&merge.table, own_steps)?;
         if history.base_scenario().config != self.scenario.config {
             merge.remarks.push(Remark::Present("cluster"));
-        }
-        let mut settings = self.settings(given);
-        // The stored directory is for finding the stored programs. Present programs do not need it.
-        if !given.programs.is_empty() {
-            settings.directory = None;
         }
         Ok(Adopted {
             history: history.with_settings(settings),
@@ -249,6 +237,8 @@ fn runnable(table: &Table, own_steps: Option<usize>) -> Result<History, AdoptErr
 struct Merge<'a> {
     find: &'a StoredFind,
     given: &'a Given,
+    /// Where the find's commands may run in place of the working directory.
+    directory: Option<&'a Path>,
     table: Table,
     remarks: Vec<Remark>,
 }
@@ -368,7 +358,7 @@ fn with_added_node(cluster: &Table, files: &Table) -> Option<String> {
     Some(text)
 }
 
-/// Pairs stored items (programs, properties or checks) with their replacements. `successors[old]`
+/// Pairs stored programs with their replacements. `successors[old]`
 /// is the index of the present item that replaces the stored item `old`.
 ///
 /// Each entry that is still `None` gets the first of the `count` present items that is unused, and

@@ -1,21 +1,20 @@
 //! Puts the present scenario's own steps and faults before those that the search has generated.
 //!
 //! The steps of a find are the user's *own* steps as they were then, followed by the generated
-//! steps. If the user has since edited the scenario, its *present* steps replace the first part,
-//! unless that would lose the check that has failed.
+//! steps. If the user has since edited the scenario, its *present* steps replace the first part.
+//! A find that thereby loses the check that has failed cannot be examined.
 
 use std::collections::BTreeSet;
 
-use quorate_scenario::STEP_KEYS;
+use quorate_scenario::{CheckCommand, ConditionKind, STEP_KEYS};
 use toml::{Table, Value};
 
-use super::properties::successors;
-use super::{Merge, Remark, list, set_list};
+use super::{AdoptError, Merge, Remark, command, list, set_list};
 
 impl Merge<'_> {
     /// Replaces the find's own steps by the present steps, and keeps the generated steps after
     /// them. Returns the number of own steps in the result, if that is known.
-    pub(super) fn steps(&mut self) -> Option<usize> {
+    pub(super) fn steps(&mut self) -> Result<Option<usize>, AdoptError> {
         let present = list(&self.given.keys, "step");
         let mut own = list(&self.table, "step");
         let mut count = self
@@ -25,10 +24,10 @@ impl Merge<'_> {
         // If the boundary is unknown, treat all steps as generated, and replace none.
         let mut generated = own.split_off(count.unwrap_or(0));
 
-        // `follow_checks` also adds remarks on the replaced checks, if it returns true.
-        let can_replace = count.is_some()
-            && self.given.keys.contains_key("step")
-            && self.follow_checks(&own, &present);
+        let can_replace = count.is_some() && self.given.keys.contains_key("step");
+        if can_replace {
+            self.follow_checks(&own, &present)?;
+        }
         if without_defaults(&own) != without_defaults(&present) {
             if can_replace {
                 self.remarks.push(Remark::Present("steps of the scenario"));
@@ -41,27 +40,40 @@ impl Merge<'_> {
             own = present;
         }
         own.append(&mut generated);
+        self.ensure_scripts(&own)?;
         set_list(&mut self.table, "step", own);
-        count
+        Ok(count)
     }
 
-    /// Returns whether the `present` steps may replace the `stored` own steps. They may not if an
-    /// *essential* check, which may have caused the failure, has no counterpart in `present`. If
-    /// they may, adds a remark on each check that changes.
-    fn follow_checks(&mut self, stored: &[Table], present: &[Table]) -> bool {
-        let stored = checks(stored);
-        let present = checks(present);
-        let successors = successors(&stored, &present, self.find.directory.as_deref());
-        let mut remarks = Vec::new();
-        for (old, successor) in stored.iter().zip(successors) {
-            match successor {
-                Some(index) => remarks.extend(Remark::of_property(old, &present[index])),
-                None if self.find.essential_commands.contains(old) => return false,
+    /// Adds a remark on each check of the `stored` own steps whose script has moved. Fails if the
+    /// `present` steps lack a check that may have caused the failure.
+    fn follow_checks(&mut self, stored: &[Table], present: &[Table]) -> Result<(), AdoptError> {
+        for old in BTreeSet::from_iter(stored.iter().filter_map(check)) {
+            let is_essential = self.find.essential_commands.iter().any(|it| it == old);
+            match command::counterpart(old, present.iter().filter_map(check), self.directory) {
+                Some(new) => self.remarks.extend(Remark::replaced(old, new)),
+                None if is_essential => return Err(AdoptError::CheckLost(old.to_owned())),
                 None => {}
             }
         }
-        self.remarks.append(&mut remarks);
-        true
+        Ok(())
+    }
+
+    /// Fails if the script of a stored check is gone, and the merged `steps` still run it.
+    fn ensure_scripts(&self, steps: &[Table]) -> Result<(), AdoptError> {
+        let scenario = &self.find.scenario;
+        for condition in scenario.steps.iter().flat_map(|step| &step.conditions) {
+            if let ConditionKind::Command(CheckCommand { command, .. }) = &condition.kind
+                && steps.iter().any(|step| check(step) == Some(command))
+                && command::is_gone(command, self.directory)
+            {
+                return Err(AdoptError::ScriptGone {
+                    place: scenario.place(condition.line).to_string(),
+                    command: command.clone(),
+                });
+            }
+        }
+        Ok(())
     }
 
     /// Replaces the `[[fault]]` tables if the present scenario has any. A stored fault stays if a
@@ -111,12 +123,6 @@ fn operation(step: &Table) -> Option<(&String, &Value)> {
 
 fn check(step: &Table) -> Option<&str> {
     step.get("check")?.as_str()
-}
-
-/// Returns the distinct commands of the key `check` in these steps.
-fn checks(steps: &[Table]) -> Vec<String> {
-    let commands = BTreeSet::from_iter(steps.iter().filter_map(check));
-    commands.into_iter().map(str::to_owned).collect()
 }
 
 /// Removes the key `pace` from steps before they are compared, because a find omits the default
