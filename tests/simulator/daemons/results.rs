@@ -182,7 +182,7 @@ fn search_of_ended_program_fails_without_property_or_fault() {
 
 #[quorate_testkit::test]
 fn search_has_no_verdict_if_named_disk_error_hits_nothing() {
-    let shell = Shell::new("named");
+    let shell = inputs();
     for (directory, operations, allowed, status) in [
         ("$QUORATE_NODE_DIR", "disk_error", "", 0),
         (".", "disk_error", "", 125),
