@@ -28,7 +28,7 @@ const LIFE: [(&str, &str, i32, usize, &str); 14] = [
     ("true", REGRESSION, 123, FIRST, "service: serving without quorum"),
     ("echo fixed > build", NIGHTLY, 0, FIRST + THOROUGH + HISTORIES, "in 100 runs"),
     ("true", NIGHTLY, 0, FIRST + FRESH + HISTORIES, "in 3 runs with other seeds and timings, after 100"),
-    ("mkdir t; mv safe.sh t", "--runs 0 -- ./service", 123, FIRST, "not examined"),
+    ("mkdir t; mv safe.sh t", "--runs 0 -- ./service", 123, FIRST - 1, "not examined"),
     ("sed -i 's|safe.sh|t/&|' service.toml", REGRESSION, 0, FIRST + THOROUGH, "'sh t/safe.sh' in place of"),
     ("echo broken > build", NIGHTLY, 123, FIRST + HISTORIES, "still fails; found by"),
     ("sed -i 's/breaker: 0/breaker: 1/' corosync.conf", NIGHTLY, 0, FIRST + THOROUGH + HISTORIES, "with the present cluster"),
