@@ -1,6 +1,5 @@
 //! Models of the handle table and of per-process state after fork.
 
-use std::assert_matches;
 use crate::error::Failure;
 use crate::handles::{Handles, try_box};
 use crate::per_process::PerProcess;
@@ -9,6 +8,7 @@ use loom::cell::UnsafeCell;
 use loom::sync::Arc;
 use loom::sync::atomic::{AtomicUsize, Ordering};
 use loom::thread;
+use std::assert_matches;
 
 /// A value that detects use after drop and concurrent mutation.
 struct Session {

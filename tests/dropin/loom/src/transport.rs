@@ -1,6 +1,5 @@
 //! Models of the ring of `quorate-ipc` and its semaphore.
 
-use std::assert_matches;
 use crate::atomic::{AtomicU32, AtomicU64, Ordering};
 use crate::error::Error;
 use crate::futex;
@@ -9,6 +8,7 @@ use crate::ring::{SharedRing, Words, produce};
 use crate::semaphore;
 use loom::sync::Arc;
 use loom::thread;
+use std::assert_matches;
 
 /// Runs a model in every order with at most this many preemptions.
 fn bounded(switches: usize, model: impl Fn() + Send + Sync + 'static) {
