@@ -228,10 +228,13 @@ impl Cluster {
         std::mem::take(&mut self.events.log)
     }
 
-    /// Discards the log and the history of the links, so that the cost of cloning the cluster does
-    /// not grow with time. The links' statistics are wrong afterwards.
+    /// Discards the log, the operations for the nodes' machines and programs, and the history of the
+    /// links, so that the cost of cloning the cluster does not grow with time. The links' statistics
+    /// are wrong afterwards.
     pub(crate) fn forget_past(&mut self) {
         self.take_log();
+        self.pending.machine_operations.clear();
+        self.pending.program_actions.clear();
         self.network.forget_history();
     }
 

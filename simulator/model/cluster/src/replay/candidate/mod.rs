@@ -380,9 +380,10 @@ mod tests {
         candidate.cluster.start_all().unwrap();
         let mut size_after = |flaps: usize| {
             for _ in 0..flaps {
-                candidate.cluster.partition(&[ids(&[3])]).unwrap();
+                let split = Operation::Partition(vec![ids(&[3])]);
+                candidate.cluster.operate(&split).unwrap();
                 candidate.cluster.run_until_idle();
-                candidate.cluster.heal();
+                candidate.cluster.operate(&Operation::Heal).unwrap();
                 candidate.cluster.run_until_idle();
             }
             candidate.cluster.take_outputs();
