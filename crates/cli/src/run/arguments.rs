@@ -215,8 +215,6 @@ impl Arguments {
             }
         };
         let directory = self.cluster.directory(&scenario);
-        self.properties
-            .add_to(&mut scenario, directory.as_deref())?;
         scenario.timeout = self.timeout.or(scenario.timeout);
         scenario.is_in_search = self.in_search;
         // Decide which programs run on which nodes.
@@ -227,6 +225,8 @@ impl Arguments {
         // then stay.
         let is_typed = placement.typed.is_some();
         let directory = if is_typed { None } else { directory };
+        self.properties
+            .add_to(&mut scenario, directory.as_deref())?;
         let mut foreground = distribute_programs(placement, &mut scenario);
         let stops_at_end = self.stop_at_end || scenario.main.is_some();
         if let (Some(main), false) = (foreground.first_mut(), stops_at_end) {

@@ -19,7 +19,7 @@ use anyhow::{Context as _, anyhow, bail};
 use quorate_scenario::{Main, Program, Scenario};
 use quorate_search::base_scenario;
 use quorate_search::histories::{BaseScenario, Generator, History, StepKind};
-use quorate_search::stored::{Adopted, Given, GivenPrograms, StoredFind};
+use quorate_search::stored::{AdoptError, Adopted, Given, GivenPrograms, StoredFind};
 use toml::{Table, Value};
 
 use super::arguments::Arguments;
@@ -122,7 +122,10 @@ impl Arguments {
         let combined = self.combine(options, false)?;
         let adopted =
             StoredFind::new(file, find.scenario, &find.text, find.files)?.adopt(&combined.given);
-        let adopted = adopted.with_context(|| file.display().to_string())?;
+        let adopted = adopted.map_err(|error| match error {
+            AdoptError::ScriptGone { .. } => anyhow!(error),
+            error => anyhow!(error).context(file.display().to_string()),
+        })?;
         Ok((Work::Retry(adopted), combined))
     }
 

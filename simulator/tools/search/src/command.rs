@@ -100,23 +100,53 @@ pub(crate) fn are_versions(one: &str, other: &str) -> bool {
     one == other || name(one).is_some_and(|own| name(other) == Some(own))
 }
 
-/// Returns that one of the `present` commands which stands for the `stored` command of a property or
-/// check: the same command, or else the same words with another directory if a script is gone.
+/// Returns that one of the `present` commands which stands for `old`, one of the `stored` commands of
+/// properties or checks: the same command, or else the same words with another directory if a script
+/// is gone. Among scripts of one name, the directories must leave no doubt.
 pub(crate) fn counterpart<'a>(
-    stored: &str,
-    mut present: impl Iterator<Item = &'a str> + Clone,
+    old: &str,
+    stored: &[&str],
+    present: &[&'a str],
     directory: Option<&Path>,
 ) -> Option<&'a str> {
+    if let Some(same) = present.iter().find(|new| **new == old) {
+        return Some(same);
+    }
     let is_gone_script = |word: &str| {
-        (is_script(word) || subject(stored) == Some(word)) && is_missing(stored, word, directory)
+        (is_script(word) || subject(old) == Some(word)) && is_missing(old, word, directory)
     };
-    let has_moved = |new: &&str| {
-        let mut pairs = words(stored).into_iter().zip(words(new));
-        differ_only_in_paths(stored, new)
-            && pairs.any(|(old, new)| old != new && is_gone_script(old))
+    let has_moved = |new: &str| {
+        let mut pairs = words(old).into_iter().zip(words(new));
+        pairs.any(|(before, after)| before != after && is_gone_script(before))
     };
-    let same = present.clone().find(|new| *new == stored);
-    same.or_else(|| present.find(has_moved))
+    present.iter().copied().find(|new| {
+        has_moved(new) && closest(old, present) == Some(new) && closest(new, stored) == Some(old)
+    })
+}
+
+/// Returns the only one of `others` that has the words of `command`, and the most of its directories.
+fn closest<'a>(command: &str, others: &[&'a str]) -> Option<&'a str> {
+    let likeness = |other: &str| -> usize {
+        let common = |(one, other): (&str, &str)| {
+            let parts = one.rsplit('/').zip(other.rsplit('/'));
+            parts.take_while(|(one, other)| one == other).count()
+        };
+        words(command)
+            .into_iter()
+            .zip(words(other))
+            .map(common)
+            .sum()
+    };
+    let alike = || {
+        others
+            .iter()
+            .copied()
+            .filter(|it| differ_only_in_paths(command, it))
+    };
+    let best = alike().max_by_key(|it| likeness(it))?;
+    alike()
+        .all(|it| it == best || likeness(it) < likeness(best))
+        .then_some(best)
 }
 
 /// Returns whether the script or program of a stored command has been deleted or moved.
@@ -129,8 +159,9 @@ pub(crate) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
 fn is_missing(command: &str, file: &str, directory: Option<&Path>) -> bool {
     // After an expansion or a `cd`, only the shell knows which file the command means.
     let before = command.split(file).next().unwrap_or_default();
-    let is_plain =
-        !file.contains(['$', '~', '*']) && !before.contains('$') && !words(before).contains(&"cd");
+    let is_plain = !file.contains(['$', '~', '*', '<', '>'])
+        && !before.contains('$')
+        && !words(before).contains(&"cd");
     let search_path = std::env::var_os("PATH").unwrap_or_default();
     let exists = Path::new(file).exists()
         || directory.is_some_and(|it| it.join(file).exists())
@@ -168,8 +199,21 @@ mod tests {
             ("test -e old/fixed", "test -e new/fixed", false),
             ("sh rule.sh one/log", "sh rule.sh two/log", false),
         ] {
-            let found = counterpart(stored, [present].into_iter(), None);
+            let found = counterpart(stored, &[stored], &[present], None);
             assert_eq!(found.is_some(), expected, "{stored}, {present}");
+        }
+    }
+
+    #[test]
+    fn scripts_of_one_name_are_told_apart_by_their_directories() {
+        let stored = ["sh a/rule.sh", "sh b/rule.sh"];
+        for (present, expected) in [
+            (&["sh a/rule.sh"][..], None),
+            (&["sh new/rule.sh"], None),
+            (&["sh new/a/rule.sh"], None),
+            (&["sh a/rule.sh", "sh x/b/rule.sh"], Some("sh x/b/rule.sh")),
+        ] {
+            assert_eq!(counterpart(stored[1], &stored, present, None), expected);
         }
     }
 
@@ -183,6 +227,7 @@ mod tests {
             ("\"$HOME\"/missing", false),
             ("cd tests && ./missing", false),
             ("awk '/missing/' log", false),
+            ("exec >/dev/null; true", false),
         ] {
             assert_eq!(is_gone(command, None), expected, "{command}");
         }

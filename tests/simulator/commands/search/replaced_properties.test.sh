@@ -49,6 +49,15 @@ touch fixed|sh new/rules.sh safe|passes
 END
 }
 
+case_script_is_gone_if_given_program_runs_in_another_directory() {
+    mkdir below
+    mv rule.sh below
+    fails search --finds finds --invariant 'sh below/rule.sh' -- ./daemon
+    cd below || exit
+    touch fixed
+    passes quorate run --scenario ../finds/* --invariant 'sh rule.sh' -- ../daemon
+}
+
 case_stored_rule_runs_until_it_is_edited() {
     touch fixed
     fails search --finds finds --invariant 'test -e obsolete' -- ./daemon
@@ -67,7 +76,7 @@ case_find_that_has_lost_its_failed_check_is_not_examined() {
     mkdir new
     mv rule.sh new
     fails search --finds finds --runs 0
-    has "the script of 'sh rule.sh' is gone"
+    has 'not examined'
     sed -i 's|rule.sh|new/&|' checked.toml
     passes search --scenario checked.toml --finds finds --runs 0
 }

@@ -51,9 +51,10 @@ fn merge_kind(
     remarks: &mut Vec<Remark>,
 ) -> Result<Vec<Property>, AdoptError> {
     let mut merged = stored.to_vec();
+    let [stored_commands, given_commands] =
+        [stored, given].map(|list| Vec::from_iter(list.iter().map(|it| it.command.as_str())));
     for old in &mut merged {
-        let commands = given.iter().map(|new| new.command.as_str());
-        match command::counterpart(&old.command, commands, directory) {
+        match command::counterpart(&old.command, &stored_commands, &given_commands, directory) {
             Some(present) => {
                 remarks.extend(Remark::replaced(&old.command, present));
                 present.clone_into(&mut old.command);

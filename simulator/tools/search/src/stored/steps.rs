@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_scenario::{CheckCommand, ConditionKind, STEP_KEYS};
+use quorate_scenario::STEP_KEYS;
 use toml::{Table, Value};
 
 use super::{AdoptError, Merge, Remark, command, list, set_list};
@@ -40,7 +40,6 @@ impl Merge<'_> {
             own = present;
         }
         own.append(&mut generated);
-        self.ensure_scripts(&own)?;
         set_list(&mut self.table, "step", own);
         Ok(count)
     }
@@ -48,29 +47,14 @@ impl Merge<'_> {
     /// Adds a remark on each check of the `stored` own steps whose script has moved. Fails if the
     /// `present` steps lack a check that may have caused the failure.
     fn follow_checks(&mut self, stored: &[Table], present: &[Table]) -> Result<(), AdoptError> {
-        for old in BTreeSet::from_iter(stored.iter().filter_map(check)) {
+        let [stored, present] =
+            [stored, present].map(|it| Vec::from_iter(it.iter().filter_map(check)));
+        for old in BTreeSet::from_iter(stored.iter().copied()) {
             let is_essential = self.find.essential_commands.iter().any(|it| it == old);
-            match command::counterpart(old, present.iter().filter_map(check), self.directory) {
+            match command::counterpart(old, &stored, &present, self.directory) {
                 Some(new) => self.remarks.extend(Remark::replaced(old, new)),
                 None if is_essential => return Err(AdoptError::CheckLost(old.to_owned())),
                 None => {}
-            }
-        }
-        Ok(())
-    }
-
-    /// Fails if the script of a stored check is gone, and the merged `steps` still run it.
-    fn ensure_scripts(&self, steps: &[Table]) -> Result<(), AdoptError> {
-        let scenario = &self.find.scenario;
-        for condition in scenario.steps.iter().flat_map(|step| &step.conditions) {
-            if let ConditionKind::Command(CheckCommand { command, .. }) = &condition.kind
-                && steps.iter().any(|step| check(step) == Some(command))
-                && command::is_gone(command, self.directory)
-            {
-                return Err(AdoptError::ScriptGone {
-                    place: scenario.place(condition.line).to_string(),
-                    command: command.clone(),
-                });
             }
         }
         Ok(())
