@@ -57,13 +57,13 @@ class Connection:
                 with connection.makefile("rb") as stream:
                     line = stream.readline()
             except OSError as error:
-                raise Error(f"the cluster has ended: {error}") from None
+                raise Error(self._crash() or f"the cluster has ended: {error}") from None
             finally:
                 # After an interrupt, a late reply must not be taken for that of the next request.
                 if not line:
                     self.close()
         if not line.endswith(b"\n"):
-            raise Error("the cluster has ended")
+            raise Error(self._crash() or "the cluster has ended")
         reply: dict[str, Any] = json.loads(line)
         if (version := reply.get("version", 1)) != VERSION:
             self.close()
@@ -74,6 +74,14 @@ class Connection:
         if reply["reply"] == "refused":
             raise _REFUSALS.get(reply["kind"], Error)(reply["text"])
         return reply
+
+    def _crash(self) -> str | None:
+        """Returns the message that a crashed server has left beside its directory. Any user can create that file."""
+        path = Path(f"{self.directory}+crash")
+        with contextlib.suppress(OSError):
+            if path.lstat().st_uid == os.geteuid():
+                return path.read_text(encoding="utf-8")
+        return None
 
     def _wait_while_stopping(self, connection: socket.socket) -> None:
         """Programs may take longer to stop than the limit allows. Meanwhile the server answers other connections."""

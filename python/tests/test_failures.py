@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 import quorate
+from quorate._control import Connection
 
 CRASH = "kill -SEGV $$"
 
@@ -321,3 +322,9 @@ def test_daemon_of_shell_that_keeps_sigterm_gets_its_own():
     with quorate.Cluster() as cluster:
         cluster.node(1).spawn(wrapper)
         cluster.power_off(1)
+
+
+def test_message_of_crashed_cluster_is_raised(tmp_path):
+    (tmp_path / "gone+crash").write_text("the cluster has crashed: time went back")
+    with pytest.raises(quorate.Error, match="time went back"):
+        Connection(tmp_path / "gone").status()

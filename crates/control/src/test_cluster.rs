@@ -8,7 +8,7 @@ use std::sync::mpsc;
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
-use quorate_control_protocol::{Client, ClientError, ClusterName};
+use quorate_control_protocol::{Client, ClientError, ClusterName, crash};
 use quorate_event_loop::{
     Backend as _, DriverError, EventLoop, Programs, Simulated, Stop, Testbed, findings, judge,
 };
@@ -130,8 +130,10 @@ impl TestCluster {
         // The request fails if another client has stopped the cluster. The thread is then ending
         // anyway.
         let _ = self.client().and_then(Client::stop);
-        let panicked = |_| vec!["the thread of the cluster has panicked".to_owned()];
-        thread.join().unwrap_or_else(panicked)
+        thread.join().unwrap_or_else(|_| {
+            let message = crash::message(&self.name.directory());
+            vec![message.unwrap_or("the cluster has crashed".to_owned())]
+        })
     }
 }
 
@@ -165,7 +167,8 @@ impl Programs for NoPrograms {
 /// Runs the cluster's event loop until the cluster is stopped. Prints the cluster's warnings, and
 /// returns the messages of its failures.
 fn serve_until_stopped(mut server: EventLoop<'_>) -> Vec<String> {
-    let error = server.run(&mut NoPrograms).err();
+    let directory = server.testbed.directory().to_owned();
+    let error = crash::recording(&directory, || server.run(&mut NoPrograms)).err();
     let mut verdict = Verdict::new(server.testbed.state.scenario);
     judge::conclude(&mut verdict, &mut server.testbed, None);
     let summary = server.announce(&verdict);

@@ -1,6 +1,6 @@
 //! `TestCluster::stop` reports a step that the cluster cannot take, and a panic of its thread.
 
-use quorate_control::{Pace, Request, TestCluster};
+use quorate_control::{ClientError, Pace, Request, TestCluster};
 use quorate_scenario::Scenario;
 use std::assert_matches;
 
@@ -28,5 +28,14 @@ fn panic_of_clusters_thread_is_failure() {
     break_log.send(()).unwrap();
     // The thread ends before or after its reply.
     let _ = cluster.client().unwrap().change("kill = 3");
-    assert_eq!(cluster.stop(), ["the thread of the cluster has panicked"]);
+    let message = "the cluster has crashed: the log is broken";
+    assert_eq!(cluster.stop(), [message]);
+    let error = cluster.client().unwrap_err().to_string();
+    assert!(error.ends_with(message), "{error}");
+
+    // The message does not outlast the next cluster of the name.
+    let scenario = Scenario::parse("test", "cluster.nodes = 3", &|name| Err(name.to_owned()));
+    let mut next = TestCluster::start(&name, scenario.unwrap(), Pace::Manual).unwrap();
+    assert_eq!(next.stop(), [""; 0]);
+    assert_matches!(next.client(), Err(ClientError::NoSuchCluster(_)));
 }

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, bail};
 use nix::unistd::getppid;
-use quorate_control_protocol::ClusterName;
+use quorate_control_protocol::{ClusterName, crash};
 use quorate_event_loop::{DriverError, findings, start_connector};
 use quorate_ipc::server::remove_tree;
 use quorate_preload_protocol::programs::LIBRARY;
@@ -210,7 +210,7 @@ fn serve(
     let (mut events, mut programs) = setup
         .start(write)
         .map_err(|error| name_error(name, error))?;
-    let directory = events.testbed.directory();
+    let directory = &events.testbed.directory().to_owned();
     // Programs that are confined separately reach each other's abstract sockets through the
     // connector.
     start_connector(directory)?;
@@ -236,7 +236,9 @@ fn serve(
         owner: owner.as_ref().map(OwnedFd::as_fd),
         captures_syslog: arguments.owners_files.is_some(),
     };
-    let verdict = quorate_programs::serve(&mut events, &mut programs, options, announce)?;
+    let verdict = crash::recording(directory, || {
+        quorate_programs::serve(&mut events, &mut programs, options, announce)
+    })?;
     print_verdict(&verdict);
     if let Some(shortage) = findings::shortage(&events.testbed) {
         bail!("{shortage}");
