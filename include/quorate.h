@@ -33,7 +33,9 @@
  * --pace real. A test that hangs gets a message on standard error after some seconds.
  *
  * quorate_use_node() leads the test and its children to a node, with Quorate's client libraries and
- * with corosync's. Their clocks and timeouts follow virtual time if they are started with
+ * with corosync's. The programs that the test executes run in virtual time. While the test asks for
+ * no time, their timeouts expire after the same real time, and virtual time advances with them. The
+ * test's own clocks follow virtual time if it is started with
  * LD_PRELOAD=$(pkg-config --variable=preload quorate).
  *
  * quorate_wait_idle() ignores a program that has not connected yet. After fork() and exec(), wait

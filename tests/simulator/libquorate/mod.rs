@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Library, Load, Process};
+use quorate_testkit::random::is_long;
+use quorate_testkit::{CProgram, Library, Load, Process, Scratch};
 use quorate_testkit::{command, source_root, wait_until};
 
 const NAMES: [&str; 2] = ["original", "ours"];
@@ -50,11 +51,61 @@ fn use_node_keeps_test_from_machines_corosync() {
         let options = ["-q", "--real", "--nodes=1", "--", "env", "-u", "LD_PRELOAD"];
         let words = [&*path, &command, program.to_str().expect("a path is text")];
         let run = |mode| command::quorate(&[&options[..], &words, &[mode]].concat());
-        let simulated = "test: 3 votes\nchild: 3 votes, real time, node2\n";
+        let simulated = "test: 3 votes\nchild: 3 votes, node2\n";
         assert_eq!(command::printed(&run("late")), simulated, "{library:?}");
         let expected = format!("before: 1 votes\n{simulated}");
         assert_eq!(command::printed(&run("early")), expected, "{library:?}");
     }
+}
+
+/// The ways in which `any_moment.c` starts its daemon, each with a habit and the test's status.
+const DAEMONS: [(&str, &str, i32); 10] = [
+    ("exec", "prompt", 0),
+    ("exec", "ticks", 0),
+    ("exec", "careless", 1),
+    ("exec", "resigns", 1),
+    ("fork", "prompt", 0),
+    ("fork", "ticks", 0),
+    ("fork", "careless", 1),
+    ("bare", "prompt", 0),
+    ("bare", "ticks", 0),
+    ("bare", "careless", 1),
+];
+
+/// A test of this directory on Quorate's libvotequorum, without the preload library.
+fn plain_test(name: &str) -> PathBuf {
+    let program = CProgram::new(name).source(&format!("tests/simulator/libquorate/{name}.c"));
+    program.ours().link("quorate").link("votequorum").build()
+}
+
+#[quorate_testkit::test("build cc")]
+fn random_test_fails_only_broken_daemons() {
+    let program = plain_test("any_moment");
+    let scratch = Scratch::new("any-moment");
+    let rounds = if is_long() { 50 } else { 4 };
+    for (seed, (start, habit, status)) in DAEMONS.repeat(rounds).into_iter().enumerate() {
+        let mut command = Command::new("timeout");
+        command.arg("300").arg(&program);
+        command.args([&seed.to_string(), start, habit]);
+        run_with(command.current_dir(scratch.path()), Library::Ours);
+        let output = command.output().expect("the test starts");
+        assert_eq!(
+            output.status.code(),
+            Some(status),
+            "{command:?}: {output:?}"
+        );
+    }
+}
+
+#[quorate_testkit::test("build cc")]
+fn sleeping_child_is_awaited_or_leaves_no_verdict() {
+    let mut command = Command::new(plain_test("sleeping_children"));
+    run_with(&mut command, Library::Ours);
+    let output = command.output().expect("the test starts");
+    let expected = "a child's sleep ends with 0\nafter 200 ms\nno verdict: 1\n";
+    assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(errors.contains("has missed a change"), "{errors}");
 }
 
 fn build() -> PathBuf {

@@ -37,10 +37,10 @@ int main(int argc, char **argv)
     if (strcmp(argv[1], "child") == 0) {
         char name[64];
 
-        /* In virtual time this would last until the test advances it. */
+        /* The test waits for this child, and asks for no time. */
         usleep(1000);
         gethostname(name, sizeof(name));
-        printf("child: %u votes, real time, %s\n", votes(), name);
+        printf("child: %u votes, %s\n", votes(), name);
         return 0;
     }
     if (strcmp(argv[1], "early") == 0) {

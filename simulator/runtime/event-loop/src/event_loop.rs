@@ -20,12 +20,13 @@ use std::time::Duration;
 use quorate_control_protocol::{ClusterName, Summary};
 use quorate_scenario::Verdict;
 use quorate_schedule::{
-    Agenda, FIRST_POLL, Influence, Next, Output, Pace, ProgramsState, TimeRequest,
+    Agenda, FIRST_POLL, Findings as _, Influence, Next, Output, POLL, Pace, ProgramsState,
+    TimeRequest,
 };
 
 use crate::control_server::ControlServer;
 use crate::error::Result;
-use crate::test_process::Watchdog;
+use crate::test_process::{Children, Watchdog};
 use crate::testbed::Testbed;
 use crate::{advance, judge, lockstep, program_state};
 
@@ -113,6 +114,7 @@ pub struct EventLoop<'a> {
     pub testbed: Testbed<'a>,
     control: ControlServer,
     watchdog: Watchdog,
+    children: Children,
 }
 
 impl<'a> EventLoop<'a> {
@@ -129,6 +131,7 @@ impl<'a> EventLoop<'a> {
             testbed,
             control,
             watchdog: Watchdog::new(),
+            children: Children::default(),
         })
     }
 
@@ -179,6 +182,7 @@ impl<'a> EventLoop<'a> {
                 self.control.serve(&mut self.testbed, is_readable)?,
                 programs.follow(&mut self.testbed)?,
                 self.control.send_replies(),
+                self.time_children(),
                 self.explain_hangs(),
                 self.testbed.frame_timeout(),
             ];
@@ -206,6 +210,17 @@ impl<'a> EventLoop<'a> {
             .wait(timeout.into_iter().chain(limit).min())
     }
 
+    /// Returns the real time until virtual time must advance for a child of a C test.
+    fn time_children(&mut self) -> Timeout {
+        let scheduler = self.testbed.scheduler();
+        if scheduler.pace() != Pace::Manual {
+            return None;
+        }
+        let deadlines = scheduler.findings().deadlines_of_processes();
+        let left = self.children.update(self.testbed.now(), &deadlines)?;
+        Some(if left.is_zero() { POLL } else { left })
+    }
+
     /// Looks for tests that are stuck in a call of a client library, and writes the likely reason
     /// to their standard error. Returns the real time until the next such check, or `None` under
     /// `quorate run` and with real daemons, where nothing is checked.
@@ -216,6 +231,7 @@ impl<'a> EventLoop<'a> {
         let testbed = &mut self.testbed;
         let is_time_stopped = testbed.scheduler().pace() == Pace::Manual
             && !self.control.has_waits()
+            && !self.children.has_deadline()
             && !advance::agenda(testbed, Agenda::default()).has_programs;
         let daemons = testbed.backend.daemons()?;
         Some(
@@ -303,7 +319,7 @@ impl<'a> EventLoop<'a> {
 
             let agenda = self.agenda(programs);
             let is_settled = agenda.is_settled && state != ProgramsState::Busy;
-            if self.control.reply(&self.testbed, is_settled) {
+            if self.control.reply(&mut self.testbed, is_settled) {
                 return Ok(AT_ONCE);
             }
             if let Some(timeout) = programs.act(&mut self.testbed, is_settled)? {
@@ -372,6 +388,11 @@ impl<'a> EventLoop<'a> {
                 TimeRequest::Settled if agenda.is_settled => {}
                 request => agenda.time_request = request,
             }
+        }
+        if let Some(time) = self.children.due()
+            && !scheduler.is_skipping(&agenda)
+        {
+            agenda.time_request = TimeRequest::Time(time);
         }
         agenda
     }

@@ -7,9 +7,8 @@
 //! runs.
 //!
 //! So this module loads the preload library with `dlopen`, which points the entry for `connect` in
-//! the global offset table of every loaded object at the preload library's `connect`. Children of
-//! the test get the library through `LD_PRELOAD`. The test and its children keep the real clocks,
-//! as they do with Quorate's libraries.
+//! the global offset table of every loaded object at the preload library's `connect`. The test
+//! keeps the real clocks. Its children get the library through `LD_PRELOAD`, and so virtual time.
 
 use std::ffi::{CStr, CString, OsStr, c_char, c_int, c_void};
 use std::fs;
@@ -19,7 +18,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use quorate_control_protocol::host_name;
-use quorate_preload_protocol::programs::{LIBRARY, ONLY_CONNECTING};
+use quorate_preload_protocol::programs::{BESIDE_REAL_TIME, LIBRARY, ONLY_CONNECTING};
 
 const PRELOAD: &CStr = c"LD_PRELOAD";
 
@@ -49,22 +48,20 @@ pub(crate) unsafe fn use_node(run_dir: &Path) -> io::Result<()> {
         Err(_) if !load_libqb() => return Ok(()),
         Err(error) => return Err(io::Error::other(format!("{LIBRARY}: {error}"))),
     };
-    // This spelling of the path makes the preload library redirect only connections, and leave the
-    // clocks alone.
     let directory = library.parent().unwrap_or(&library).as_os_str();
-    let library = [directory.as_bytes(), ONLY_CONNECTING.as_bytes()].concat();
+    let spelled = |end: &str| [directory.as_bytes(), end.as_bytes()].concat();
     // For future children, append the library to `LD_PRELOAD` unless it is there already.
     let inherited = std::env::var_os(OsStr::from_bytes(PRELOAD.to_bytes())).unwrap_or_default();
     let mut paths = inherited.as_bytes().split(|byte| b" :".contains(byte));
     if !paths.any(|path| path.ends_with(LIBRARY.as_bytes())) {
-        let all = [inherited.as_bytes(), &library].join(&b' ');
+        let all = [inherited.as_bytes(), &spelled(BESIDE_REAL_TIME)].join(&b' ');
         // SAFETY: the caller guarantees that no other thread uses the environment.
         unsafe { set_variable(PRELOAD, all.trim_ascii())? };
     }
     // Load libqb before the tables are patched, so that a client library that the test opens later
     // with dlopen() finds libqb redirected.
     load_libqb();
-    redirect_connect(&CString::new(library)?)
+    redirect_connect(&CString::new(spelled(ONLY_CONNECTING))?)
 }
 
 /// Sets an environment variable with setenv(3), and replaces an existing value.

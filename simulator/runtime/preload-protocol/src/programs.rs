@@ -5,10 +5,14 @@
 /// of this name to the library.
 pub const LIBRARY: &str = "libquorate_preload.so";
 
-/// A way to write the end of the preload library's path in `LD_PRELOAD`. The extra `/./` tells the
-/// library to leave the program in real time, and only redirect its connections to the simulated
-/// node. Unlike a separate variable, this choice ends when `LD_PRELOAD` gets a new value.
+/// A way to write the end of the preload library's path for `dlopen`. It tells the library to leave
+/// the process in real time, and only redirect its connections to the simulated node.
 pub const ONLY_CONNECTING: &str = "/./libquorate_preload.so";
+
+/// A way to write the end of that path in `LD_PRELOAD`. It tells the cluster that the process
+/// descends from a test that runs in real time. Unlike a separate variable, it is inherited exactly
+/// where the library is.
+pub const BESIDE_REAL_TIME: &str = "/.//libquorate_preload.so";
 
 /// The file in the cluster's directory in which the preload library lists the programs whose calls
 /// it cannot intercept. An entry is the byte of an [`Obstacle`], the program's path, and a NUL.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use crate::process;
-use crate::thread_state::{Thread, ThreadState};
+use crate::thread_state::{BlockingCall, Thread, ThreadState};
 
 /// The selected threads of a process, whose `/proc` files stay open between calls.
 #[derive(Debug, Default)]
@@ -35,6 +35,19 @@ impl ChosenThreads {
                 .values_mut()
                 .all(|thread| thread.examine(false) == ThreadState::Blocked)
     }
+}
+
+/// Returns whether a thread of a process runs, or may be in a system call with a timeout.
+pub fn goes_on_by_itself(process: u32) -> bool {
+    let ids = process::threads(process).into_iter();
+    let mut threads = ids.filter_map(|id| Thread::open(process, id).ok());
+    threads.any(|mut thread| {
+        thread.examine(false) == ThreadState::Running
+            || matches!(
+                thread.call(),
+                BlockingCall::Timed(_) | BlockingCall::Hidden { may_be_timed: true }
+            )
+    })
 }
 
 /// Reads `/proc/PID/task/TID/<file>` for each thread of a process, and returns the texts by thread

@@ -43,6 +43,11 @@ pub trait Findings {
         false
     }
 
+    /// Returns the process and the virtual deadline of each timed wait and each running timer.
+    fn deadlines_of_processes(&self) -> Vec<(u32, Duration)> {
+        Vec::new()
+    }
+
     /// Describes every thread of the programs: its node, program, state and system call.
     fn describe(&self) -> Vec<String> {
         Vec::new()

@@ -52,7 +52,7 @@ mod virtual_clock;
 mod waits;
 
 pub use agenda::{Agenda, Next, Pace, StepDue, TimeRequest};
-pub use chosen_threads::{ChosenThreads, read_of_threads};
+pub use chosen_threads::{ChosenThreads, goes_on_by_itself, read_of_threads};
 pub use findings::{Activity, ActivityKind, Findings};
 pub use linux_threads::LinuxThreads;
 pub use node_hardware::NodeHardware;

@@ -44,6 +44,10 @@ const LEAST_PATIENCE: Duration = Duration::from_millis(2);
 /// interrupted by such sleeps would take hours.
 const SHORTEST_PAUSE: Duration = Duration::from_micros(10);
 
+/// The real time for which a check command that runs alone may be silent before all threads are
+/// examined. An interpreter needs several milliseconds to start.
+const CHECK_PATIENCE: Duration = Duration::from_millis(20);
+
 #[derive(Debug)]
 pub struct LinuxThreads {
     pace: Pace,
@@ -58,6 +62,8 @@ pub struct LinuxThreads {
     /// script. Virtual time waits for them and their descendants to block. They are tracked only
     /// with `Pace::Manual`.
     foreign: BTreeSet<u32>,
+    /// The roots and the ignored processes for which `foreign` was last extended.
+    walked: (Vec<u32>, Vec<u32>),
     /// The real time at which a program's thread was last woken, or last sent a message to the
     /// virtual clock. Shortly after that, the scheduler waits for the next message instead of
     /// examining all threads.
@@ -104,6 +110,7 @@ impl LinuxThreads {
             kernel_timers: KernelTimers::default(),
             clock,
             foreign: BTreeSet::new(),
+            walked: Default::default(),
             active_at: Instant::now(),
             spinners: BTreeMap::new(),
             last_spinner: None,
@@ -135,9 +142,18 @@ impl LinuxThreads {
         if self.pace == Pace::Manual {
             // Track the whole program: a script may be running while none of its commands is
             // waiting or connected to a node.
-            let program = |&process: &u32| program_of(process, &self.directory, &processes.ignored);
-            self.foreign.extend(roots.iter().map(program));
-            self.foreign.retain(|&process| is_running(process));
+            roots.sort_unstable();
+            roots.dedup();
+            let has_ended = self.foreign.extract_if(.., |&id| !is_running(id)).count() > 0;
+            // The walk through `/proc` is slow, and its result changes only with its input, or when
+            // a program ends and leaves orphans.
+            let input = (roots.clone(), processes.ignored.clone());
+            if has_ended || self.walked != input {
+                let program = |&id: &u32| program_of(id, &self.directory, &processes.ignored);
+                let programs = roots.iter().map(program);
+                self.foreign.extend(programs.filter(|&id| is_running(id)));
+                self.walked = input;
+            }
             roots.extend(self.foreign.iter().copied().filter(counts));
         }
         // At the idle pace, a started program counts even while it acts as a control client,
@@ -156,7 +172,7 @@ impl LinuxThreads {
         let waits = &mut self.clock.as_mut()?.waits;
         // While a check command runs alone, its own progress gives the answer.
         if let Some(check) = self.lone_check {
-            let is_patient = self.active_at.elapsed() < PATIENT_POLL;
+            let is_patient = self.active_at.elapsed() < CHECK_PATIENCE;
             self.lone_check = check.next(waits, is_patient, processes);
         }
         self.detector.dirty.append(&mut waits.dirty);
@@ -472,6 +488,16 @@ impl Findings for LinuxThreads {
     fn awaits_descriptor(&self, process: u32, fd: i32) -> bool {
         self.waits()
             .is_some_and(|waits| waits.awaits_descriptor(process, fd))
+    }
+
+    fn deadlines_of_processes(&self) -> Vec<(u32, Duration)> {
+        let Some(clock) = &self.clock else {
+            return Vec::new();
+        };
+        let timers = clock.timers.deadlines();
+        let timers = timers.map(|(process, at)| (process, clock.page.due(at)));
+        let all = clock.waits.deadlines().chain(timers);
+        Vec::from_iter(all.map(|(process, at)| (process, Duration::from_nanos(at))))
     }
 
     fn describe(&self) -> Vec<String> {

@@ -21,7 +21,7 @@ use std::{fs, io};
 
 use quorate_ipc::process::{Signals, Thread};
 use quorate_ipc::server::read_proc_file;
-use quorate_preload_protocol::programs::CLIENT_LIBRARIES;
+use quorate_preload_protocol::programs::{CLIENT_LIBRARIES, LIBRARY};
 use rustix::io::Errno;
 use rustix::process::{
     Pid, PidfdFlags, Signal, getpid, kill_process, pidfd_open, set_child_subreaper,
@@ -355,6 +355,14 @@ pub(crate) fn mappings(process: u32) -> std::io::Result<String> {
 pub fn has_client_library(process: u32) -> bool {
     let maps = mappings(process).unwrap_or_default();
     CLIENT_LIBRARIES.iter().any(|name| maps.contains(name))
+}
+
+/// Returns whether a process was started with the preload library, and has loaded it.
+pub fn has_virtual_clock(process: u32) -> bool {
+    let preloads = variable(process, "LD_PRELOAD").unwrap_or_default();
+    // The memory map of another user's process cannot be read.
+    preloads.to_string_lossy().contains(LIBRARY)
+        && mappings(process).map_or(true, |maps| maps.contains(LIBRARY))
 }
 
 /// Returns `QUORATE_RUN_DIR`, the node's directory, from a process's initial environment.

@@ -4,6 +4,7 @@
 //! the [`waits`]. [`stop`] handles the request that ends the cluster.
 
 mod requests;
+mod sleepers;
 mod stop;
 mod waits;
 
@@ -18,6 +19,7 @@ use crate::error::Result;
 use crate::judge;
 use crate::log::micros;
 use crate::testbed::Testbed;
+use sleepers::Sleepers;
 use stop::{STOP, StopStage};
 use waits::{ClientWait, Polled};
 
@@ -32,6 +34,7 @@ pub(crate) struct ControlServer {
     waits: BTreeMap<ConnectionId, ClientWait>,
     /// The replies that are held until [`Self::send_replies`].
     replies: Vec<(ConnectionId, Reply)>,
+    sleepers: Sleepers,
     stage: StopStage,
     /// The id of the process that has first asked the cluster to stop, or 0 if no client has asked.
     requester: u32,
@@ -48,6 +51,7 @@ impl ControlServer {
             name,
             waits: BTreeMap::new(),
             replies: Vec::new(),
+            sleepers: Sleepers::default(),
             stage: StopStage::Serving,
             requester: 0,
             stop_clients: Vec::new(),
@@ -90,11 +94,11 @@ impl ControlServer {
 
     /// Replies to the control clients whose wait ends now that all programs are blocked, and
     /// returns whether there were any. Call this only while all programs are blocked.
-    pub(crate) fn reply(&mut self, testbed: &Testbed<'_>, is_settled: bool) -> bool {
+    pub(crate) fn reply(&mut self, testbed: &mut Testbed<'_>, is_settled: bool) -> bool {
         let before = self.waits.len();
         // Send each reply that is ready, and keep only the waits that have none.
         self.waits.retain(|&client, wait| {
-            let reply = wait.reply_if_blocked(testbed, is_settled);
+            let reply = wait.reply_if_blocked(testbed, is_settled, &mut self.sleepers);
             reply
                 .map(|reply| self.socket.reply(client, &reply))
                 .is_none()
@@ -113,16 +117,18 @@ impl ControlServer {
         let mut timeouts = Vec::new();
         // Poll the old waits before reading requests, so that a new wait lasts at least one pass of
         // the event loop.
-        self.waits.retain(|&client, wait| match wait.poll(testbed) {
-            Polled::Pending(timeout) => {
-                timeouts.extend(timeout);
-                true
-            }
-            Polled::Over(reply) => {
-                self.replies.push((client, reply));
-                false
-            }
-        });
+        self.waits.retain(
+            |&client, wait| match wait.poll(testbed, &mut self.sleepers) {
+                Polled::Pending(timeout) => {
+                    timeouts.extend(timeout);
+                    true
+                }
+                Polled::Over(reply) => {
+                    self.replies.push((client, reply));
+                    false
+                }
+            },
+        );
         for (client, process, message) in self.socket.requests(is_readable) {
             match message {
                 Message::Request(request) => {

@@ -11,6 +11,7 @@ use quorate_control_protocol::ConnectionId;
 use quorate_proto::CsError;
 use quorate_scenario::message::{ErrorKind, NodeStatus, Reply, Request, Status};
 use quorate_scenario::{DaemonState, NodeId, Nodes, Operation, ScenarioError, ScenarioErrorKind};
+use quorate_schedule::process::ancestors;
 use quorate_schedule::{Agenda, Pace, ProgramsState, StepDue};
 
 use super::waits::{ClientWait, Until};
@@ -35,6 +36,9 @@ impl ControlServer {
     ) -> Result<Option<Reply>> {
         let refuse = |kind, text: &str| Ok(Some(Reply::refused(kind, text)));
         let now = testbed.now();
+        if matches!(request, Request::Change { .. } | Request::Reboot { .. }) {
+            self.sleepers.before_change(testbed, || ancestors(process));
+        }
         // A request that needs no wait returns from within the match. The others yield the
         // condition for which they wait.
         let until = match request {
@@ -82,7 +86,10 @@ impl ControlServer {
                     &format!("node {node} is not in the cluster"),
                 );
             }
-            Request::Advance { us } => Until::Time(now + Duration::from_micros(us)),
+            Request::Advance { us } => Until::Time {
+                start: now,
+                end: now + Duration::from_micros(us),
+            },
             Request::Attach {
                 node,
                 process: child,

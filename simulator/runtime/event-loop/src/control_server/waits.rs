@@ -18,6 +18,7 @@ use quorate_schedule::process::ancestors;
 use quorate_schedule::{Agenda, Findings as _, POLL, Pace, TimeRequest};
 
 use super::done;
+use super::sleepers::Sleepers;
 use crate::judge;
 use crate::testbed::Testbed;
 
@@ -51,13 +52,15 @@ pub(super) struct ClientWait {
     /// The real time for which the request will still wait for all programs to block. At zero, the
     /// client gets its reply although some program is awake.
     time_left: Duration,
+    /// Whether the programs have settled, and only a sleeper keeps the client waiting.
+    is_held: bool,
 }
 
 /// The condition that ends a control client's wait. Each `limit` is a timeout in real time.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Until {
-    /// Wait until virtual time has reached this value.
-    Time(Duration),
+    /// Wait until virtual time has advanced from `start` to `end`.
+    Time { start: Duration, end: Duration },
     /// Wait until programs have `count` connections to the corosync of `node`, and then until they
     /// have settled.
     Connected {
@@ -106,7 +109,7 @@ pub(super) fn add_time_requests<'a>(
     let (mut limits, mut settled, mut tick, mut connected) = (Vec::new(), None, None, None);
     for wait in waits {
         match wait.until {
-            Until::Time(time) => limits.push(time),
+            Until::Time { end, .. } => limits.push(end.max(now)),
             // At the real pace, waiting for a program's exit must not make time skip.
             Until::Exit { .. } | Until::Stopped { .. } | Until::Recovered(_)
                 if matches!(pace, Pace::Real(_)) => {}
@@ -116,17 +119,17 @@ pub(super) fn add_time_requests<'a>(
                 limits.push(time);
             }
             // These waits only need the programs to block, so virtual time has to stay where it is.
-            Until::Exit { .. }
-            | Until::Blocked { .. }
-            | Until::Stopped { .. }
-            | Until::Recovered(_) => requested.action = Some(now),
+            Until::Exit { .. } | Until::Blocked { .. } | Until::Stopped { .. } => {
+                requested.action = Some(now);
+            }
             Until::Connected { .. } => connected = Some(TimeRequest::Settled),
             Until::Settled { .. } => {
                 requested.awaits_settling = true;
                 settled = Some(TimeRequest::Settled);
             }
             Until::Never(time) if now < time => tick = Some(TimeRequest::Time(time)),
-            Until::Never(_) => {}
+            // After the end of the grace, only real time helps a suspect.
+            Until::Never(_) | Until::Recovered(_) => {}
         }
     }
     let limit = limits.into_iter().min().map(TimeRequest::Time);
@@ -151,6 +154,7 @@ impl ClientWait {
             clients: ancestors(client),
             since: Instant::now(),
             time_left: BLOCKING_LIMIT,
+            is_held: false,
         }
     }
 
@@ -168,16 +172,20 @@ impl ClientWait {
     /// Call this only while all programs are blocked, so that the client sees their whole reaction.
     /// `is_settled` says that they have also settled.
     pub(super) fn reply_if_blocked(
-        &self,
-        testbed: &Testbed<'_>,
+        &mut self,
+        testbed: &mut Testbed<'_>,
         is_settled: bool,
+        sleepers: &mut Sleepers,
     ) -> Option<Reply> {
         let is_real_pace = matches!(testbed.scheduler().pace(), Pace::Real(_));
         match self.until {
             // If a step also waits for the programs to settle, it runs first. It would otherwise
             // change the cluster right after the reply.
             Until::Settled { .. } if is_real_pace && testbed.player().due() == Due::Idle => None,
-            Until::Settled { .. } => is_settled.then(|| done(testbed, true)),
+            Until::Settled { .. } => {
+                self.is_held = is_settled && sleepers.are_awaited(testbed, &self.clients);
+                (is_settled && !self.is_held).then(|| done(testbed, true))
+            }
             Until::Exit { time, process }
                 if testbed.now() < time && !has_exited(testbed, process) =>
             {
@@ -187,19 +195,24 @@ impl ClientWait {
                 Some(done(testbed, has_exited(testbed, process)))
             }
             Until::Stopped { end, .. } => have_stopped(testbed, end).then(|| done(testbed, true)),
-            Until::Time(_) | Until::Connected { .. } | Until::Never(_) | Until::Recovered(_) => {
-                None
-            }
+            Until::Time { .. }
+            | Until::Connected { .. }
+            | Until::Never(_)
+            | Until::Recovered(_) => None,
         }
     }
 
     /// Checks whether the wait has ended or has timed out, whatever the programs are doing. Moves
     /// on to the wait's next stage, if the present stage is over.
-    pub(super) fn poll(&mut self, testbed: &mut Testbed<'_>) -> Polled {
+    pub(super) fn poll(&mut self, testbed: &mut Testbed<'_>, sleepers: &mut Sleepers) -> Polled {
         let (now, passed) = (testbed.now(), self.since.elapsed());
         let timeout = |text| Polled::Over(Reply::refused(ErrorKind::Timeout, text));
         match self.until {
-            Until::Time(time) if now >= time => return Polled::Over(done(testbed, true)),
+            Until::Time { start, end } if now >= end => {
+                if passed >= end - start || !sleepers.are_awaited(testbed, &self.clients) {
+                    return Polled::Over(done(testbed, true));
+                }
+            }
             Until::Connected { node, count, limit } => {
                 let open = self
                     .connections(testbed)
@@ -215,6 +228,10 @@ impl ClientWait {
                         "after {limit:?} programs have {open} of {count} connections to node {node}"
                     ));
                 }
+            }
+            Until::Settled { limit } if passed >= limit && self.is_held => {
+                sleepers.cut_short();
+                return Polled::Over(done(testbed, true));
             }
             Until::Settled { limit } if passed >= limit && testbed.nodes().is_idle() => {
                 let processes = self.connections(testbed).map(|(_, process)| process);
@@ -267,7 +284,7 @@ impl ClientWait {
                 self.since = Instant::now();
                 return Polled::Pending(Some(Duration::ZERO));
             }
-            Until::Time(_) | Until::Settled { .. } | Until::Never(_) => {}
+            Until::Time { .. } | Until::Settled { .. } | Until::Never(_) => {}
         }
         Polled::Pending(Some(POLL))
     }

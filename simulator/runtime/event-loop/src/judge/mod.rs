@@ -26,7 +26,7 @@ pub(crate) use observations::{Observations, is_client, observe};
 pub use table::{
     Collector, EndedBy, ORPHAN, Record, Role, TIME_TO_STOP, describe_missed_steps, end_with,
 };
-pub(crate) use usage::{GRACE, Grace, Suspects, suspects};
+pub(crate) use usage::{GRACE, Grace, Sleeper, Suspects, sleeper, suspects};
 pub use usage::{evicted, misuse_of};
 
 /// Adds to a verdict all that the cluster knows at its end: the results of the scenario's

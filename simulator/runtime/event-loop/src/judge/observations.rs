@@ -11,9 +11,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
-use quorate_preload_protocol::programs::{
-    ATTACHED, FIRST_PROCESS, LIBRARY, ONLY_CONNECTING, program_id,
-};
+use quorate_preload_protocol::programs::{ATTACHED, FIRST_PROCESS, program_id};
 use quorate_preload_protocol::reports::{Cause, Ending, Fact, ProcessRole};
 use quorate_scenario::NodeId;
 use quorate_schedule::process::{self, ancestors, has_client_library, run_dir_of, variable};
@@ -62,7 +60,7 @@ pub(super) struct ObservedClient {
     pub(super) family: Option<Family>,
     pub(super) node: NodeId,
     /// Whether the process's sleeps and timeouts run in real time, because it lacks the preload
-    /// library's virtual clock. An example is the child of a C test that runs without `LD_PRELOAD`.
+    /// library's virtual clock. Examples are a static program, and a C test without `LD_PRELOAD`.
     pub(super) waits_in_real_time: bool,
 }
 
@@ -194,17 +192,15 @@ impl Testbed<'_> {
         let connections = self.backend.daemons().map(|it| it.clients());
         for connection in connections.unwrap_or_default() {
             let id = connection.pid;
-            self.observed.clients.entry(id).or_insert_with(|| {
-                let preloads = variable(id, "LD_PRELOAD").unwrap_or_default();
-                let preloads = preloads.to_string_lossy();
-                ObservedClient {
+            self.observed
+                .clients
+                .entry(id)
+                .or_insert_with(|| ObservedClient {
                     name: process::name(id),
                     family: Family::of(id).filter(|it| it.run_dir.starts_with(&cluster)),
                     node: connection.node,
-                    waits_in_real_time: !preloads.contains(LIBRARY)
-                        || preloads.contains(ONLY_CONNECTING),
-                }
-            });
+                    waits_in_real_time: !process::has_virtual_clock(id),
+                });
         }
     }
 

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use quorate_daemon::ClientProcess;
 use quorate_scenario::{Allowed, Check, DaemonState, Misuse, NodeId};
-use quorate_schedule::Pace;
 use quorate_schedule::process::{self, is_running};
+use quorate_schedule::{Pace, goes_on_by_itself};
 
 use super::Record;
 use super::observations::Family;
@@ -96,6 +96,37 @@ pub(crate) fn suspects(testbed: &mut Testbed<'_>) -> Suspects {
         }
     }
     suspects
+}
+
+/// A client that has yet to reconnect or to read its events, and that only real time will wake.
+#[derive(Debug)]
+pub(crate) struct Sleeper {
+    pub(crate) process: u32,
+    pub(crate) node: NodeId,
+    pub(crate) name: String,
+    /// Whether it lacks a connection or a subscription. Otherwise its events wait for it.
+    pub(crate) misses_changes: bool,
+}
+
+/// Returns a [`Sleeper`] that is none of the processes `except`.
+pub(crate) fn sleeper(testbed: &mut Testbed<'_>, except: &[u32]) -> Option<Sleeper> {
+    let mut clients = Vec::from_iter(testbed.observed.clients.iter());
+    clients.retain(|(id, client)| client.waits_in_real_time && !except.contains(id));
+    if clients.is_empty() {
+        return None;
+    }
+    let all = testbed.backend.daemons()?.client_processes(Duration::MAX);
+    clients.into_iter().find_map(|(&process, client)| {
+        let own = Vec::from_iter(all.iter().filter(|it| it.id == process));
+        let (misuse, _) = first_misuse(&own, |_| true)?;
+        let is_up = testbed.nodes().daemon_state(client.node) == Some(DaemonState::Up);
+        (is_up && goes_on_by_itself(process)).then(|| Sleeper {
+            process,
+            node: client.node,
+            name: client.name.clone(),
+            misses_changes: misuse.allowed_by() != Allowed::UnreadEvents,
+        })
+    })
 }
 
 /// Returns a failed check for the first misuse by the `processes` of the program `name`, unless the

@@ -12,6 +12,7 @@
 //! A test is told from a program under test by its initial environment. A program is started on a
 //! node, whereas a test selects its node while it runs.
 
+mod children;
 mod watchdog;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ use quorate_proto::ncs_report::THREAD_PREFIX;
 use quorate_schedule::process::{ancestors, run_dir_of};
 use quorate_schedule::{Agenda, ChosenThreads, StepDue, TimeRequest, read_of_threads};
 
+pub(crate) use children::Children;
 pub(crate) use watchdog::Watchdog;
 
 /// The most virtual time that passes automatically while a test waits in `NCS_Lock` for a lock that

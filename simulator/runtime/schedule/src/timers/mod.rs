@@ -159,6 +159,10 @@ impl Timers {
         self.table.next_deadline()
     }
 
+    pub(crate) fn deadlines(&self) -> impl Iterator<Item = (u32, u64)> {
+        self.table.deadlines()
+    }
+
     /// Expires the timer with the earliest deadline, and returns its owner's pid. `rng` breaks
     /// ties.
     pub(crate) fn expire_next(&mut self, now: u64, rng: Option<&mut Rng>) -> Option<u32> {

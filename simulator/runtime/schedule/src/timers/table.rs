@@ -106,6 +106,12 @@ impl Table {
         self.order.first().map(|sort_key| sort_key.deadline)
     }
 
+    /// Returns the owner and the deadline of each running timer.
+    pub(super) fn deadlines(&self) -> impl Iterator<Item = (u32, u64)> {
+        let all = self.order.iter();
+        all.map(|it| (self.timers[&it.key].process, it.deadline))
+    }
+
     /// Returns all timers that share the earliest deadline.
     pub(super) fn earliest(&self) -> impl Iterator<Item = TimerKey> {
         let equal = self

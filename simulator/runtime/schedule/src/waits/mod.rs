@@ -196,6 +196,12 @@ impl Waits {
         Some(self.waiters.get(&id)?.id.process)
     }
 
+    /// Returns the process and the time of each release that is planned.
+    pub(crate) fn deadlines(&self) -> impl Iterator<Item = (u32, u64)> {
+        let all = self.order.iter();
+        all.filter_map(|key| Some((self.process(key.id)?, key.due)))
+    }
+
     /// Ends the waits whose deadline is a date on this node, after the node's date has jumped. The
     /// threads then recompute their deadlines and wait again.
     pub(crate) fn step_date(&mut self, node: u32) {
