@@ -20,6 +20,13 @@ pub(crate) const MAX_REPORTED: usize = 10_000;
 /// is printed in parts.
 const MAX_UNLABELLED: usize = 1 << 20;
 
+/// The most bytes that are read from a pipe at once, and that the log of a search keeps of one line.
+const BLOCK: usize = 64 << 10;
+
+/// The bytes of output that a search gets at once, and the last bytes that it gets of the rest.
+const FLOOD: usize = 1 << 20;
+const END_OF_FLOOD: usize = 200 << 10;
+
 /// Prints a run's messages and the programs' output. The command `quorate` implements this trait,
 /// and escapes and formats the text.
 pub trait Console: std::fmt::Debug {
@@ -62,6 +69,8 @@ pub(crate) struct ProgramOutput {
     mode: Mode,
     pub(crate) console: &'static dyn Console,
     pipes: Vec<Pipe>,
+    buffer: Vec<u8>,
+    forwarder: Forwarder,
     /// The output that is kept of each program, by the program's index in the supervisor.
     programs: BTreeMap<usize, Printed>,
 }
@@ -83,6 +92,8 @@ struct Printed {
     last: Tail,
     /// The output that has not yet been split into lines and labelled with its node and time.
     unlabelled: Vec<u8>,
+    /// How many bytes at the end of `unlabelled` belong to a line that has not ended.
+    unfinished: usize,
 }
 
 impl ProgramOutput {
@@ -91,6 +102,16 @@ impl ProgramOutput {
             mode,
             console,
             pipes: Vec::new(),
+            buffer: vec![0; BLOCK],
+            forwarder: Forwarder {
+                console,
+                credit: if mode == Mode::Logged {
+                    FLOOD
+                } else {
+                    usize::MAX
+                },
+                held: Tail::new(END_OF_FLOOD, 0),
+            },
             programs: BTreeMap::new(),
         }
     }
@@ -135,6 +156,7 @@ impl ProgramOutput {
             name: name.to_owned(),
             last: Tail::new(MAX_REPORTED, 0),
             unlabelled: Vec::new(),
+            unfinished: 0,
         });
         Ok(Some([output, error]))
     }
@@ -152,19 +174,20 @@ impl ProgramOutput {
         // without quorate in between.
         self.pipes.retain_mut(|pipe| {
             let printed = self.programs.get_mut(&pipe.program);
-            printed.is_some_and(|printed| pipe.read(printed, self.mode, self.console).is_ok())
+            printed.is_some_and(|printed| {
+                pipe.read(&mut self.buffer, printed, self.mode, &mut self.forwarder)
+                    .is_ok()
+            })
         });
     }
 
     /// Reads the rest of an ended program's output, and completes its last line.
     pub(crate) fn close(&mut self, program: usize) {
         self.read();
-        let rest = self
-            .programs
-            .get_mut(&program)
-            .map(|printed| &mut printed.unlabelled);
-        if let Some(rest) = rest.filter(|rest| rest.last().is_some_and(|last| *last != b'\n')) {
-            rest.push(b'\n');
+        if let Some(printed) = self.programs.get_mut(&program)
+            && printed.unfinished > 0
+        {
+            printed.add(b"\n", usize::MAX);
         }
     }
 
@@ -175,10 +198,10 @@ impl ProgramOutput {
         let mut lines = Vec::new();
         for printed in self.programs.values_mut() {
             // Take the output up to its last newline, or all of it if one line has grown too long.
-            let complete = match printed.unlabelled.iter().rposition(|byte| *byte == b'\n') {
-                None if printed.unlabelled.len() > MAX_UNLABELLED => printed.unlabelled.len(),
-                end => end.map_or(0, |end| end + 1),
-            };
+            if printed.unfinished > MAX_UNLABELLED {
+                printed.unfinished = 0;
+            }
+            let complete = printed.unlabelled.len() - printed.unfinished;
             for line in String::from_utf8_lossy(&printed.unlabelled[..complete]).lines() {
                 let event = LogEvent::Output {
                     program: printed.name.clone(),
@@ -234,14 +257,69 @@ impl ProgramOutput {
     }
 }
 
+impl Printed {
+    /// Adds `bytes` to `unlabelled`, but only so much of their first line that it stays within
+    /// `longest`.
+    fn add(&mut self, bytes: &[u8], longest: usize) {
+        let room = longest.saturating_sub(self.unfinished);
+        let is_end = |byte: &u8| *byte == b'\n';
+        // `contains` is many times faster than a search for the position.
+        if !bytes.contains(&b'\n') {
+            let kept = &bytes[..bytes.len().min(room)];
+            self.unlabelled.extend(kept);
+            self.unfinished += kept.len();
+            return;
+        }
+        let (first, rest) = bytes.split_at(bytes.iter().position(is_end).unwrap_or(0));
+        self.unlabelled.extend(&first[..first.len().min(room)]);
+        self.unlabelled.extend(rest);
+        self.unfinished = rest.iter().rev().position(is_end).unwrap_or(0);
+    }
+}
+
+/// Passes the programs' output on. A search shows only its end, so it gets no more than that of a
+/// flood, when the run is over.
+#[derive(Debug)]
+struct Forwarder {
+    console: &'static dyn Console,
+    /// How many bytes may still be passed on at once.
+    credit: usize,
+    held: Tail,
+}
+
+impl Forwarder {
+    fn forward(&mut self, stream: Stream, bytes: &[u8]) -> io::Result<()> {
+        if self.credit == 0 {
+            self.held.push(bytes);
+            return Ok(());
+        }
+        self.credit = self.credit.saturating_sub(bytes.len());
+        self.console.forward(stream, bytes)
+    }
+}
+
+impl Drop for Forwarder {
+    fn drop(&mut self) {
+        if !self.held.is_empty() {
+            // The search may have ended.
+            let _ = (self.console).forward(Stream::Error, self.held.to_string().as_bytes());
+        }
+    }
+}
+
 impl Pipe {
     /// Stores what the program has written to this pipe in `printed`, and forwards it unless `mode`
     /// is `Labelled`. Fails if the program has closed the pipe, or if the reader of quorate's own
     /// output has gone.
-    fn read(&mut self, printed: &mut Printed, mode: Mode, console: &dyn Console) -> io::Result<()> {
-        let mut buffer = [0; 8192];
+    fn read(
+        &mut self,
+        buffer: &mut [u8],
+        printed: &mut Printed,
+        mode: Mode,
+        forwarder: &mut Forwarder,
+    ) -> io::Result<()> {
         while printed.unlabelled.len() <= MAX_UNLABELLED {
-            let bytes = match self.file.read(&mut buffer) {
+            let bytes = match self.file.read(buffer) {
                 Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
                 Ok(length) => &buffer[..length],
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break,
@@ -249,11 +327,13 @@ impl Pipe {
                 Err(error) => return Err(error),
             };
             printed.last.push(bytes);
-            if matches!(mode, Mode::Labelled | Mode::Logged) {
-                printed.unlabelled.extend(bytes);
+            match mode {
+                Mode::Labelled => printed.add(bytes, usize::MAX),
+                Mode::Logged => printed.add(bytes, BLOCK),
+                Mode::Inherited | Mode::Forwarded => {}
             }
             if mode != Mode::Labelled {
-                console.forward(self.stream, bytes)?;
+                forwarder.forward(self.stream, bytes)?;
             }
         }
         Ok(())

@@ -80,3 +80,9 @@ case_two_searches_give_one_overview() {
         has "$text" finds/.report/index.html
     done
 }
+
+case_end_of_a_flood_of_output_is_shown() {
+    fails search --runs 1 -- sh -c 'head -c 5M /dev/zero; echo; seq 100000; echo the end; exit 3'
+    has 'the end'
+    test "$(wc -c < out)" -lt 2000000
+}
