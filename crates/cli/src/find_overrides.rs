@@ -29,7 +29,6 @@ pub(crate) fn text(remark: &Remark) -> String {
         }
         Remark::Kept { kind, command } => format!("with its stored {kind} '{}'", short(command)),
         Remark::Added(command) => format!("with '{}' in addition", short(command)),
-        Remark::Unused(reason) => format!("without the program after --, because {reason}"),
         Remark::Present(part) => format!("with the present {part}"),
         Remark::Stored(part) => format!("with the stored {part}"),
         Remark::OtherPrograms(names) => format!(

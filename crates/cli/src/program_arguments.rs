@@ -24,8 +24,8 @@ use std::ffi::OsString;
 
 use anyhow::{anyhow, bail};
 use quorate_engine::NodeId;
-use quorate_scenario::{NodeNames, Scenario};
-use quorate_search::stored::{self, TypedProgram};
+use quorate_scenario::{NodeNames, Program, Scenario};
+use quorate_search::stored::{self, Remaining, TypedProgram};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ProgramArguments {
@@ -56,12 +56,6 @@ pub(crate) struct ProgramArguments {
     words: Vec<OsString>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct NodeCommand {
-    pub(crate) node: NodeId,
-    pub(crate) words: Vec<OsString>,
-}
-
 /// The programs that the command line starts, with the nodes on which they run.
 pub(crate) struct Placement {
     /// The command line of the main program, or empty if there is none. A typed program that
@@ -74,8 +68,8 @@ pub(crate) struct Placement {
     /// The nodes that each run a copy of the main program, if `--node` is a list or `all`.
     /// Otherwise `None`.
     pub(crate) list: Option<Vec<NodeId>>,
-    /// The programs of `--on`. A program that runs on several nodes has an entry for each node.
-    pub(crate) others: Vec<NodeCommand>,
+    /// The programs of `--on`.
+    pub(crate) others: Vec<Program>,
 }
 
 impl ProgramArguments {
@@ -108,7 +102,8 @@ impl ProgramArguments {
         };
         let (typed, others) = split_commands(&self.words, self.on.as_deref(), &names)?;
         let nodes = named.iter().map(|node| ("--node", node));
-        let mut nodes = nodes.chain(others.iter().map(|command| ("--on", &command.node)));
+        let of_others = others.iter().flat_map(|program| &program.nodes);
+        let mut nodes = nodes.chain(of_others.map(|node| ("--on", node)));
         if let Some((option, node)) = nodes.find(|(_, node)| !known.contains(node)) {
             bail!("{option} {node}: node {node} is not in the cluster");
         }
@@ -117,14 +112,10 @@ impl ProgramArguments {
             node: named.first().copied(),
             replaces: self.replace.clone(),
         });
-        // Put the typed command into the `[[program]]` entries that it replaces.
-        let replaced = self.replaced(scenario, typed, &named)?;
-        for &index in &replaced {
-            scenario.programs[index].words = typed.to_vec();
-            scenario.programs[index].is_replaceable = true;
-        }
+        let Remaining { has_typed, others } =
+            self.replace(scenario, program.as_ref(), &named, others)?;
         // A program that has replaced a `[[program]]` must not also run as the main program.
-        let replaces = !replaced.is_empty();
+        let replaces = program.is_some() && !has_typed;
         let typed = if replaces { &[] } else { typed };
         let words = match &scenario.main {
             Some(main) if typed.is_empty() => &main.words,
@@ -155,46 +146,33 @@ impl ProgramArguments {
         })
     }
 
-    /// Returns the indices of the scenario's `[[program]]` entries that `typed` replaces. `nodes`
-    /// is the value of `--node`. If that names other nodes than an entry has, the entry is kept,
-    /// and `typed` runs in addition to it.
-    fn replaced(
+    /// Puts the programs of the command line into the `[[program]]` entries that they replace, and
+    /// returns what is left. `nodes` is the value of `--node`.
+    fn replace(
         &self,
-        scenario: &Scenario,
-        typed: &[OsString],
+        scenario: &mut Scenario,
+        typed: Option<&TypedProgram>,
         nodes: &[NodeId],
-    ) -> anyhow::Result<Vec<usize>> {
-        let programs = &scenario.programs;
-        if typed.is_empty() || programs.is_empty() {
-            return Ok(Vec::new());
+        others: Vec<Program>,
+    ) -> anyhow::Result<Remaining> {
+        let has_rules = scenario.found_by.is_some() || self.replace.is_some();
+        if has_rules && !scenario.programs.is_empty() {
+            return stored::replace_programs(scenario, typed, nodes, others)
+                .map_err(|error| anyhow!("{}: {error}", scenario.file));
         }
-        // An entry can be replaced if `--node` is absent, or names exactly the nodes of the entry.
-        let has_nodes = |index: &usize| nodes.is_empty() || nodes == programs[*index].nodes;
-        let all = 0..programs.len();
-        // A scenario that a user has written marks its replaceable programs. In a find, or with
-        // `--replace`, `quorate-search` chooses among the stored programs.
-        if scenario.found_by.is_none() && self.replace.is_none() {
-            return Ok(all
-                .filter(|index| programs[*index].is_replaceable)
-                .filter(has_nodes)
-                .collect());
-        }
-        match stored::replaced_programs(scenario, typed, self.replace.as_deref()) {
-            Ok(chosen) if chosen.iter().all(has_nodes) => Ok(chosen),
-            Ok(_) if self.replace.is_some() => Err(anyhow!(
-                "--replace: the program keeps its nodes; leave out --node"
-            )),
-            // A failure to choose is an error only if the user can have meant to replace a program.
-            Err(error) if self.replace.is_some() || all.into_iter().any(|at| has_nodes(&at)) => {
-                Err(anyhow!("{}: {error}", scenario.file))
-            }
-            _ => {
-                crate::output::warn(
-                    "your program runs beside the stored programs; to replace one of them, leave out --node",
-                );
-                Ok(Vec::new())
+        // A scenario that a user has written marks its replaceable programs. On other nodes than
+        // theirs, the typed program runs in addition.
+        let mut has_typed = typed.is_some();
+        for program in &mut scenario.programs {
+            if let Some(typed) = typed
+                && program.is_replaceable
+                && (nodes.is_empty() || nodes == program.nodes)
+            {
+                program.words.clone_from(&typed.words);
+                has_typed = false;
             }
         }
+        Ok(Remaining { has_typed, others })
     }
 }
 
@@ -206,8 +184,8 @@ fn split_commands<'a>(
     words: &'a [OsString],
     on: Option<&str>,
     names: &NodeNames,
-) -> anyhow::Result<(&'a [OsString], Vec<NodeCommand>)> {
-    let mut others = Vec::new();
+) -> anyhow::Result<(&'a [OsString], Vec<Program>)> {
+    let mut others = Vec::<Program>::new();
     let mut node = on.map(Cow::from);
     let mut rest = words;
     while let Some(here) = node {
@@ -217,9 +195,13 @@ fn split_commands<'a>(
             bail!("--on {here}: expected a command, as in --on {here} -- COMMAND");
         }
         for id in names.list(&here).map_err(|error| anyhow!("--on {error}"))? {
-            let node = NodeId(id);
-            let words = command.to_vec();
-            others.push(NodeCommand { node, words });
+            // The same command on further nodes is the same program.
+            match others.last_mut() {
+                Some(last) if last.words == command && !last.nodes.contains(&NodeId(id)) => {
+                    last.nodes.push(NodeId(id));
+                }
+                _ => others.push(Program::new(command.to_vec(), vec![NodeId(id)])),
+            }
         }
         // The command is followed by nothing, by the next `--on NODES --`, or by `--` and the main
         // program.
@@ -245,17 +227,13 @@ mod tests {
         let words: Vec<OsString> = text.split_whitespace().map(OsString::from).collect();
         let on = on.map(|node| node.to_string());
         let (own, others) = split_commands(&words, on.as_deref(), &NodeNames::default())?;
-        let main = NodeCommand {
-            node: NodeId(1),
-            words: own.to_vec(),
-        };
         let shown = (!own.is_empty())
-            .then_some(main)
+            .then(|| Program::new(own.to_vec(), vec![NodeId(1)]))
             .into_iter()
             .chain(others)
             .map(|command| {
                 let words = command.words.join(std::ffi::OsStr::new(" "));
-                (command.node.0, words.into_string().unwrap())
+                (command.nodes[0].0, words.into_string().unwrap())
             });
         Ok(shown.collect())
     }

@@ -20,7 +20,7 @@ use super::debug::DebugArguments;
 use crate::cluster_arguments::{ClusterArguments, LoadedScenario};
 use crate::confinement::Confinement;
 use crate::files::{named_by, validate_outputs};
-use crate::program_arguments::{NodeCommand, Placement, ProgramArguments};
+use crate::program_arguments::{Placement, ProgramArguments};
 use crate::property_arguments::PropertyArguments;
 use crate::real_daemons::RealArguments;
 use crate::value_parsers;
@@ -323,15 +323,18 @@ impl Arguments {
 /// instead adds them all to `scenario` as `[[program]]` entries, and returns an empty list.
 fn distribute_programs(placement: Placement, scenario: &mut Scenario) -> Vec<Spec> {
     let words = placement.words;
-    let others = placement.others.into_iter();
+    let others = placement.others.iter().flat_map(|program| {
+        let nodes = program.nodes.iter();
+        nodes.map(|node| (*node, program.words.clone()))
+    });
     if let Some(nodes) = placement.list {
         scenario.add_program(Program::new(words, nodes));
-        for NodeCommand { node, words } in others {
+        for (node, words) in others {
             scenario.add_program(Program::new(words, vec![node]));
         }
         return Vec::new();
     }
     let main = (!words.is_empty()).then(|| Spec::foreground(placement.node, words));
-    let others = others.map(|other| Spec::foreground(other.node, other.words));
+    let others = others.map(|(node, words)| Spec::foreground(node, words));
     main.into_iter().chain(others).collect()
 }

@@ -307,14 +307,6 @@ fn as_scenario_programs(placement: Placement, scenario: &Scenario) -> (Option<Ma
             ..Program::new(words, list.unwrap_or(vec![node]))
         }),
     }
-    // `--on 2,3` has given one entry for each node. Join these entries into one program again.
-    for other in others {
-        match programs.last_mut() {
-            Some(last) if last.words == other.words && !last.nodes.contains(&other.node) => {
-                last.nodes.push(other.node)
-            }
-            _ => programs.push(Program::new(other.words, vec![other.node])),
-        }
-    }
+    programs.extend(others);
     (main, programs)
 }

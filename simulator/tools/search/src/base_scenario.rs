@@ -117,7 +117,7 @@ pub fn set_default_node(table: &mut Table, scenario: &Scenario, node: NodeId, ha
     }
 }
 
-/// Copies the name and command of each program with `replaceable = true` from `scenario` back into
+/// Copies the name, command and nodes of each program with `replaceable = true` from `scenario` back into
 /// its `table`, because the command line may have substituted other programs.
 pub fn update_replaceable(table: &mut Table, scenario: &Scenario) {
     for (keys, program) in tables(table, "program").zip(&scenario.programs) {
@@ -125,6 +125,7 @@ pub fn update_replaceable(table: &mut Table, scenario: &Scenario) {
             keys.insert("name".to_owned(), program.name.clone().into());
             keys.insert("command".to_owned(), command(&program.words));
             keys.insert("replaceable".to_owned(), true.into());
+            keys.insert("nodes".to_owned(), nodes_of(program, scenario));
         }
     }
 }
@@ -165,8 +166,16 @@ pub fn set_properties(table: &mut Table, properties: &Properties) {
     }
 }
 
-fn node_list(nodes: &[NodeId]) -> Value {
+pub(crate) fn node_list(nodes: &[NodeId]) -> Value {
     Value::Array(nodes.iter().map(|node| node.0.into()).collect())
+}
+
+fn nodes_of(program: &Program, scenario: &Scenario) -> Value {
+    if program.nodes == scenario.nodes() {
+        "all".into()
+    } else {
+        node_list(&program.nodes)
+    }
 }
 
 /// Appends values to a key, which may be missing, a single value or an array.
@@ -201,15 +210,10 @@ pub fn add_programs(table: &mut Table, scenario: &Scenario, programs: &[Program]
             name = format!("{}-{number}", program.name);
         }
         taken.extend(program.nodes.iter().map(|node| (*node, name.clone())));
-        let nodes = if program.nodes == scenario.nodes() {
-            "all".into()
-        } else {
-            node_list(&program.nodes)
-        };
         let keys = table_of([
             ("name", name.into()),
             ("command", command(&program.words)),
-            ("nodes", nodes),
+            ("nodes", nodes_of(program, scenario)),
             ("replaceable", program.is_replaceable.into()),
         ]);
         append(table, "program", &[keys]);

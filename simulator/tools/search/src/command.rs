@@ -1,11 +1,7 @@
-//! Recognizes a command after its file has moved or its arguments have changed.
+//! Tells which program or script a command starts, and recognizes a command whose script has moved.
 //!
-//! A find contains the commands with which it once ran. When it runs again, each of these *stored*
-//! commands must be matched with the *present* command, from the current command line, that
-//! replaces it.
-//!
-//! Two commands are versions of each other if they start a program or script with the same file
-//! name. For example, `sh /old/rule.sh` and `checks/rule.sh --strict` both start `rule.sh`.
+//! A find contains the commands with which it once ran. If the script of such a *stored* command is
+//! gone, a *present* command, from the current command line, may say where it is now.
 
 use std::path::Path;
 
@@ -95,11 +91,6 @@ fn differ_only_in_paths(one: &str, other: &str) -> bool {
         .eq(words(other).into_iter().map(file_name))
 }
 
-/// Returns whether two commands are equal, or start a program or script with the same file name.
-pub(crate) fn are_versions(one: &str, other: &str) -> bool {
-    one == other || name(one).is_some_and(|own| name(other) == Some(own))
-}
-
 /// Returns that one of the `present` commands which stands for `old`, one of the `stored` commands of
 /// properties or checks: the same command, or else the same words with another directory if a script
 /// is gone. Among scripts of one name, the directories must leave no doubt.
@@ -174,17 +165,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_are_versions_if_they_start_same_file() {
-        for (one, other, expected) in [
-            ("sh /old/rule.sh", "checks/rule.sh --strict", true),
-            ("cd t && python3.11 -u rule.py", "env A=1 ./rule.py", true),
-            ("mkdir x; exec ./a", "timeout 5 build/a", true),
-            ("awk -f a.awk log", "awk -f b.awk log", false),
-            ("awk '/a/' log", "awk '/a/ || /b/' log", false),
-            ("sh a.sh", "sh b.sh", false),
-            ("test -e fixed", "true", false),
+    fn name_is_that_of_started_file() {
+        for (command, expected) in [
+            ("sh /old/rule.sh", Some("rule.sh")),
+            ("cd t && python3.11 -u rule.py", Some("rule.py")),
+            ("env A=1 ./rule.py --strict", Some("rule.py")),
+            ("mkdir x; exec timeout 5 ./a", Some("a")),
+            ("awk '/a/' log", None),
         ] {
-            assert_eq!(are_versions(one, other), expected, "{one}, {other}");
+            assert_eq!(name(command), expected, "{command}");
         }
     }
 

@@ -41,6 +41,40 @@ case_unclear_replacement_needs_option_or_same_name() {
     fails retry -- new/daemon
 }
 
+case_all_three_commands_choose_alike() {
+    cp good daemon
+    mkdir new
+    cp broken new/daemon
+    for command in retry 'quorate run --scenario found.toml' 'search --finds finds --runs 0'; do
+        read -ra words <<< "$command"
+        fails "${words[@]}" -- env A=1 new/daemon
+        fails "${words[@]}" --on 1,2 -- new/daemon
+        fails "${words[@]}" --node 1,2 -- ./broken
+    done
+}
+
+case_command_of_a_client_does_not_replace_the_server() {
+    sed -i 's/^client = true/&\nname = "load"/' found.toml
+    is_refused retry -- sleep 99999
+    has 'one of these names: daemon, load'
+}
+
+case_program_of_last_command_line_is_not_preferred() {
+    fails search --nodes 2 --runs 1 --steps 1 --operations partition -o two.toml --on 2 -- ./good -- ./broken
+    is_refused search --retry --scenario two.toml -- ./daemon
+    has 'one of these names: broken, good'
+    is_refused quorate run --scenario two.toml -- ./daemon
+}
+
+case_renamed_program_of_scenario_needs_its_old_name() {
+    sed -i '/^client/d' finds/*/scenario.toml
+    sed -i 's/daemon/good/; s/, client = true//' s.toml
+    fails search --finds finds --runs 0 --scenario s.toml
+    has 'unclear whether'
+    sed -i 's/restart_after/name = "daemon", &/' s.toml
+    passes search --finds finds --runs 0 --scenario s.toml
+}
+
 case_other_cluster_must_fit_steps() {
     fails retry --nodes 3
     has 'node 3: daemon'
@@ -52,7 +86,7 @@ case_other_cluster_must_fit_steps() {
 case_regression_job_is_not_green_while_named_build_has_not_run() {
     cp good daemon
     fails search --finds finds --runs 0 --scenario s.toml -- ./good
-    has 'pass --replace'
+    has 'not examined: it is unclear which program to replace; pass --replace'
     fails search --finds finds --runs 0 --scenario s.toml --replace daemon -- ./broken
     has 'still fails'
     fails search --finds finds --runs 0 --replace typo -- ./broken

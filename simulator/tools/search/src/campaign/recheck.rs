@@ -22,7 +22,7 @@ use crate::histories::History;
 use crate::observer::Event;
 use crate::retry;
 use crate::shrink_and_replay::run_and_rule_out_load;
-use crate::stored::{Given, Remark};
+use crate::stored::Given;
 use crate::time_limit::TimeLimit;
 
 /// The number of new variants that each search still runs after a find counts as fixed.
@@ -91,10 +91,6 @@ fn run_own_seed<'a>(
     let record = PassRecord::of(&find.directory, &history, cx.options.is_real);
     let verdict = run_and_rule_out_load(cx, &history, retry::OWN_SEED, &|| false)?;
     let Some(found) = FailedRun::of(&history, &verdict, retry::OWN_SEED) else {
-        if matches!(find.remarks.last(), Some(Remark::Unused(_))) {
-            let reason = "only its stored programs have passed".to_owned();
-            return decide(find, FindStatus::NotExamined(reason));
-        }
         // A pass proves nothing if the run has skipped the command that had failed in the find.
         let command = expected.failed_command(history.base_scenario());
         let is_of_command = |what: &String| command.is_some_and(|it| what.contains(it));

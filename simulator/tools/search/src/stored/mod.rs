@@ -12,11 +12,12 @@
 //! 4. A find of other programs runs as it was stored.
 //!
 //! [`StoredFind::adopt`] applies the rules for `--retry`, and `adopt_or_keep` adds rule 4 for
-//! `--finds`. `quorate run` can give only a program and properties, and calls
-//! [`replaced_programs`] and [`merged_properties`].
+//! `--finds`. `quorate run` can give only programs and properties, and calls
+//! [`replace_programs`] and [`merged_properties`].
 
 mod programs;
 mod properties;
+mod replacement;
 mod steps;
 
 use std::cell::RefCell;
@@ -28,8 +29,9 @@ use quorate_conf::input;
 use quorate_scenario::{Allowed, Operation, Properties, Scenario};
 use toml::{Table, Value};
 
-pub use programs::{GivenPrograms, TypedProgram, replaced_programs};
+pub use programs::TypedProgram;
 pub use properties::merged_properties;
+pub use replacement::{GivenPrograms, Remaining, replace_programs};
 
 use crate::histories::{ADDED_NODE, History, RunSettings};
 use crate::{base_scenario, command};
@@ -85,8 +87,6 @@ pub enum Remark {
     /// The find runs unchanged, because its programs, whose names these are, could not be matched
     /// with the present programs.
     OtherPrograms(Vec<String>),
-    /// The program after `--` was left out. The text says why.
-    Unused(String),
 }
 
 impl Remark {
@@ -107,6 +107,10 @@ pub enum AdoptError {
     /// The find tests other programs than the present command does. The list has their names.
     #[error("it is a find of other programs: {}", .0.join(", "))]
     OtherPrograms(Vec<String>),
+    #[error(
+        "it is unclear whether '{present}' replaces the stored program '{stored}'; give it name = \"{stored}\" in your scenario, or add it to the find"
+    )]
+    Renamed { stored: String, present: String },
     #[error(
         "{place}: the script of '{command}' is gone; give the same command with its new directory, or edit that line"
     )]
@@ -193,15 +197,10 @@ impl StoredFind {
         })
     }
 
-    /// Like `adopt`, but returns the find unchanged, with a remark, if its programs are unrelated
-    /// or if it is unclear which program to replace.
+    /// Like `adopt`, but returns the find unchanged, with a remark, if its programs are unrelated.
     pub(crate) fn adopt_or_keep(&self, given: &Given) -> Result<Adopted, AdoptError> {
         let remarks = match self.adopt(given) {
             Err(AdoptError::OtherPrograms(names)) => vec![Remark::OtherPrograms(names)],
-            Err(ref error @ AdoptError::Unclear(ref names)) => vec![
-                Remark::OtherPrograms(names.clone()),
-                Remark::Unused(error.to_string()),
-            ],
             result => return result,
         };
         let history = runnable(&self.table, self.own_steps)?.with_settings(self.settings(given));
@@ -356,20 +355,6 @@ fn with_added_node(cluster: &Table, files: &Table) -> Option<String> {
     let history = History::complete(&table, None).ok()?;
     let (_, text) = history.base_scenario().config.with_added_node()?;
     Some(text)
-}
-
-/// Pairs stored programs with their replacements. `successors[old]`
-/// is the index of the present item that replaces the stored item `old`.
-///
-/// Each entry that is still `None` gets the first of the `count` present items that is unused, and
-/// for which `is_match(old, new)` is true.
-fn pair(successors: &mut [Option<usize>], count: usize, is_match: impl Fn(usize, usize) -> bool) {
-    for old in 0..successors.len() {
-        if successors[old].is_none() {
-            successors[old] =
-                (0..count).find(|&new| !successors.contains(&Some(new)) && is_match(old, new));
-        }
-    }
 }
 
 /// Returns a copy of a table such as `[cluster]`, or an empty table if the scenario lacks the key.
