@@ -97,6 +97,9 @@ pub(crate) struct Arguments {
     /// While a search shrinks a failure: the number of steps before which no invariant runs
     #[arg(long, hide = true, default_value_t = 0)]
     invariants_from: usize,
+    /// While a search explores: examine each invariant on one node at a time, except at the end
+    #[arg(long, hide = true)]
+    invariants_in_turn: bool,
     /// While a search shrinks a failure of progress: end the run once that has held
     #[arg(long, hide = true)]
     ends_after_progress: bool,
@@ -287,6 +290,7 @@ impl Arguments {
                     && scenario.allow.contains(&Allowed::NoConnection),
                 has_second_run: self.check_determinism,
                 invariants_from: self.invariants_from,
+                invariants_in_turn: self.invariants_in_turn,
                 ends_after_progress: self.ends_after_progress,
                 restarts_timeout_on_progress: self.in_search
                     || (scenario.found_by.is_some() && self.timeout.is_none()),

@@ -50,6 +50,8 @@ pub(crate) struct NodeEnvironments {
     /// sockets of all programs, so it cannot confine itself and let the programs inherit that.
     pub(crate) confines: bool,
     pub(crate) has_real_daemons: bool,
+    /// Whether the processes of an invariant may run beside each other, which saves time.
+    pub(crate) invariants_share_turn: bool,
     variables: BTreeMap<NodeId, Vec<Variable>>,
     /// The disk and the namespaces of each private node. With `--real`, the daemons share them.
     private: BTreeMap<NodeId, Rc<RefCell<Machine>>>,
@@ -143,6 +145,7 @@ impl NodeEnvironments {
             has_real_daemons: corosync.is_some(),
             variables: BTreeMap::new(),
             private: BTreeMap::new(),
+            invariants_share_turn: false,
             syslogs: BTreeMap::new(),
             debugged: None,
         };

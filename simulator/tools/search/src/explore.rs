@@ -137,7 +137,7 @@ impl Workers<'_> {
             let verdict = self
                 .cx
                 .runner
-                .run(&planned.history, &|| run >= self.shared.lock().end);
+                .explore(&planned.history, &|| run >= self.shared.lock().end);
             let found = match verdict {
                 Ok(verdict) => self.count(planned, verdict),
                 Err(SearchError::Cancelled) => return,

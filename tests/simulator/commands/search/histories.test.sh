@@ -116,3 +116,28 @@ case_generated_step_may_be_late_after_any_expectation() {
         passes quorate search --seed "$seed" --runs 25 --steps 1 --operations partition --scenario late.toml -- sleep 1d
     done
 }
+
+case_invariant_in_turn_reaches_each_node_and_may_wait() {
+    build daemon
+    cat > count.sh << 'END'
+echo "$QUORATE_NODE" | cat >> examined
+state=$(quorate status 2>&1 | head -n 1)
+sleep 0.01 | cat
+test -n "$state"
+END
+    passes search --runs 4 --jobs 1 --node all --operations kill,up,partition --invariant 'sh count.sh' -- ./daemon
+    lacks 'out of turn'
+    for node in 1 2 3; do test "$(grep -c $node examined)" -gt 10; done
+    # Only the last node ever breaks the rule, and only while it has no quorum.
+    fails search --runs 20 --node all --operations partition --invariant 'test $QUORATE_NODE != 3 || quorate status' -- ./daemon
+    has '10 of 10 replays failed'
+}
+
+case_invariant_may_rely_on_its_run_on_the_first_node() {
+    build daemon
+    cat > same-moment.sh << 'END'
+test "$QUORATE_NODE" != 1 || date +%s > "$QUORATE_SHARED_DIR/moment"
+test $(($(date +%s) - $(cat "$QUORATE_SHARED_DIR/moment"))) -le 1
+END
+    passes search --runs 3 --steps 4 --node all --operations partition --invariant 'sh same-moment.sh' -- ./daemon
+}

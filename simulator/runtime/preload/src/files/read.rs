@@ -43,6 +43,9 @@ pub(crate) fn await_input(
 ) -> Option<ssize_t> {
     let (clock, reason) = (turns::regain()?, errno());
     let file = status(fd);
+    if turns::is_sharing() && file.st_mode & libc::S_IFMT == libc::S_IFIFO {
+        return None;
+    }
     let is_device = file.st_mode & libc::S_IFMT == libc::S_IFCHR;
     if is_device && file.st_rdev == FUSE {
         // The daemon's last reply has woken a client. Until this turn is over, it is a matter of

@@ -74,7 +74,7 @@ extern "C" fn in_child() {
     cpu_time::restart();
     ledger::in_child();
     debugger::allow_tracing();
-    turns::ask(WaitKind::Turn, "fork");
+    turns::ask_after_start("fork");
 }
 
 /// Calls `fork`, a way of forking that skips the handlers of `pthread_atfork`, and runs this

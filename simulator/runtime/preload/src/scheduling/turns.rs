@@ -10,6 +10,10 @@
 //! the blocking call was not interposed, the program runs out of turn until its next interposed
 //! function. That function calls [`regain`], which also reports the violation.
 //!
+//! While a search explores, the processes of an invariant *share* the turn in which it has started,
+//! until they have to wait for time or for a program. Most invariants thus end without a word to the
+//! simulator, which would cost more than their own work.
+//!
 //! A *stall point* is a call at which the simulator may pause a thread, so that other threads run
 //! between two of its statements: see [`may_stall`].
 
@@ -20,6 +24,7 @@ use quorate_preload_protocol::waits::{WaitKind, WaitReply};
 use quorate_preload_protocol::{ANY_TURN, NEVER, NO_TURNS};
 use quorate_random::Rng;
 
+use crate::processes::environment::variable;
 use crate::scheduling::connection::{self, Connection};
 use crate::scheduling::wait::{self, Wait};
 use crate::support::cleanup::without_cancellation;
@@ -45,6 +50,9 @@ const POLL_POINTS: u32 = 500;
 /// constructors of other libraries that run earlier need no turn.
 static ARE_ENABLED: AtomicBool = AtomicBool::new(false);
 
+/// Whether this process shares its turn, and has never had one of its own.
+static IS_SHARING: AtomicBool = AtomicBool::new(false);
+
 thread_local! {
     /// The number of this thread's latest turn. The turn is over once the simulator publishes
     /// another number in shared memory.
@@ -69,9 +77,24 @@ static START: extern "C" fn() = start;
 /// turn.
 extern "C" fn start() {
     debugger::await_attach();
-    if Clock::current().is_some_and(|clock| clock.turn() != NO_TURNS) {
+    if let Some(clock) = Clock::current().filter(|clock| clock.turn() != NO_TURNS) {
         ARE_ENABLED.store(true, Relaxed);
-        ask(WaitKind::Turn, "execve");
+        if variable(c"QUORATE_SHARES_TURN").is_some() {
+            IS_SHARING.store(true, Relaxed);
+            TURN.set(clock.turn());
+        }
+        ask_after_start("execve");
+    }
+}
+
+pub(crate) fn is_sharing() -> bool {
+    IS_SHARING.load(Relaxed)
+}
+
+/// Keeps a new process and its parent from running beside each other. `call` has started the process.
+pub(crate) fn ask_after_start(call: &'static str) {
+    if !is_sharing() {
+        ask(WaitKind::Turn, call);
     }
 }
 
@@ -100,6 +123,7 @@ pub(crate) fn unscheduled<R>(act: impl FnOnce() -> R) -> R {
 /// Begins the turn that `reply` gives to this thread, and adds the reply's simulated CPU time to
 /// the thread's total.
 pub(crate) fn begin(reply: &WaitReply) {
+    IS_SHARING.store(false, Relaxed);
     TURN.set(reply.turn);
     POINTS.set(reply.stall_point);
     PASSED.set(0);
@@ -131,6 +155,7 @@ pub(crate) fn ask(kind: WaitKind, call: &'static str) {
 pub(crate) fn warn_of_silence() {
     keeping_errno(|| {
         clock()
+            .filter(|_| !is_sharing())
             .and_then(Connection::own)
             .inspect(|own| own.tell(WaitKind::Silent, 0))
     });
@@ -210,7 +235,7 @@ pub(crate) fn count_poll() {
 /// fails.
 pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
     let turn = TURN.get();
-    if are_enabled() && connection::is_vfork_child() {
+    if are_enabled() && !is_sharing() && connection::is_vfork_child() {
         TURN.set(NO_TURNS);
     }
     let result = exec();

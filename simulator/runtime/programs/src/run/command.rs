@@ -31,6 +31,10 @@ const REPETITIONS: u32 = 3;
 /// taken for programs under test.
 const CHECK: &str = "QUORATE_CHECK";
 
+/// The environment variable that lets the processes of a command run beside each other, in the turn
+/// in which the command has started.
+const SHARES_TURN: &str = "QUORATE_SHARES_TURN";
+
 /// The value of [`CHECK`] in the processes of an invariant.
 const INVARIANT: &str = "invariant";
 
@@ -48,6 +52,7 @@ fn shell_words(command: &str) -> [OsString; 3] {
 
 /// Describes the start of the command line `words` on `node` as a check or a property.
 fn start_of<'a>(
+    environments: &NodeEnvironments,
     testbed: &Testbed<'_>,
     node: NodeId,
     caller: Caller,
@@ -58,13 +63,17 @@ fn start_of<'a>(
     } else {
         "1"
     };
+    let mut variables = vec![(CHECK, mark.into())];
+    if caller == Caller::Invariant && environments.invariants_share_turn {
+        variables.push((SHARES_TURN, "1".into()));
+    }
     Start {
         options: launch::Options::default(),
         node,
         words,
         output: None,
         repeat: None,
-        variables: vec![(CHECK, mark.into())],
+        variables,
         role: Role::Check,
         // No program has this index, so a check gets random numbers of its own.
         program_key: u64::MAX,
@@ -143,7 +152,7 @@ impl RunningCommand {
         let start = Start {
             output: Some([output.try_clone()?.into(), output.try_clone()?.into()]),
             repeat,
-            ..start_of(testbed, node, caller, &words)
+            ..start_of(environments, testbed, node, caller, &words)
         };
         let child = environments.spawn(testbed, start)?;
         Ok(Self {
@@ -176,7 +185,8 @@ impl RunningCommand {
         self.output.set_len(0).ok()?;
         self.output.rewind().ok()?;
         let words = shell_words(command);
-        let job = environments.prepare_job(testbed, &start_of(testbed, node, caller, &words));
+        let start = start_of(environments, testbed, node, caller, &words);
+        let job = environments.prepare_job(testbed, &start);
         let job = serde_json::to_vec(&job.ok()?).ok()?;
         self.socket.as_ref()?.write_all(&job).ok()?;
         self.node = node;

@@ -228,6 +228,7 @@ impl<'a, 'b> Run<'a, 'b> {
     ) -> Self {
         let scenario = testbed.state.scenario;
         let console = programs.output.borrow().console;
+        programs.environments.invariants_share_turn = options.invariants_in_turn;
         Self {
             scenario,
             options,

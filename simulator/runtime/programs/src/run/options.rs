@@ -16,6 +16,10 @@ pub struct RunOptions {
     /// Invariants are skipped until this many steps have run, which saves time when a search
     /// shrinks a history. They are still scheduled, so that the run's timing stays the same.
     pub invariants_from: usize,
+    /// Whether each examination but the last runs an invariant on only one of its nodes, which take
+    /// turns, and does not order the processes of its command. A search explores so,
+    /// and repeats a failure without.
+    pub invariants_in_turn: bool,
     /// Whether the run ends as soon as `progress` has held, without trying `eventually`. That saves
     /// time when a search shrinks a history.
     pub ends_after_progress: bool,

@@ -63,6 +63,8 @@ pub(super) struct Properties<'a> {
     options: RunOptions,
     nodes: CoveredNodes,
     invariant_times: InvariantTimes,
+    /// The number of examinations so far, which decides whose turn it is.
+    examinations: usize,
     /// The invariants that are to run now.
     due: VecDeque<Task<'a>>,
     due_in_background: VecDeque<Task<'a>>,
@@ -125,6 +127,7 @@ impl<'a> Properties<'a> {
             options: *options,
             nodes: CoveredNodes::new(options.node, scenario.nodes(), programs),
             invariant_times: InvariantTimes::new(scenario, testbed),
+            examinations: 0,
             due: VecDeque::new(),
             due_in_background: VecDeque::new(),
             background_since: testbed.now(),
@@ -215,10 +218,29 @@ impl<'a> Properties<'a> {
         self.list(goal).iter().flat_map(of_property).collect()
     }
 
-    /// Queues all invariants to run now. A task that still waits in the background keeps its
-    /// place, so that each node gets its turn.
-    fn examine_invariants(&mut self) {
-        for task in self.tasks(None) {
+    /// Returns the tasks of an examination before the last.
+    fn next_examination(
+        &mut self,
+        programs: &Supervisor<'_>,
+        testbed: &Testbed<'_>,
+    ) -> VecDeque<Task<'a>> {
+        if !self.options.invariants_in_turn {
+            return self.tasks(None);
+        }
+        let turn = self.examinations;
+        self.examinations += 1;
+        let in_turn = |property: &'a Property| {
+            let mut tasks = self.nodes.tasks(property, None);
+            tasks.retain(|task| task.applies(programs, testbed));
+            Some(tasks[turn.checked_rem(tasks.len())?])
+        };
+        self.list(None).iter().filter_map(in_turn).collect()
+    }
+
+    /// Queues invariants to run now. A task that still waits in the background keeps its place, so
+    /// that each node gets its turn.
+    fn examine_invariants(&mut self, tasks: VecDeque<Task<'a>>) {
+        for task in tasks {
             if !task.is_in_background() {
                 self.due.push_back(task);
             } else if !self.due_in_background.contains(&task) {
@@ -230,7 +252,7 @@ impl<'a> Properties<'a> {
     /// Queues the last examination of the invariants.
     pub(super) fn conclude(&mut self) {
         self.invariant_times.next = None;
-        self.examine_invariants();
+        self.examine_invariants(self.tasks(None));
     }
 
     /// Queues the tasks of the next goal, and starts its `within`. They are scheduled for the end
@@ -342,7 +364,7 @@ impl<'a> Properties<'a> {
             self.not_before = later;
             return Ok(());
         }
-        let Some(task) = self.take_next_task(now) else {
+        let Some(task) = self.take_next_task(programs, testbed) else {
             return Ok(());
         };
         // While a search shrinks a history, it may skip the invariants of the first steps.
@@ -384,7 +406,12 @@ impl<'a> Properties<'a> {
 
     /// Invariants go first, and the background last, unless it has waited for
     /// `BACKGROUND_PATIENCE`. A goal's task stays in its queue until it has held.
-    fn take_next_task(&mut self, now: Duration) -> Option<Task<'a>> {
+    fn take_next_task(
+        &mut self,
+        programs: &Supervisor<'_>,
+        testbed: &Testbed<'_>,
+    ) -> Option<Task<'a>> {
+        let now = testbed.now();
         if self.due.is_empty() && self.invariant_times.next.is_some_and(|next| next <= now) {
             if self.due_in_background.is_empty() {
                 self.background_since = now;
@@ -393,7 +420,8 @@ impl<'a> Properties<'a> {
             {
                 return Some(task);
             }
-            self.examine_invariants();
+            let tasks = self.next_examination(programs, testbed);
+            self.examine_invariants(tasks);
             self.invariant_times.choose(now);
         }
         if !self.due.is_empty() {

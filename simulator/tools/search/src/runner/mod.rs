@@ -22,7 +22,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use parking_lot::{Mutex, RwLock};
 use quorate_programs::{Tail, launch, sweep};
-use quorate_scenario::{Timeliness, Verdict, Voids};
+use quorate_scenario::{Check, Failure, Timeliness, Verdict, Voids};
 
 pub use interrupt::Interrupt;
 use places::Places;
@@ -128,6 +128,37 @@ impl HistoryRunner {
             second.timeliness = Timeliness::Slow;
         }
         Ok(second)
+    }
+
+    /// Runs a new history, in which the nodes take turns with the invariants. A failure is repeated
+    /// with all examinations, so that it is the one that `quorate run` shows.
+    pub(crate) fn explore(
+        &self,
+        history: &History,
+        is_obsolete: IsObsolete<'_>,
+    ) -> Result<Verdict, SearchError> {
+        // With real daemons the commands cost little beside the waits, and a failure may not recur.
+        let scenario = history.base_scenario();
+        if scenario.properties.invariants.is_empty() || self.options.contains(&"--real".into()) {
+            return self.run(history, is_obsolete);
+        }
+        let run_in_turn = || {
+            let _shared = self.machine.read();
+            self.run_once(history, &["--invariants-in-turn".into()], is_obsolete)
+        };
+        let quick = run_in_turn()?;
+        if quick.is_success() {
+            return Ok(quick);
+        }
+        let full = self.run(history, is_obsolete)?;
+        if !full.is_success() || quick.may_be_load() {
+            return Ok(full);
+        }
+        // An invariant that fails each time, but only in turn, relies on its runs on the other
+        // nodes. Any other failure is real, although it has not recurred.
+        let is_of_invariant = |check: &Check| matches!(&check.cause, Some(Failure::Property { key, .. }) if key == "invariant");
+        let needs_all_nodes = quick.failures().any(is_of_invariant) && !run_in_turn()?.is_success();
+        Ok(if needs_all_nodes { full } else { quick })
     }
 
     /// Runs a history with further options of `quorate run`, and does not repeat it after a
