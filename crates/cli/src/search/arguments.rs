@@ -223,6 +223,7 @@ impl Arguments {
                 TIMEOUT
             }),
             is_real: self.real.real,
+            named_kinds: Vec::from_iter(StepKind::ALL.into_iter().filter(|it| self.names(*it))),
             needs_disk_error: self.names(StepKind::DiskError)
                 && !scenario.allow.contains(&Allowed::Untested),
             confirms: self.confirm,
@@ -305,7 +306,8 @@ impl Arguments {
     /// Returns whether `--operations` asks for this kind by its own name, and not only by `all`.
     fn names(&self, kind: StepKind) -> bool {
         let has = |word: String| self.operations.contains(&word);
-        has(kind.to_string()) && !has(format!("-{kind}"))
+        let is_named = has(kind.to_string()) || (self.faults && kind == StepKind::Fault);
+        is_named && !has(format!("-{kind}"))
     }
 
     /// Returns the value of `--seed`, or else a new seed from the clock.

@@ -151,10 +151,21 @@ impl Printer<'_> {
         if generator.nothing().loses_writes() && generator.kinds().contains(&StepKind::PowerOff) {
             untried.retain(|kind| *kind != StepKind::LoseWrites);
         }
-        if !untried.is_empty() {
-            let names = Vec::from_iter(untried.iter().map(ToString::to_string)).join(", ");
-            let text = format!("not tried: {names}; add them by --operations all");
-            report(wrap(&text, output::width() - "quorate: ".len()).join("\n         "));
+        let is_spared =
+            |kind: &StepKind| generator.spares_corosync() && kind.touches_only_corosync();
+        let (spared, others): (Vec<_>, Vec<_>) = untried.into_iter().partition(is_spared);
+        for (kinds, advice) in [
+            (
+                spared,
+                "the programs have not used corosync at first; add them by their names",
+            ),
+            (others, "add them by --operations all"),
+        ] {
+            if !kinds.is_empty() {
+                let names = Vec::from_iter(kinds.iter().map(ToString::to_string)).join(", ");
+                let text = format!("not tried: {names}; {advice}");
+                report(wrap(&text, output::width() - "quorate: ".len()).join("\n         "));
+            }
         }
     }
 }

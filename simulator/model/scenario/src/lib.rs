@@ -82,7 +82,7 @@ pub use libraries::{CorosyncLibraryUsers, Libraries, Vendor};
 pub use network_faults::{Cut, Link, PacketLoss};
 pub use node_names::{NodeNameError, NodeNames};
 pub use nodes::{KNET_BACKOFF, Nodes, SimulatedOnly};
-pub use observations::{Behaviour, Observations, Point, PointKind};
+pub use observations::{Behaviour, Observations, Point, PointKind, QuietTime};
 pub use operation::*;
 pub use own_network::OwnNetworkError;
 pub use program::*;

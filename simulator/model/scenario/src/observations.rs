@@ -34,6 +34,20 @@ pub struct Observations {
     /// to end its programs.
     pub points: Vec<Point>,
     pub behaviours: Vec<Behaviour>,
+    pub quiet: QuietTime,
+    /// Whether a program has connected to corosync, or had one of its libraries at the end.
+    pub has_loaded_corosync: bool,
+}
+
+/// What a run has spent on the times in which the cluster did not change. That is what a longer wait
+/// between two steps would cost.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct QuietTime {
+    pub time: Duration,
+    /// How often a thread has continued in that time.
+    pub turns: u64,
+    /// Whether a program has made virtual time follow the wall clock.
+    pub follows_wall_clock: bool,
 }
 
 /// The hash of a short sequence of calls, errors, events or rings on one node. A hash that no

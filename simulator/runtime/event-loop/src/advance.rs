@@ -1,12 +1,17 @@
 //! Moves a testbed forward in virtual time: tells the scheduler what is due, and carries out the
 //! scheduler's decision.
 
+use std::time::Duration;
+
 use quorate_cluster::player::Due;
 use quorate_schedule::{Agenda, Next, ProgramsState, StepDue};
 
 use crate::backend::Change;
 use crate::error::Result;
 use crate::testbed::Testbed;
+
+/// The time after a change of the cluster from which the programs' turns count as those of timers.
+const REACTION: Duration = Duration::from_secs(1);
 
 /// Builds the scheduler's agenda, which lists what is due and when. `requested` holds what the
 /// event loop's caller and the control clients wait for. This function adds the cluster's next
@@ -88,6 +93,12 @@ pub(crate) fn perform(
     }
     testbed.backend.change(&mut testbed.state, change)?;
     assert!(testbed.now() >= before, "time never goes back");
+    let now = testbed.now();
+    let state = &mut testbed.state;
+    let quiet_since = state.settling.changed_at() + REACTION;
+    state.quiet.time += now.saturating_sub(before.max(quiet_since));
+    state.quiet.turns += u64::from(now > quiet_since && matches!(next, Next::Deadline(_)));
+    state.quiet.follows_wall_clock |= programs == ProgramsState::WallClock;
     if let Next::Deadline(deadline) = next {
         assert!(testbed.now() >= deadline, "a wait never ends early");
         testbed.state.scheduler.wake();

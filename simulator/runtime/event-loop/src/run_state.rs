@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use quorate_cluster::player::{Due, ScenarioPlayer};
 use quorate_real::SimulatedNetwork;
 use quorate_scenario::log::Record;
-use quorate_scenario::{NodeId, Nodes, Scenario};
+use quorate_scenario::{NodeId, Nodes, QuietTime, Scenario};
 use quorate_schedule::Scheduler;
 
 use crate::hardware_faults::{self, HardwareFaults};
@@ -27,6 +27,7 @@ pub struct RunState<'a> {
     pub player: ScenarioPlayer<'a>,
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
+    pub(crate) quiet: QuietTime,
     /// Whether the programs have got more time to settle from [`Self::grant_grace`].
     pub has_grace: bool,
     pub programs: NodePrograms,
@@ -63,6 +64,7 @@ impl<'a> RunState<'a> {
             limits,
             network,
             settling: Settling::new(scenario.settle),
+            quiet: QuietTime::default(),
             programs: NodePrograms::default(),
             log: Log::new(log),
             program_started_at: None,

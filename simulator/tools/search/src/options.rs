@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use crate::histories::StepKind;
 use crate::time_limit::TimeLimit;
 
 /// The options of `quorate search` that say how histories run, as opposed to which steps they
@@ -24,6 +25,8 @@ pub struct Options {
     /// The real time without progress after which a run counts as hanging.
     pub timeout: Duration,
     pub is_real: bool,
+    /// The kinds of steps that the user has asked for by name.
+    pub named_kinds: Vec<StepKind>,
     /// Whether the user has named `disk_error`, so that there is no verdict unless one fails a call.
     pub needs_disk_error: bool,
     /// Whether a history that fails in the simulation is also tried on real daemons, as `--confirm`

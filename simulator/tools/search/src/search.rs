@@ -164,6 +164,9 @@ impl<'a> Search<'a> {
         let verdict = run_and_rule_out_load(self.cx, &history, ORIGIN, &|| false)?;
         let Some(found) = FailedRun::of(&history, &verdict, ORIGIN) else {
             generator.learn(&verdict.coverage);
+            if !verdict.observations.has_loaded_corosync {
+                generator.spare_corosync(&self.cx.options.named_kinds);
+            }
             return Ok(None);
         };
         if let Some(error) = found.usage_error() {

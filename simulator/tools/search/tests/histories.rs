@@ -324,10 +324,9 @@ fn explored(generator: &Generator, jobs: usize) -> Vec<(Option<u64>, String)> {
         planner.end(
             planned,
             Some(Observations {
-                waits: Vec::new(),
-                step_times: Vec::new(),
                 points,
                 behaviours,
+                ..Observations::default()
             }),
         );
     }

@@ -66,6 +66,7 @@ pub fn conclude(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Opt
     verdict.observations = state
         .player
         .observations(daemons.iter().flat_map(|daemons| daemons.behaviours()));
+    verdict.observations.quiet = state.quiet;
     verdict.coverage = state.hardware_faults.coverage.clone();
     if let Some(daemons) = daemons {
         verdict.coverage.merge(daemons.coverage());

@@ -101,6 +101,8 @@ fn add_run_checks(
     early_exit: Option<Check>,
     at: Duration,
 ) {
+    verdict.observations.has_loaded_corosync =
+        run.has_loaded_corosync || !verdict.coverage.calls.0.is_empty();
     verdict.notices = run.notices;
     verdict.repairs = run.repairs;
     let checks = &mut verdict.checks;

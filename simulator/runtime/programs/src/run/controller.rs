@@ -61,6 +61,7 @@ pub(super) struct Run<'a, 'b> {
     /// A failed check for each program that has not connected to corosync, has not reconnected, or
     /// does not read its events. It is `None` until the end of the scenario.
     pub(super) misuse: Option<Vec<Check>>,
+    pub(super) has_loaded_corosync: bool,
     /// The messages that the run has printed for the user, such as that a program waits in real
     /// time.
     pub(super) notices: Vec<String>,
@@ -242,6 +243,7 @@ impl<'a, 'b> Run<'a, 'b> {
             check_delay: CheckDelay::default(),
             hang_detector: HangDetector::default(),
             misuse: None,
+            has_loaded_corosync: false,
             notices: Vec::new(),
             repairs: Vec::new(),
             // The real time of `--timeout` counts from here.
@@ -640,6 +642,7 @@ impl<'a, 'b> Run<'a, 'b> {
     /// signal has left something untested. Running programs are examined only if they
     /// `have_settled`.
     pub(super) fn judge_usage(&mut self, testbed: &mut Testbed<'_>, have_settled: bool) {
+        self.has_loaded_corosync |= usage::has_loaded_corosync(&self.programs.all);
         if self.misuse.is_some() || self.left_unexamined(testbed).is_some() || self.is_abandoned() {
             return;
         }

@@ -11,6 +11,7 @@ use quorate_daemon::ClientProcess;
 use quorate_event_loop::judge::{evicted, may_lack_corosync, misuse_of};
 use quorate_event_loop::{Testbed, findings};
 use quorate_scenario::{Check, DaemonState, NodeId};
+use quorate_schedule::process::{has_client_library, with_descendants};
 
 use super::program::Program;
 use crate::node_environments::Role;
@@ -82,6 +83,14 @@ pub(crate) fn failures(
         }
     }
     failures
+}
+
+/// Returns whether a program has connected to corosync, or has one of its libraries loaded now.
+pub(crate) fn has_loaded_corosync(programs: &[Program]) -> bool {
+    programs.iter().any(|program| program.has_ever_connected)
+        || with_descendants(programs.iter().filter_map(Program::process))
+            .into_iter()
+            .any(has_client_library)
 }
 
 /// Returns a warning that the run has tested nothing, if none of the programs under test has ever

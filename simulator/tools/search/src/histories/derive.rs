@@ -13,7 +13,9 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use quorate_random::Rng;
 use quorate_scenario::fault::Function;
-use quorate_scenario::{ClusterEvent, EventTrigger, Point, PointKind, Step, Trigger, When};
+use quorate_scenario::{
+    ClusterEvent, EventTrigger, Point, PointKind, QuietTime, Step, Trigger, When,
+};
 
 use super::generator::Generator;
 use super::history::History;
@@ -34,6 +36,7 @@ pub(super) struct Parent {
     /// The points of the parent's run. Their field `steps` counts only generated steps, not the
     /// user's own.
     pub(super) points: Vec<Point>,
+    pub(super) quiet: QuietTime,
     /// How often this parent has been picked. The higher the count, the less likely it is to be
     /// picked again.
     pub(super) children: u32,

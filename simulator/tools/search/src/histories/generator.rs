@@ -25,6 +25,8 @@ pub struct Generator {
     /// The services to which the programs connect.
     pub(super) services: Vec<Service>,
     pub(super) is_for_real_daemons: bool,
+    /// The generator with all kinds of steps, if this one leaves out those of corosync.
+    pub(super) unspared: Option<Box<Self>>,
 }
 
 impl Generator {
@@ -51,6 +53,7 @@ impl Generator {
             functions: Vec::new(),
             services: Vec::new(),
             is_for_real_daemons: false,
+            unspared: None,
         }
     }
 
@@ -91,6 +94,29 @@ impl Generator {
                 self.services.extend(function.service);
             }
         }
+    }
+
+    /// Leaves out the kinds of steps that touch only corosync, except for the `named` ones. Changes
+    /// nothing if no kind would be left.
+    pub(crate) fn spare_corosync(&mut self, named: &[StepKind]) {
+        let mut kinds = self.kinds.clone();
+        kinds.retain(|kind| !kind.touches_only_corosync() || named.contains(kind));
+        // A node whose corosync has ended must be able to return.
+        let ends_corosync = |kind: &StepKind| matches!(kind, StepKind::Kill | StepKind::Leave);
+        if kinds.iter().any(ends_corosync) && self.kinds.contains(&StepKind::Up) {
+            kinds.retain(|kind| *kind != StepKind::Up);
+            kinds.insert(0, StepKind::Up);
+        }
+        if !kinds.is_empty() && kinds.len() < self.kinds.len() {
+            self.unspared = Some(Box::new(self.clone()));
+            self.kinds = kinds;
+        }
+    }
+
+    /// Returns whether kinds of steps are left out because no program uses corosync.
+    #[must_use]
+    pub fn spares_corosync(&self) -> bool {
+        self.unspared.is_some()
     }
 
     #[must_use]

@@ -195,6 +195,13 @@ impl StepKind {
         matches!(self, Self::LoseWrites | Self::DiskError | Self::ClockStep)
     }
 
+    /// Returns whether a program can notice this kind of step only through corosync.
+    #[must_use]
+    pub fn touches_only_corosync(self) -> bool {
+        let is_of_network = matches!(self, Self::Partition | Self::Cut);
+        !(is_of_network || self.requires_programs() || self.concerns_machine())
+    }
+
     #[must_use]
     pub fn changes_votes(self) -> bool {
         matches!(self, Self::SetVotes | Self::SetExpected)
@@ -209,12 +216,13 @@ impl StepKind {
     #[must_use]
     pub fn is_default(self, scenario: &Scenario) -> bool {
         match self {
-            Self::Cut
-            | Self::SetVotes
-            | Self::SetExpected
-            | Self::Fault
-            | Self::Reload
-            | Self::Qdevice => false,
+            Self::Cut => {
+                let nodes = scenario.nodes();
+                nodes.into_iter().any(|it| scenario.has_own_network(it))
+            }
+            Self::SetVotes | Self::SetExpected | Self::Fault | Self::Reload | Self::Qdevice => {
+                false
+            }
             _ if self.concerns_machine() => false,
             Self::FlowControl | Self::LateReader | Self::RingSeq => scenario.schedule.is_seeded(),
             _ => !self.requires_programs() || !scenario.programs.is_empty(),

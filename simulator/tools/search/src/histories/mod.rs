@@ -47,6 +47,7 @@ mod fresh;
 mod generator;
 mod history;
 mod kind;
+mod outage;
 mod planner;
 mod random_steps;
 mod retry_variants;

@@ -1,7 +1,8 @@
 //! Decides which history a search runs next.
 //!
 //! A fresh history follows from its seed alone. Once a fresh history has passed, it can be the
-//! parent of derived histories, which add a failure at a point of the parent's run. Run N uses only
+//! parent of derived histories, which add a failure at a point of the parent's run, or lengthen an
+//! outage. Run N uses only
 //! the results of runs that precede it by a lag that is fixed for each N. The histories therefore
 //! depend neither on the number of parallel runs nor on which run ends first. For example, run 80
 //! of a repeatable search has a lag of 4 + 80 / 8 = 14. It waits for the results of runs 0 to 66,
@@ -18,6 +19,7 @@ use quorate_scenario::{Behaviour, Observations};
 use super::derive::{Aims, Parent};
 use super::generator::Generator;
 use super::history::History;
+use super::outage;
 use super::random_steps::{RandomSteps, weighted};
 
 const MAX_PARENTS: usize = 256;
@@ -113,7 +115,7 @@ impl<'a> Planner<'a> {
             None
         };
         let derived = derived.map(|(run, it)| (run, self.generator.finish(it, &mut random)));
-        let (parent, history) = match derived {
+        let (parent, history) = match self.lengthen_outage(seed).or(derived) {
             Some((parent, history)) if !history.steps.is_empty() => (Some(parent), history),
             _ => (None, self.generator.history(seed)),
         };
@@ -154,6 +156,10 @@ impl<'a> Planner<'a> {
     /// parent if it is fresh and repeatable.
     fn learn(&mut self, planned: Planned, seen: Observations) {
         let Planned { run, history, .. } = planned;
+        // A program may turn to corosync only after a while, or after a failure.
+        if seen.has_loaded_corosync {
+            self.generator = self.generator.unspared.as_deref().unwrap_or(self.generator);
+        }
         let known = self.behaviours.len();
         if known < MAX_BEHAVIOURS {
             self.behaviours.extend(seen.behaviours);
@@ -178,8 +184,16 @@ impl<'a> Planner<'a> {
             run,
             history,
             points,
+            quiet: seen.quiet,
             children: 0,
         });
+    }
+
+    /// Sometimes returns the number of a parent's run, and its history with a long outage.
+    fn lengthen_outage(&self, seed: u64) -> Option<(u64, History)> {
+        let mut rng = Rng::new(Rng::new(!seed).next_u64());
+        let parent = self.parents.get(rng.below(self.parents.len()))?;
+        Some((parent.run, outage::lengthened(parent, &mut rng)?))
     }
 
     /// Derives a history from a random parent, and prefers parents that have seldom been picked.

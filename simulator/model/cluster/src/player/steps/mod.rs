@@ -392,6 +392,7 @@ impl<'a> ScenarioPlayer<'a> {
             step_times: self.notes.step_times.clone(),
             points: self.notes.points.clone().unwrap_or_default().all,
             behaviours: behaviours.collect(),
+            ..Observations::default()
         }
     }
 
