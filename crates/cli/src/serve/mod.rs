@@ -6,6 +6,7 @@
 
 mod background;
 
+use std::cell::Cell;
 use std::fmt::Write as _;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::path::PathBuf;
@@ -222,7 +223,9 @@ fn serve(
         // A Python test uses this link to load libncssdk into its own process.
         std::os::unix::fs::symlink(library, directory.join(NCSSDK))?;
     }
+    let is_ready = Cell::new(false);
     let announce = || {
+        is_ready.set(true);
         // Standard output may be closed.
         let _ = output::print(introduction(name, scenario));
         if arguments.detached {
@@ -237,8 +240,14 @@ fn serve(
         captures_syslog: arguments.owners_files.is_some(),
     };
     let verdict = crash::recording(directory, || {
-        quorate_programs::serve(&mut events, &mut programs, options, announce)
-    })?;
+        let result = quorate_programs::serve(&mut events, &mut programs, options, announce);
+        // A failure to start is no crash, and its message reaches whoever has started the server.
+        if is_ready.get() {
+            result.map(Ok)
+        } else {
+            Ok(result)
+        }
+    })??;
     print_verdict(&verdict);
     if let Some(shortage) = findings::shortage(&events.testbed) {
         bail!("{shortage}");
