@@ -44,6 +44,8 @@ pub struct Verdict {
     pub is_log_incomplete: bool,
     /// The last part of what the programs have printed.
     pub output: String,
+    /// How many bytes of a flood of output the run has not passed on to its search.
+    pub withheld_output: u64,
     /// Selected lines of the event log that help to explain the run's first failure, such as the
     /// latest changes of the cluster and unusual output of programs. Each line names its origin.
     /// Only the failed runs of a search fill this in.

@@ -40,7 +40,7 @@ mod tail;
 pub use debugger::Debugging;
 pub use node_environments::validate_keep;
 pub use not_preloaded::NotPreloaded;
-pub use output::{Console, Mode as OutputMode, Stream};
+pub use output::{Console, MAX_SEARCH_OUTPUT, Mode as OutputMode, Stream};
 pub use run::{RunOptions, run};
 pub use serve::{ServeOptions, serve};
 pub use setup::Setup;

@@ -23,9 +23,11 @@ const MAX_UNLABELLED: usize = 1 << 20;
 /// The most bytes that are read from a pipe at once, and that the log of a search keeps of one line.
 const BLOCK: usize = 64 << 10;
 
-/// The bytes of output that a search gets at once, and the last bytes that it gets of the rest.
+/// How many of the last bytes of a run's output a search keeps.
+pub const MAX_SEARCH_OUTPUT: usize = 256 << 10;
+
+/// How many bytes of output a search gets at once. It gets only the end of the rest.
 const FLOOD: usize = 1 << 20;
-const END_OF_FLOOD: usize = 200 << 10;
 
 /// Prints a run's messages and the programs' output. The command `quorate` implements this trait,
 /// and escapes and formats the text.
@@ -110,7 +112,7 @@ impl ProgramOutput {
                 } else {
                     usize::MAX
                 },
-                held: Tail::new(END_OF_FLOOD, 0),
+                held: Tail::new(MAX_SEARCH_OUTPUT, 0),
             },
             programs: BTreeMap::new(),
         }
@@ -230,6 +232,16 @@ impl ProgramOutput {
         }
     }
 
+    /// Passes on the end of a flood of output, and returns how many bytes before it are left out.
+    pub(crate) fn end_flood(&mut self) -> u64 {
+        let (cut, bytes) = self.forwarder.held.take();
+        if !bytes.is_empty() {
+            // The search may have ended.
+            let _ = self.console.forward(Stream::Error, &bytes);
+        }
+        cut
+    }
+
     /// Returns the end of a program's output, which is empty in the mode `Inherited`.
     pub(crate) fn last_of(&self, program: usize) -> String {
         self.programs
@@ -295,15 +307,6 @@ impl Forwarder {
         }
         self.credit = self.credit.saturating_sub(bytes.len());
         self.console.forward(stream, bytes)
-    }
-}
-
-impl Drop for Forwarder {
-    fn drop(&mut self) {
-        if !self.held.is_empty() {
-            // The search may have ended.
-            let _ = (self.console).forward(Stream::Error, self.held.to_string().as_bytes());
-        }
     }
 }
 

@@ -28,6 +28,17 @@ impl Tail {
         self.cut += excess as u64;
     }
 
+    /// Counts earlier bytes that have never reached this buffer.
+    pub fn add_cut(&mut self, cut: u64) {
+        self.cut += cut;
+    }
+
+    /// Empties the buffer, and returns the number of dropped bytes and the bytes that it has kept.
+    pub(crate) fn take(&mut self) -> (u64, Vec<u8>) {
+        let bytes = std::mem::take(&mut self.bytes);
+        (std::mem::take(&mut self.cut), bytes.into())
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }

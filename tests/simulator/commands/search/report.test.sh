@@ -84,5 +84,5 @@ case_two_searches_give_one_overview() {
 case_end_of_a_flood_of_output_is_shown() {
     fails search --runs 1 -- sh -c 'head -c 5M /dev/zero; echo; seq 100000; echo the end; exit 3'
     has 'the end'
-    test "$(wc -c < out)" -lt 2000000
+    grep -E '^\(55[0-9]{5} earlier bytes were cut\)' out
 }

@@ -134,6 +134,7 @@ fn add_run_checks(
         || run.properties.has_examined()
         || checks.iter().any(|check| check.command.is_some());
 
+    verdict.withheld_output = run.programs.output.borrow_mut().end_flood();
     verdict.output = run.programs.output.borrow().last();
     if !verdict.is_success() {
         // Repeat the message about lost multicasts beside the failure, which it may explain.

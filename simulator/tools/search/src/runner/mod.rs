@@ -21,7 +21,7 @@ use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use parking_lot::{Mutex, RwLock};
-use quorate_programs::{Tail, launch, sweep};
+use quorate_programs::{MAX_SEARCH_OUTPUT, Tail, launch, sweep};
 use quorate_scenario::{Check, Failure, Timeliness, Verdict, Voids};
 
 pub use interrupt::Interrupt;
@@ -35,9 +35,6 @@ use crate::signature::signature;
 /// The path that each run gets as `--scenario`, so that it reads the history from its standard
 /// input.
 const SCENARIO: &str = "/dev/stdin";
-
-/// The most bytes that are kept of the output of a run.
-const MAX_OUTPUT: usize = 256 << 10;
 
 /// The milliseconds between two checks whether the result of a run is still wanted.
 const POLL_INTERVAL: u8 = 25;
@@ -279,21 +276,22 @@ impl HistoryRunner {
         let printed = self.read_to_end(&mut child, is_obsolete);
         let status = child.wait()?;
         result.rewind()?;
-        let printed = printed?;
-        let verdict = serde_json::from_reader(BufReader::new(result)).ok();
-        Ok((status, printed, verdict))
+        let mut printed = printed?;
+        let verdict: Option<Verdict> = serde_json::from_reader(BufReader::new(result)).ok();
+        printed.add_cut(verdict.as_ref().map_or(0, |it| it.withheld_output));
+        Ok((status, printed.to_string(), verdict))
     }
 
     /// Reads the output of a run, and terminates the run as soon as its result is not wanted.
-    fn read_to_end(&self, run: &mut Child, is_obsolete: IsObsolete<'_>) -> io::Result<String> {
+    fn read_to_end(&self, run: &mut Child, is_obsolete: IsObsolete<'_>) -> io::Result<Tail> {
         let mut stderr = run
             .stderr
             .take()
             .expect("the standard error of a run is a pipe");
-        let mut printed = Tail::new(MAX_OUTPUT, 0);
+        let mut printed = Tail::new(MAX_SEARCH_OUTPUT, 0);
         let is_wanted = || self.ensure_wanted(is_obsolete).is_ok();
         if read_while(&mut stderr, &mut printed, is_wanted)? {
-            return Ok(printed.to_string());
+            return Ok(printed);
         }
         // The result is no longer wanted. Ask the run to end, and kill it and clean up if it does
         // not.
@@ -305,7 +303,7 @@ impl HistoryRunner {
             run.wait()?;
             sweep::remove_abandoned_clusters();
         }
-        Ok(String::new())
+        Ok(printed)
     }
 }
 
