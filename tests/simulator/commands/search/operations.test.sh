@@ -23,8 +23,11 @@ case_library_counts_without_a_connection() {
 }
 
 case_late_use_of_corosync_brings_its_operations_back() {
-    passes search --scenario plain.toml --runs 16 --node 1,2 -- sh -c 'sleep 10; quorate status; exec sleep 1d'
-    grep -q 'kill [1-9]' <(sed s/sigkill// out)
+    for schedule in seeded plain; do
+        cat - plain.toml <<< "schedule = '$schedule'" > late.toml
+        passes search --scenario late.toml --runs 16 --node 1,2 -- sh -c 'sleep 10; quorate status; exec sleep 1d'
+        grep -q 'kill [1-9]' <(sed s/sigkill// out)
+    done
 }
 
 case_bug_behind_outage_of_five_minutes_is_found() {

@@ -31,7 +31,8 @@ const MAX_BEHAVIOURS: usize = 1 << 20;
 const DERIVED_PERCENT: u64 = 50;
 
 /// The lag at the beginning of a search, and so the most runs that can be under way at once then. A
-/// search whose runs are not repeatable uses `LONGEST_LAG` throughout.
+/// search whose runs are not repeatable uses `LONGEST_LAG`, unless it has to learn whether the
+/// programs use corosync.
 const SHORTEST_LAG: u64 = 4;
 /// The limit up to which the lag grows as the search goes on.
 const LONGEST_LAG: u64 = 1024;
@@ -96,7 +97,7 @@ impl<'a> Planner<'a> {
     /// choice depends have been reported to [`Self::end`].
     pub fn plan(&mut self, seed: u64) -> Option<Planned> {
         let run = self.planned;
-        let lag = if self.generator.is_repeatable() {
+        let lag = if self.generator.is_repeatable() || self.generator.spares_corosync() {
             SHORTEST_LAG + run / 8
         } else {
             LONGEST_LAG
