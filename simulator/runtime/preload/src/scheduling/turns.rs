@@ -153,9 +153,11 @@ pub(crate) fn ask(kind: WaitKind, call: &'static str) {
 /// Tells the simulator that this thread may block without an announcement. The simulator would
 /// otherwise wait some milliseconds for one.
 pub(crate) fn warn_of_silence() {
+    if is_sharing() {
+        return;
+    }
     keeping_errno(|| {
         clock()
-            .filter(|_| !is_sharing())
             .and_then(Connection::own)
             .inspect(|own| own.tell(WaitKind::Silent, 0))
     });

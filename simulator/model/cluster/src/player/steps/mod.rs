@@ -501,7 +501,9 @@ impl<'a> ScenarioPlayer<'a> {
             return None;
         }
         let step = self.next_step()?;
-        if let Some(at) = late.filter(|_| self.must_be_on_time(step)) {
+        if let Some(at) = late
+            && self.must_be_on_time(step)
+        {
             let text = format!("this was due at {at:?} and it is {:?}", cluster.now());
             self.check(cluster, step.line, "the step is on time", Some(text));
         }
