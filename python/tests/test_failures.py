@@ -1,6 +1,7 @@
 """What fails a test or warns although its own assertions hold, and what a killed test leaves behind."""
 
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -10,7 +11,6 @@ from pathlib import Path
 import pytest
 
 import quorate
-from quorate._control import Connection
 
 CRASH = "kill -SEGV $$"
 
@@ -324,7 +324,16 @@ def test_daemon_of_shell_that_keeps_sigterm_gets_its_own():
         cluster.power_off(1)
 
 
-def test_message_of_crashed_cluster_is_raised(tmp_path):
-    (tmp_path / "gone+crash").write_text("the cluster has crashed: time went back")
-    with pytest.raises(quorate.Error, match="time went back"):
-        Connection(tmp_path / "gone").status()
+def test_message_of_crashed_cluster_is_raised():
+    cluster = quorate.Cluster(nodes=3)
+    run_dir = Path(cluster.node(1).run(["printenv", "QUORATE_RUN_DIR"], capture_output=True, text=True).stdout.strip())
+    assert run_dir.name == "node1"
+    cluster.kill(1)
+    shutil.rmtree(run_dir)
+    try:
+        with pytest.raises(quorate.Error, match="the cluster has crashed: open: No such file"):
+            cluster.up(1)
+        with pytest.raises(quorate.Error, match="No such file"):
+            cluster.stop()
+    finally:
+        Path(f"{run_dir.parent}+crash").unlink()

@@ -2,9 +2,11 @@
 
 use std::assert_matches;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use quorate_scenario::{
-    Coverage, DaemonState, Nodes, Observations, Operation, Point, PointKind, Scenario,
+    Coverage, DaemonState, Nodes, Observations, Operation, Point, PointKind, QuietTime, Scenario,
+    When,
 };
 use quorate_search::histories::{BaseScenario, Generator, History, Planner, StepKind, shrink};
 use quorate_testkit::random::{is_long, rounds};
@@ -304,7 +306,7 @@ fn explored(generator: &Generator, jobs: usize) -> Vec<(Option<u64>, String)> {
         let steps = planned.history.len();
         let point = Point {
             steps,
-            wait: std::time::Duration::ZERO,
+            wait: Duration::ZERO,
             node: 2,
             kind: PointKind::Call("cpg_mcast_joined".to_owned()),
             nth: 77,
@@ -331,6 +333,51 @@ fn explored(generator: &Generator, jobs: usize) -> Vec<(Option<u64>, String)> {
         );
     }
     all
+}
+
+/// Returns how many of 1,500 histories wait for minutes, if each run reports `quiet`.
+fn long_outages(quiet: QuietTime) -> usize {
+    let generator = generator(PROGRAM, &[StepKind::Kill, StepKind::Up], 4);
+    let mut planner = Planner::new(&generator);
+    let is_long = |when: &When| matches!(when, When::After(wait) if wait.as_secs() >= 120);
+    let has_long_outage = |seed: &u64| {
+        let planned = planner.plan(*seed).expect("all earlier runs have ended");
+        let steps = scenario(&planned.history).steps;
+        let seen = Observations {
+            quiet,
+            ..Observations::default()
+        };
+        planner.end(planned, Some(seen));
+        steps.iter().any(|step| is_long(&step.when))
+    };
+    (0..1500).filter(has_long_outage).count()
+}
+
+#[test]
+fn long_outages_are_rare_if_they_are_costly() {
+    let with_timers = |turns_per_second: u64| QuietTime {
+        time: Duration::from_secs(50),
+        turns: 50 * turns_per_second,
+        follows_wall_clock: false,
+    };
+    // About one history in 10, and in 60.
+    assert_matches!(long_outages(with_timers(1)), 100..200);
+    assert_matches!(long_outages(with_timers(500)), 10..45);
+    let in_real_time = QuietTime {
+        follows_wall_clock: true,
+        ..with_timers(1)
+    };
+    assert_eq!(long_outages(in_real_time), 0);
+}
+
+#[test]
+fn cut_is_a_default_only_on_own_networks() {
+    let is_default = |keys: &str| {
+        let scenario = parse(&format!("{keys}\n{PROGRAM}")).unwrap();
+        StepKind::Cut.is_default(&scenario)
+    };
+    assert!(is_default("own_network = true"));
+    assert!(!is_default(""));
 }
 
 #[test]

@@ -35,3 +35,13 @@ case_bug_behind_outage_of_five_minutes_is_found() {
     fails search --node all -- ./impatient
     has SIGALRM
 }
+
+case_run_reports_what_a_long_outage_would_cost() {
+    echo 'int main(void) { for (;;) usleep(100000); }' > ticks.c
+    cc -w ticks.c -o dynamic
+    cc -w ticks.c -static -o static
+    echo 'step = [{ after = "3s", kill = 3 }]' | cat - plain.toml | sed '1i settle = "0s"' > short.toml
+    quiet() { quorate run -q --stop-at-end --in-search --scenario short.toml -- "$1" | grep -o '"turns":[^}]*'; }
+    quiet ./dynamic | grep -Ex '"turns":[12][0-9],"follows_wall_clock":false'
+    quiet ./static | grep '"follows_wall_clock":true'
+}
