@@ -71,6 +71,14 @@ pub(crate) fn name(command: &str) -> Option<&str> {
     subject(command).map(file_name)
 }
 
+/// Returns the module that a command such as `python3 -um app` starts.
+pub(crate) fn module(command: &str) -> Option<&str> {
+    let mut words = words(command).into_iter();
+    words.find(|word| file_name(word).starts_with("python"))?;
+    let is_option = |word: &str| word.starts_with('-') && word.ends_with('m');
+    words.skip_while(|word| !is_option(word)).nth(1)
+}
+
 /// Returns the file name of the real program in a `command` that begins with `wrapper`: `server`
 /// for `env A=1 ./server`. Returns `None` if `wrapper` is an ordinary program, or if the command is
 /// a shell script of several commands without `exec`.

@@ -66,6 +66,30 @@ case_program_of_last_command_line_is_not_preferred() {
     is_refused quorate run --scenario two.toml -- ./daemon
 }
 
+case_programs_of_one_name_are_told_apart_by_their_nodes() {
+    printf '#!/bin/sh\nexec ./$1\n' > role
+    chmod +x role
+    good='{ command = ["./role", "good"], nodes = [1] }'
+    printf 'cluster.nodes = 2\nprogram = [%s]\n' "$good" > one.toml
+    printf 'cluster.nodes = 2\nprogram = [%s, %s]\n' '{ command = ["./role", "broken"], nodes = [2] }' "$good" > both.toml
+    fails search --scenario both.toml --runs 1 --steps 1 --operations partition --finds roles
+    fails search --scenario one.toml --runs 0 --finds roles
+    has 'still fails'
+    fails search --scenario one.toml --runs 0 --finds roles --node 2 -- ./role broken
+    has 'still fails'
+    passes search --retry --runs 1 --scenario roles/*/ --node 2 -- ./role good
+    is_refused search --retry --scenario roles/*/ -- ./role good
+}
+
+case_module_keeps_its_name_with_other_arguments() {
+    echo 'import os; os.execl("./broken", "broken")' > app.py
+    printf 'cluster.nodes = 2\nprogram = [{ command = "exec ./good" }, { command = ["python3", "-m", "app"] }]\n' > app.toml
+    fails search --scenario app.toml --runs 1 --steps 1 --operations partition --finds modules
+    sed -i 's/"app"/&, "-v"/' app.toml
+    fails search --scenario app.toml --runs 0 --finds modules
+    has "with 'python3 -m app -v' in place of"
+}
+
 case_renamed_program_of_scenario_needs_its_old_name() {
     sed -i '/^client/d' finds/*/scenario.toml
     sed -i 's/daemon/good/; s/, client = true//' s.toml

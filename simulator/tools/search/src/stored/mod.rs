@@ -108,7 +108,7 @@ pub enum AdoptError {
     #[error("it is a find of other programs: {}", .0.join(", "))]
     OtherPrograms(Vec<String>),
     #[error(
-        "it is unclear whether '{present}' replaces the stored program '{stored}'; give it name = \"{stored}\" in your scenario, or add it to the find"
+        "it is unclear whether '{present}' replaces the stored program '{stored}'; give the two one name that no other program has, or add the new one to the find"
     )]
     Renamed { stored: String, present: String },
     #[error(

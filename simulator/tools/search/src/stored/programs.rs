@@ -77,6 +77,15 @@ impl ProgramTable {
         command_line(&self.keys["command"])
     }
 
+    pub(super) fn has_nodes_of(&self, other: &Self) -> bool {
+        // `[main]` has one node in place of a list.
+        let list = |program: &Self| match program.nodes.clone()? {
+            node @ Value::Integer(_) => Some(vec![node].into()),
+            nodes => Some(nodes),
+        };
+        list(self).is_some_and(|own: Value| Some(own) == list(other))
+    }
+
     /// Returns whether a boolean key of the program, such as `client`, is set to true.
     pub(super) fn has(&self, flag: &str) -> bool {
         self.keys.get(flag) == Some(&true.into())
@@ -91,10 +100,11 @@ impl ProgramTable {
         self.file()
     }
 
-    /// Returns the name of the file that the command starts, or else the whole command.
+    /// Returns the name of the file or module that the command starts, or else the whole command.
     pub(super) fn file(&self) -> String {
         let line = self.command();
-        command::name(&line).unwrap_or(&line).to_owned()
+        let name = command::name(&line).or_else(|| command::module(&line));
+        name.unwrap_or(&line).to_owned()
     }
 
     /// Returns this stored program with the keys of its replacement `new` written over its own: the

@@ -29,18 +29,15 @@ impl GivenPrograms {
         stored: &[ProgramTable],
         is_scenario: bool,
     ) -> Result<Vec<Option<usize>>, AdoptError> {
-        let of_name = |old: usize| {
-            let name = stored[old].own_name();
-            let mut namesakes = (0..self.all.len())
-                .filter(|new| self.typed != Some(*new) && self.all[*new].own_name() == name);
-            if !is_scenario {
-                return namesakes.find(|new| self.all[*new].nodes == stored[old].nodes);
-            }
-            // Several tables of one name follow each other in their order.
-            let earlier = stored[..old].iter().filter(|it| it.own_name() == name);
-            namesakes.take(earlier.count() + 1).last()
-        };
-        let mut replacements = Vec::from_iter((0..stored.len()).map(of_name));
+        let mut replacements = vec![None; stored.len()];
+        // Tables of one name are told apart by their nodes. Only a scenario's may have moved.
+        self.pair(stored, &mut replacements, |old, new| {
+            old.has_nodes_of(new) && old.name == new.name
+        });
+        self.pair(stored, &mut replacements, ProgramTable::has_nodes_of);
+        if is_scenario {
+            self.pair(stored, &mut replacements, |_, _| true);
+        }
         if let Some(typed) = self.typed {
             for old in self.replaced_by_typed(&self.all[typed], stored, &replacements)? {
                 replacements[old] = Some(typed);
@@ -50,6 +47,31 @@ impl GivenPrograms {
             self.ensure_related(stored, &replacements)?;
         }
         Ok(replacements)
+    }
+
+    /// Pairs the stored and the untyped programs of one name that are still free and that `fit`,
+    /// unless one of the two would have a choice.
+    fn pair(
+        &self,
+        stored: &[ProgramTable],
+        replacements: &mut [Option<usize>],
+        fit: impl Fn(&ProgramTable, &ProgramTable) -> bool,
+    ) {
+        let mut pairs = Vec::new();
+        for old in (0..stored.len()).filter(|old| replacements[*old].is_none()) {
+            for (new, given) in self.all.iter().enumerate() {
+                let is_free = self.typed != Some(new) && !replacements.contains(&Some(new));
+                if is_free && stored[old].own_name() == given.own_name() && fit(&stored[old], given)
+                {
+                    pairs.push((old, new));
+                }
+            }
+        }
+        for &(old, new) in &pairs {
+            if pairs.iter().filter(|it| it.0 == old || it.1 == new).count() == 1 {
+                replacements[old] = Some(new);
+            }
+        }
     }
 
     fn replaced_by_typed(
@@ -62,16 +84,26 @@ impl GivenPrograms {
             let free = (0..stored.len()).filter(|old| taken[*old].is_none());
             Vec::from_iter(free.filter(|old| test(&stored[*old])))
         };
+        // Among programs of one name, `--node` chooses.
+        let select_named = |name: &str| {
+            let is_named = |it: &ProgramTable| it.name == name || it.own_name() == name;
+            let on_nodes = select(&|it| is_named(it) && it.has_nodes_of(typed));
+            if on_nodes.is_empty() {
+                select(&is_named)
+            } else {
+                on_nodes
+            }
+        };
         let unclear = || AdoptError::Unclear(names(stored));
         if let Some(name) = &self.replaces {
-            let named = select(&|it| it.name == *name || it.own_name() == *name);
+            let named = select_named(name);
             return (!named.is_empty()).then_some(named).ok_or_else(unclear);
         }
         // If every stored program has its replacement, only `--node` says that this is a further one.
         if !taken.contains(&None) && (stored.is_empty() || typed.nodes.is_some()) {
             return Ok(Vec::new());
         }
-        let mut chosen = select(&|it| it.own_name() == typed.own_name());
+        let mut chosen = select_named(&typed.own_name());
         // What starts the file of a client may be that client under another name.
         let may_be_client = |it: &ProgramTable| it.has("client") && it.file() == typed.file();
         if chosen.is_empty() && !stored.iter().any(may_be_client) {
@@ -91,8 +123,11 @@ impl GivenPrograms {
     ) -> Result<(), AdoptError> {
         let pairs = || stored.iter().zip(replacements);
         // Two services can share a client, so a client alone does not show that they are the same.
-        let is_related =
-            pairs().any(|(old, new)| new.is_some() && (!old.has("client") || *new == self.typed));
+        let has_namesake =
+            |old: &ProgramTable| self.all.iter().any(|it| it.own_name() == old.own_name());
+        let is_related = pairs().any(|(old, new)| {
+            (new.is_some() && *new == self.typed) || (!old.has("client") && has_namesake(old))
+        });
         if !is_related && replacements.contains(&None) {
             return Err(AdoptError::OtherPrograms(names(stored)));
         }
@@ -102,8 +137,8 @@ impl GivenPrograms {
             given.find(|(new, it)| !replacements.contains(&Some(*new)) && !it.has("client"));
         match (left, added) {
             (Some((old, _)), Some((_, new))) => Err(AdoptError::Renamed {
-                stored: old.own_name(),
-                present: new.own_name(),
+                stored: old.command(),
+                present: new.command(),
             }),
             _ => Ok(()),
         }
