@@ -106,6 +106,12 @@ fn sleeping_child_is_awaited_or_leaves_no_verdict() {
     assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(errors.contains("has missed a change"), "{errors}");
+
+    let excused = command
+        .args(["--nodes=3", "--allow=lost-connection"])
+        .output();
+    let printed = command::printed(&excused.expect("the test starts"));
+    assert!(printed.ends_with("no verdict: 0\n"), "{printed}");
 }
 
 fn build() -> PathBuf {

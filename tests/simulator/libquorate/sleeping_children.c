@@ -30,9 +30,9 @@ static pid_t fork_sleeper(void)
     return child;
 }
 
-int main(void)
+int main(int count, char **options)
 {
-    quorate_t *cluster = quorate_start(3);
+    quorate_t *cluster = count > 1 ? quorate_start_with((const char *const *)options + 1) : quorate_start(3);
     uint64_t before = milliseconds(cluster);
 
     setvbuf(stdout, NULL, _IOLBF, 0);

@@ -108,7 +108,7 @@ pub(crate) struct Sleeper {
     pub(crate) misses_changes: bool,
 }
 
-/// Returns a [`Sleeper`] that is none of the processes `except`.
+/// Returns a [`Sleeper`] that is none of the processes `except`, and that the scenario does not excuse.
 pub(crate) fn sleeper(testbed: &mut Testbed<'_>, except: &[u32]) -> Option<Sleeper> {
     let mut clients = Vec::from_iter(testbed.observed.clients.iter());
     clients.retain(|(id, client)| client.waits_in_real_time && !except.contains(id));
@@ -120,7 +120,8 @@ pub(crate) fn sleeper(testbed: &mut Testbed<'_>, except: &[u32]) -> Option<Sleep
         let own = Vec::from_iter(all.iter().filter(|it| it.id == process));
         let (misuse, _) = first_misuse(&own, |_| true)?;
         let is_up = testbed.nodes().daemon_state(client.node) == Some(DaemonState::Up);
-        (is_up && goes_on_by_itself(process)).then(|| Sleeper {
+        let is_excused = misuse_of(testbed, client.node, &client.name, &own).is_none();
+        (is_up && !is_excused && goes_on_by_itself(process)).then(|| Sleeper {
             process,
             node: client.node,
             name: client.name.clone(),
