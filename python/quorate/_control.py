@@ -26,6 +26,7 @@ class Connection:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
+        self.crash_file = Path(f"{directory}+crash")
         #: The real seconds that a reply may take.
         self.limit: float | None = None
         self._lock = threading.Lock()
@@ -77,10 +78,9 @@ class Connection:
 
     def _crash(self) -> str | None:
         """Returns the message that a crashed server has left beside its directory. Any user can create that file."""
-        path = Path(f"{self.directory}+crash")
         with contextlib.suppress(OSError):
-            if path.lstat().st_uid == os.geteuid():
-                return path.read_text(encoding="utf-8")
+            if self.crash_file.lstat().st_uid == os.geteuid():
+                return self.crash_file.read_text(encoding="utf-8")
         return None
 
     def _wait_while_stopping(self, connection: socket.socket) -> None:

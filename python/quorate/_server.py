@@ -151,6 +151,8 @@ class Server:
         with contextlib.suppress(Error), contextlib.closing(self.connection):
             reply = self.connection.ask("stop")
         status = self._end()
+        with contextlib.suppress(OSError):
+            self.connection.crash_file.unlink()
         if of_stop := _failures(reply):
             failures += [*of_stop, *reply["warnings"]]
         elif status != 0:

@@ -330,10 +330,8 @@ def test_message_of_crashed_cluster_is_raised():
     assert run_dir.name == "node1"
     cluster.kill(1)
     shutil.rmtree(run_dir)
-    try:
-        with pytest.raises(quorate.Error, match="the cluster has crashed: open: No such file"):
-            cluster.up(1)
-        with pytest.raises(quorate.Error, match="No such file"):
-            cluster.stop()
-    finally:
-        Path(f"{run_dir.parent}+crash").unlink()
+    with pytest.raises(quorate.Error, match="the cluster has crashed: open: No such file"):
+        cluster.up(1)
+    with pytest.raises(quorate.Error, match="No such file"):
+        cluster.stop()
+    assert not Path(f"{run_dir.parent}+crash").exists()

@@ -130,10 +130,13 @@ impl TestCluster {
         // The request fails if another client has stopped the cluster. The thread is then ending
         // anyway.
         let _ = self.client().and_then(Client::stop);
-        thread.join().unwrap_or_else(|_| {
-            let message = crash::message(&self.name.directory());
+        let directory = self.name.directory();
+        let failures = thread.join().unwrap_or_else(|_| {
+            let message = crash::message(&directory);
             vec![message.unwrap_or("the cluster has crashed".to_owned())]
-        })
+        });
+        crash::forget(&directory);
+        failures
     }
 }
 

@@ -29,13 +29,12 @@ fn panic_of_clusters_thread_is_failure() {
     // The thread ends before or after its reply.
     let _ = cluster.client().unwrap().change("kill = 3");
     let message = "the cluster has crashed: the log is broken";
-    assert_eq!(cluster.stop(), [message]);
-    let error = cluster.client().unwrap_err().to_string();
+    let error = cluster
+        .client()
+        .and_then(|mut it| it.status(0))
+        .unwrap_err()
+        .to_string();
     assert!(error.ends_with(message), "{error}");
-
-    // The message does not outlast the next cluster of the name.
-    let scenario = Scenario::parse("test", "cluster.nodes = 3", &|name| Err(name.to_owned()));
-    let mut next = TestCluster::start(&name, scenario.unwrap(), Pace::Manual).unwrap();
-    assert_eq!(next.stop(), [""; 0]);
-    assert_matches!(next.client(), Err(ClientError::NoSuchCluster(_)));
+    assert_eq!(cluster.stop(), [message]);
+    assert_matches!(cluster.client(), Err(ClientError::NoSuchCluster(_)));
 }

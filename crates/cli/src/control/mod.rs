@@ -15,7 +15,7 @@ pub(crate) mod status_page;
 pub(crate) use ctl::{Ctl, ctl};
 pub(crate) use exec::{Env, Exec, env, exec};
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_client::Options;
@@ -45,6 +45,15 @@ pub(crate) struct ClusterSelection {
 impl ClusterSelection {
     pub(crate) fn is_named(&self) -> bool {
         self.name.is_some()
+    }
+
+    /// Returns the directory of the cluster to which [`Self::connect`] connects.
+    pub(crate) fn directory(&self) -> PathBuf {
+        let run_dir = own_run_dir().or_else(quorate_programs::real::own_run_dir);
+        match (&self.name, run_dir) {
+            (None, Some(run_dir)) => cluster_directory(&run_dir).to_owned(),
+            (name, _) => name.clone().unwrap_or_default().directory(),
+        }
     }
 
     /// Connects to the control socket of the cluster that `--name` names. Without that option,

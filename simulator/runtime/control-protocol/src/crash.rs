@@ -1,8 +1,8 @@
 //! Tells the clients of a served cluster why it has ended without a verdict.
 //!
 //! The server's standard error may lead nowhere, its directory is removed, and no client need be
-//! connected. So the message goes into a file beside the directory, which stays until a cluster of
-//! the same name is served again.
+//! connected. So the message goes into a file beside the directory, which stays until a client
+//! stops the cluster, or one of the same name is served.
 
 use std::fmt::Display;
 use std::fs::{self, File};
@@ -33,9 +33,8 @@ pub fn recording<T, E: Display>(
     directory: &Path,
     serve: impl FnOnce() -> Result<T, E>,
 ) -> Result<T, E> {
+    forget(directory);
     let path = file_of(directory);
-    // There is normally no such file.
-    let _ = fs::remove_file(&path);
     let record = |message: &str| {
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
         if let Ok(file) = open(&path, flags, Mode::RUSR | Mode::WUSR) {
@@ -52,6 +51,12 @@ pub fn recording<T, E: Display>(
             resume_unwind(panic)
         }
     }
+}
+
+/// Removes the message that the cluster in `directory` has left, if any.
+pub fn forget(directory: &Path) {
+    // There is normally no such file.
+    let _ = fs::remove_file(file_of(directory));
 }
 
 /// Returns the message that the cluster in `directory` has left, if it has crashed.

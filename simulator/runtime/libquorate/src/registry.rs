@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::time::{Duration, Instant};
 
 use libc::c_short;
-use quorate_control_protocol::{CONNECT_INTERVAL, Client, ClientError, Summary};
+use quorate_control_protocol::{CONNECT_INTERVAL, Client, ClientError, Summary, crash};
 use quorate_ffi::Step;
 use quorate_scenario::message::{Reply, Request};
 
@@ -142,6 +142,7 @@ impl ServedCluster {
         if self.stopped.swap(true, Ordering::AcqRel) {
             return Err(Error::handle());
         }
+        crash::forget(&self.directory);
         Ok(())
     }
 }

@@ -13,5 +13,5 @@ int main(void)
         puts(quorate_error_text());
     if (quorate_stop(cluster) == QUORATE_ERR_SYSTEM)
         puts(quorate_error_text());
-    return system("rm \"${QUORATE_RUN_DIR%/*}+crash\"") != 0;
+    return system("test ! -e \"${QUORATE_RUN_DIR%/*}+crash\"") != 0;
 }
