@@ -191,7 +191,10 @@ fn run_once(
     let _sweeper = (!arguments.in_search).then(Sweeper::start).transpose()?;
     let is_compared = plan.options.has_second_run;
     // A search and a test report both need a copy of the programs' output.
-    let plain_output = if arguments.in_search {
+    let has_log = arguments.log.is_some() || plan.scenario.shares_log;
+    let plain_output = if arguments.in_search && !has_log {
+        OutputMode::Excerpted
+    } else if arguments.in_search {
         OutputMode::Logged
     } else if arguments.tap.is_some() || arguments.junit.is_some() {
         OutputMode::Forwarded

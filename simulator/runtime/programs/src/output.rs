@@ -20,7 +20,7 @@ pub(crate) const MAX_REPORTED: usize = 10_000;
 /// is printed in parts.
 const MAX_UNLABELLED: usize = 1 << 20;
 
-/// The most bytes that are read from a pipe at once, and that the log of a search keeps of one line.
+/// The most bytes that are read from a pipe at once, and that `Mode::Excerpted` keeps of one line.
 const BLOCK: usize = 64 << 10;
 
 /// How many of the last bytes of a run's output a search keeps.
@@ -28,6 +28,9 @@ pub const MAX_SEARCH_OUTPUT: usize = 256 << 10;
 
 /// How many bytes of output a search gets at once. It gets only the end of the rest.
 const FLOOD: usize = 1 << 20;
+
+/// The most bytes that one pass of the event loop reads from a pipe, which is more than that holds.
+const MAX_AT_ONCE: usize = 8 << 20;
 
 /// Prints a run's messages and the programs' output. The command `quorate` implements this trait,
 /// and escapes and formats the text.
@@ -59,6 +62,9 @@ pub enum Mode {
     /// The output is forwarded unchanged, and each line also goes to the event log. A search shows
     /// those lines in the timeline of a find.
     Logged,
+    /// As `Logged`, but a line is cut at 64 KiB. That suits a run whose log nobody reads but the
+    /// search, which quotes only the beginning of a line.
+    Excerpted,
     /// Each line goes to standard output with its node and virtual time, and to the log. A
     /// program's two streams share one pipe, which keeps their order.
     Labelled,
@@ -107,7 +113,7 @@ impl ProgramOutput {
             buffer: vec![0; BLOCK],
             forwarder: Forwarder {
                 console,
-                credit: if mode == Mode::Logged {
+                credit: if matches!(mode, Mode::Logged | Mode::Excerpted) {
                     FLOOD
                 } else {
                     usize::MAX
@@ -143,7 +149,7 @@ impl ProgramOutput {
         // Only a common pipe keeps the order of the two streams.
         let is_shared = match self.mode {
             Mode::Inherited => return Ok(None),
-            Mode::Forwarded | Mode::Logged => are_streams_merged()?,
+            Mode::Forwarded | Mode::Logged | Mode::Excerpted => are_streams_merged()?,
             Mode::Labelled => true,
         };
         let output = pipe(Stream::Output)?;
@@ -163,10 +169,10 @@ impl ProgramOutput {
         Ok(Some([output, error]))
     }
 
-    /// Passes on what programs have written to their pipes, in the modes `Forwarded` and `Logged`.
+    /// Passes on what programs have written to their pipes, unless the mode is `Labelled`.
     /// Call this before printing anything else, so that the order is the same as without pipes.
     pub(crate) fn forward(&mut self) {
-        if matches!(self.mode, Mode::Forwarded | Mode::Logged) {
+        if self.mode != Mode::Labelled {
             self.read();
         }
     }
@@ -194,7 +200,7 @@ impl ProgramOutput {
     }
 
     /// Prints the programs' new output, and returns its complete lines for the event log, labelled
-    /// with the virtual time `at`. Only the modes `Logged` and `Labelled` yield lines.
+    /// with the virtual time `at`. The mode `Forwarded` yields none.
     pub(crate) fn take_lines(&mut self, at: Duration) -> Vec<Record> {
         self.read();
         let mut lines = Vec::new();
@@ -321,7 +327,8 @@ impl Pipe {
         mode: Mode,
         forwarder: &mut Forwarder,
     ) -> io::Result<()> {
-        while printed.unlabelled.len() <= MAX_UNLABELLED {
+        let mut total = 0;
+        while printed.unlabelled.len() <= MAX_UNLABELLED && total < MAX_AT_ONCE {
             let bytes = match self.file.read(buffer) {
                 Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
                 Ok(length) => &buffer[..length],
@@ -331,13 +338,14 @@ impl Pipe {
             };
             printed.last.push(bytes);
             match mode {
-                Mode::Labelled => printed.add(bytes, usize::MAX),
-                Mode::Logged => printed.add(bytes, BLOCK),
+                Mode::Labelled | Mode::Logged => printed.add(bytes, usize::MAX),
+                Mode::Excerpted => printed.add(bytes, BLOCK),
                 Mode::Inherited | Mode::Forwarded => {}
             }
             if mode != Mode::Labelled {
                 forwarder.forward(self.stream, bytes)?;
             }
+            total += bytes.len();
         }
         Ok(())
     }

@@ -86,3 +86,9 @@ case_end_of_a_flood_of_output_is_shown() {
     has 'the end'
     grep -E '^\(55[0-9]{5} earlier bytes were cut\)' out
 }
+
+case_shared_log_has_the_whole_of_a_long_line() {
+    printf 'share_log = true\ncluster.nodes = 2\nexpect.allow = ["no-connection"]\n' > long.toml
+    passes search --scenario long.toml --runs 1 --steps 1 --eventually 'grep -q xend "$QUORATE_SHARED_DIR/log.jsonl"' -- \
+        sh -c 'head -c 100000 /dev/zero | tr -c x x; echo end; exec sleep 1d'
+}
