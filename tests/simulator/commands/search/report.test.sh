@@ -1,5 +1,6 @@
 #!/bin/bash
 # What a search prints, and what its overview shows.
+# shellcheck disable=SC2016 # The properties expand their own variables.
 
 case_result_leads_with_steps_and_last_words() {
     build daemon 'syslog(LOG_ERR, "lease lost"); write(2, "giving up\n", 10); drop_lease()'
