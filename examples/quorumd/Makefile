@@ -10,8 +10,9 @@ quorumd: quorumd.c
 check: quorumd
 	$(QUORATE) run --quiet --scenario restart.toml --stop-at-end --junit report.xml -- ./quorumd state
 
+# A daemon that is kept from its events cannot stop in time.
 search: quorumd
-	$(QUORATE) search $(SEARCH) --invariant 'sh stops.sh' -- sh -c 'exec ./quorumd "$$QUORATE_NODE_DIR/state"'
+	$(QUORATE) search $(SEARCH) --operations -late_reader --invariant 'sh stops.sh' -- sh -c 'exec ./quorumd "$$QUORATE_NODE_DIR/state"'
 
 clean:
 	rm -f quorumd state report.xml
