@@ -12,8 +12,8 @@ use quorate_client::votequorum::InfoFlags;
 use quorate_client::{
     Cfg, Cmap, Endpoint, Error, Options, Quorum, TrackFlags, VoteQuorum, quorum, wait,
 };
+use quorate_machines::Observation;
 use quorate_proto::CsError;
-use quorate_real::Observation;
 use quorate_scenario::Operation;
 use quorate_scenario::message::{NodeStatus, Qdevice, RingId};
 

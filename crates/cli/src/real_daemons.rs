@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
-use quorate_real::Corosync;
+use quorate_machines::Corosync;
 use quorate_scenario::{Scenario, SimulatedOnly};
 
 use crate::output::{report, warn};

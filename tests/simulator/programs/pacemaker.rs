@@ -7,7 +7,7 @@ use std::process::{Output, Stdio};
 use std::thread;
 
 use indoc::{formatdoc, indoc};
-use quorate_real::{Disk, Mount};
+use quorate_machines::{Disk, Mount};
 use quorate_testkit::any_cluster::AnyCluster;
 use quorate_testkit::command::{as_nobody, config, errors, executable, printed};
 use quorate_testkit::compare::assert_same;

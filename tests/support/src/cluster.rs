@@ -1,4 +1,4 @@
-//! Private clusters of real daemons, in the namespaces and the network of `quorate-real`.
+//! Private clusters of real daemons, in the namespaces and the network of `quorate-machines`.
 //!
 //! They do not use its `RealCluster`, which rewrites corosync.conf, gives up root's privileges and connects an agent to each
 //! daemon. Tests of the client libraries need their file as it is, several users, and a daemon without other clients.
@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorate_engine::NodeId;
-use quorate_real::{Mount, Network};
+use quorate_machines::{Mount, Network};
 
 use crate::config::Settings;
 use crate::namespace::NodeSpace;

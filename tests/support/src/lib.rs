@@ -6,7 +6,7 @@
 //! namespace, so that tests neither affect the host nor each other. A node's processes end with the test
 //! process, because the first process of their pid namespace does.
 //!
-//! Namespaces and network are those of `quorate run --real`, from `quorate_real`. The daemons are not under its
+//! Namespaces and network are those of `quorate run --real`, from `quorate_machines`. The daemons are not under its
 //! `RealCluster`, which replaces corosync.conf, connects an agent to each daemon and gives no program root's privileges:
 //! tests write their own files, count connections and change users.
 //!

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::unistd::Pid;
-use quorate_real::{Kind, Mount, Namespaces, Setup};
+use quorate_machines::{Kind, Mount, Namespaces, Setup};
 
 use crate::process::Process;
 

@@ -208,7 +208,7 @@ impl Suite {
         drop(self.clusters);
         // The programs of the tests would inherit what `nohup` or a shell's `&` has ignored.
         for signal in [Signal::SIGHUP, Signal::SIGINT, Signal::SIGQUIT] {
-            quorate_real::signals::restore_default(signal);
+            quorate_machines::signals::restore_default(signal);
         }
         let conclusion = libtest_mimic::run(&self.arguments, self.tests);
         for (reason, names) in &mut *SKIPPED.lock() {

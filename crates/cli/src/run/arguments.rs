@@ -182,7 +182,7 @@ pub(super) struct Plan {
     pub(super) programs: Vec<Spec>,
     pub(super) pace: quorate_schedule::Pace,
     /// The corosync executable for `--real`, or `None` if the nodes are simulated.
-    pub(super) corosync: Option<quorate_real::Corosync>,
+    pub(super) corosync: Option<quorate_machines::Corosync>,
     pub(super) options: RunOptions,
     /// The program to which `--debug` attaches a debugger, and when it does so.
     pub(super) debugging: Option<Debugging>,

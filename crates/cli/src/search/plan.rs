@@ -271,7 +271,7 @@ impl Arguments {
             quorate_programs::validate_keep(keep, scenario, self.real.real)?;
         }
         if self.confirm {
-            quorate_real::Corosync::find(None).context("--confirm")?;
+            quorate_machines::Corosync::find(None).context("--confirm")?;
         }
         Ok(())
     }

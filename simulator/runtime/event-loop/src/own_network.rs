@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use quorate_real::{Namespaces, SimulatedNetwork};
+use quorate_machines::{Namespaces, SimulatedNetwork};
 use quorate_scenario::NodeId;
 
 use crate::error::Result;

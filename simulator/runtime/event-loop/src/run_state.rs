@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use quorate_cluster::player::{Due, ScenarioPlayer};
-use quorate_real::SimulatedNetwork;
+use quorate_machines::SimulatedNetwork;
 use quorate_scenario::log::Record;
 use quorate_scenario::{NodeId, Nodes, QuietTime, Scenario};
 use quorate_schedule::Scheduler;

@@ -10,10 +10,10 @@ use std::time::{Duration, SystemTime};
 
 use quorate_cluster::player::{Due, Reaction, ScenarioPlayer};
 use quorate_daemon::DaemonError;
+use quorate_machines::SimulatedNetwork;
 use quorate_preload_protocol::reports::{Fact, Report};
 use quorate_preload_protocol::tcp::TIMEOUTS;
 use quorate_proto::CsError;
-use quorate_real::SimulatedNetwork;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::message::Refusal;
 use quorate_scenario::{

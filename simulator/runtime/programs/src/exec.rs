@@ -10,8 +10,8 @@ use anyhow::{Context as _, anyhow};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::unistd::Pid;
+use quorate_machines::{OpenNamespaces, join_network};
 use quorate_preload_protocol::programs::{ATTACHED, NAMESPACES, NETWORK};
-use quorate_real::{OpenNamespaces, join_network};
 use quorate_scenario::Libraries;
 use quorate_spawn::environment::{Variable, of_program};
 

@@ -18,9 +18,9 @@ use quorate_conf::{ClusterConfig, NodeConfig};
 use quorate_daemon::run_dir;
 use quorate_event_loop::Testbed;
 use quorate_ipc::server::Shortage;
+use quorate_machines::{Child, Corosync, Kind, Machine, Namespaces, RealCluster};
 use quorate_preload_protocol::programs::{DEBUG_SOCKET, FILES, NAMESPACES, SYSLOG};
 use quorate_random::Rng;
-use quorate_real::{Child, Corosync, Kind, Machine, Namespaces, RealCluster};
 use quorate_scenario::{NodeId, Private, Scenario};
 use quorate_schedule::{Influence, Origin};
 

@@ -5,8 +5,8 @@ use std::collections::btree_map::Entry;
 use std::io;
 use std::path::Path;
 
+use quorate_machines::{Namespaces, OwnNetworks};
 use quorate_preload_protocol::programs::NETWORK;
-use quorate_real::{Namespaces, OwnNetworks};
 use quorate_scenario::NodeId;
 
 #[derive(Debug)]

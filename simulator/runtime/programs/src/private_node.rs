@@ -6,9 +6,9 @@ use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
+use quorate_machines::{Disk, Machine};
 use quorate_preload_protocol::programs::{DEBTS, LIBRARY, NAMESPACES, PUBLIC};
 use quorate_preload_protocol::{PAGE, SOCKET, ledger, reports, tcp};
-use quorate_real::{Disk, Machine};
 use quorate_scenario::Private;
 use quorate_spawn::{cache, preload};
 

@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use quorate_control_protocol::ClusterName;
 use quorate_event_loop::{Backend, DriverError, EventLoop, LogSink, Real, Simulated, Testbed};
-use quorate_real::Corosync;
+use quorate_machines::Corosync;
 use quorate_scenario::Scenario;
 use quorate_scenario::log::Record;
 use quorate_schedule::{Findings as _, Pace};

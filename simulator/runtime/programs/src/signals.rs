@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd, siginfo};
-use quorate_real::signals::{ignore, is_ignored, restore_default};
+use quorate_machines::signals::{ignore, is_ignored, restore_default};
 
 /// Restores the default actions of SIGINT, SIGTERM and SIGCHLD, in case the command's parent has
 /// ignored them.

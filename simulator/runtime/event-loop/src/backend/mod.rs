@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use quorate_daemon::SimDaemons;
 use quorate_ipc::server::Server;
+use quorate_machines::Machine;
 use quorate_proto::CsError;
-use quorate_real::Machine;
 use quorate_scenario::message::{Connection, Refusal};
 use quorate_scenario::{ClusterEvent, NodeId, Nodes, Operation, Scenario};
 use quorate_schedule::{Pace, Processes, Release, Scheduler};

@@ -8,8 +8,8 @@ use quorate_cluster::player::Due;
 use quorate_control_protocol::{ClusterName, base};
 use quorate_daemon::{ClientLibraries, DaemonError};
 use quorate_ipc::server::{Limits, Server};
+use quorate_machines::{Machine, RealCluster};
 use quorate_proto::CsError;
-use quorate_real::{Machine, RealCluster};
 use quorate_scenario::message::{Connection, Refusal};
 use quorate_scenario::{
     CorosyncLibraryUsers, DaemonState, KNET_BACKOFF, NodeId, Nodes, Operation, Scenario,

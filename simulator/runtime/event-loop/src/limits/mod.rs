@@ -29,10 +29,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use quorate_machines::Departure;
 use quorate_preload_protocol::programs::DEBTS;
 use quorate_preload_protocol::reports::{Fact, PORTS, Protocol, Server, Socket};
 use quorate_proto::CsError;
-use quorate_real::Departure;
 use quorate_scenario::fault::{Function, service_named};
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{Allowed, Check, NodeId, Nodes, Scenario, Voids};

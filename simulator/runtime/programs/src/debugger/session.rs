@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
-use quorate_real::Child;
+use quorate_machines::Child;
 use quorate_schedule::POLL;
 use quorate_schedule::process::send;
 use rustix::process::Signal;

@@ -34,7 +34,7 @@ use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::unistd::{Pid, alarm, dup2_stdin, getpgrp, getppid};
-use quorate_real::{Child, join_network};
+use quorate_machines::{Child, join_network};
 use quorate_schedule::process::{
     adopt_orphans, children, has_client_library, has_signal, with_descendants,
 };

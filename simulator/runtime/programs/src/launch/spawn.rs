@@ -10,7 +10,7 @@ use nix::errno::Errno;
 use nix::spawn::{PosixSpawnAttr, PosixSpawnFileActions, PosixSpawnFlags, posix_spawn};
 use nix::sys::signal::{SigSet, Signal};
 use nix::unistd::{Pid, setsid};
-use quorate_real::spawn_gated;
+use quorate_machines::spawn_gated;
 
 use super::simple_command;
 use crate::not_preloaded::NotPreloaded;

@@ -14,7 +14,7 @@ use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use quorate_daemon::Caller;
 use quorate_event_loop::Testbed;
-use quorate_real::Child;
+use quorate_machines::Child;
 use quorate_scenario::CommandResult;
 use quorate_scenario::NodeId;
 

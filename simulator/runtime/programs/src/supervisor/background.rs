@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use quorate_event_loop::Testbed;
 use quorate_event_loop::evidence::is_crash;
 use quorate_event_loop::judge::{self, EndedBy, Record, has_lost_corosync, may_lack_corosync};
-use quorate_real::id_on_node;
+use quorate_machines::id_on_node;
 use quorate_scenario::{Allowed, Check, Voids};
 use quorate_schedule::process::{children, with_descendants};
 

@@ -8,7 +8,7 @@ use nix::sys::signal::Signal;
 use quorate_event_loop::Testbed;
 use quorate_event_loop::evidence::crash_of;
 use quorate_event_loop::judge::{self, Record};
-use quorate_real::Child;
+use quorate_machines::Child;
 use quorate_scenario::NodeId;
 
 use super::Failed;

@@ -79,7 +79,7 @@ impl Supervisor<'_> {
                 .filter(|it| it.node == program.spec.node.0);
             let connected = BTreeSet::from_iter(on_node.map(|it| it.process));
             for process in with_descendants(program.process()) {
-                if quorate_real::id_on_node(process).is_some_and(|id| connected.contains(&id)) {
+                if quorate_machines::id_on_node(process).is_some_and(|id| connected.contains(&id)) {
                     program.life.connected.insert(process);
                     program
                         .life

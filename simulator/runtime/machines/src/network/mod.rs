@@ -15,6 +15,7 @@
 //!
 //! No interface of the host is involved, so no packet can leave the namespaces.
 
+mod own_network;
 mod simulated;
 mod switch;
 
@@ -32,6 +33,7 @@ use nix::sys::socket::{MsgFlags, recv};
 use parking_lot::Mutex;
 use quorate_scenario::NodeId;
 
+pub use own_network::{OwnNetworks, join_network};
 pub use simulated::{Departure, SimulatedNetwork};
 pub use switch::Rules;
 pub(crate) use switch::SERVER;
@@ -40,8 +42,8 @@ use switch::{HEADERS, HardwareAddress, Port, Switch};
 use crate::error::Error;
 use crate::executables::find_program;
 use crate::namespaces::Namespaces;
-use crate::nsenter::{Kind, OpenNamespaces};
-use crate::{mounts, sys};
+use crate::namespaces::nsenter::{Kind, OpenNamespaces};
+use crate::namespaces::{mounts, sys};
 
 /// The interface index of `wire`.
 const WIRE: i32 = 99;

@@ -13,7 +13,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use parking_lot::Mutex;
 
-use crate::sys;
+use crate::namespaces::sys;
 
 /// A handle to a child process. All clones of a handle share the exit status, so any of them may
 /// reap the process.

@@ -12,6 +12,19 @@
 //! The node's programs are children of the owner, not of the first process, so the owner gets their
 //! exit statuses.
 
+mod accounts;
+pub(crate) mod child;
+pub(crate) mod disk;
+#[allow(unsafe_code, reason = "fork and exec")]
+pub(crate) mod gated_spawn;
+pub(crate) mod mounts;
+pub(crate) mod nsenter;
+#[allow(
+    unsafe_code,
+    reason = "namespaces require system calls that nix does not wrap safely"
+)]
+pub(crate) mod sys;
+
 use std::ffi::CString;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
@@ -28,11 +41,11 @@ use nix::unistd::{Pid, getegid, geteuid};
 use parking_lot::Mutex;
 use procfs::process::{Stat, all_processes_with_root};
 
-use crate::child::Child;
 use crate::error::{Error, Stage};
-use crate::mounts::{self, Mount, NEW_ROOT};
-use crate::nsenter::{Kind, OpenNamespaces, namespace, read_number};
-use crate::sys::{self, Call};
+use child::Child;
+use mounts::{Mount, NEW_ROOT};
+use nsenter::{Kind, OpenNamespaces, namespace, read_number};
+use sys::Call;
 
 /// How long to wait for the killed processes of a node to end. They take longer only if a process
 /// hangs in the kernel.

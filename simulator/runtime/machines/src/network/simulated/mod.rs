@@ -34,7 +34,7 @@ use quorate_scenario::{NodeId, Operation};
 
 use super::switch::{Endpoints, HardwareAddress, Switch};
 use crate::namespaces::Namespaces;
-use crate::nsenter::OpenNamespaces;
+use crate::namespaces::nsenter::OpenNamespaces;
 use frame::Content;
 use neighbours::Neighbours;
 use ring::Ring;

@@ -15,9 +15,9 @@ use std::sync::Arc;
 use nix::sched::CloneFlags;
 use nix::unistd::Pid;
 
-use crate::child::Child;
 use crate::error::Error;
-use crate::{mounts, sys};
+use crate::namespaces::child::Child;
+use crate::namespaces::{mounts, sys};
 
 /// A kind of Linux namespace. A node has one namespace of each kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

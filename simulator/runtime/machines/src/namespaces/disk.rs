@@ -12,9 +12,9 @@ use std::path::{Path, PathBuf};
 
 use quorate_ipc::server::remove_tree;
 
-use crate::accounts;
 use crate::error::Error;
-use crate::mounts::{Mount, resolve};
+use crate::namespaces::accounts;
+use crate::namespaces::mounts::{Mount, resolve};
 
 /// The directory whose contents a node loses when its power is cut.
 const RUN: &str = "/run";

@@ -12,8 +12,8 @@ use nix::errno::Errno;
 use nix::sys::signal::SigSet;
 use nix::unistd::{ForkResult, Pid, fork};
 
-use crate::nsenter::read_number;
-use crate::sys;
+use crate::namespaces::nsenter::read_number;
+use crate::namespaces::sys;
 
 /// Starts a program with the arguments `words`, the environment `variables`, the signal mask
 /// `mask`, and the default action for SIGPIPE. `before_exec` runs in this process, when the child

@@ -20,12 +20,12 @@ use quorate_conf::ClusterConfig;
 use quorate_scenario::message::Connection;
 use quorate_scenario::{DaemonState, NodeId};
 
-use crate::agent::{Observation, Observations};
-use crate::child::{Child, id_on_node};
 use crate::config_files;
+use crate::corosync::agent::{Observation, Observations};
 use crate::executables::{Corosync, find_program};
 use crate::machine::Machine;
-use crate::sys;
+use crate::namespaces::child::{Child, id_on_node};
+use crate::namespaces::sys;
 
 /// The maximum number of error lines that are quoted from a daemon's log to explain why it has
 /// exited.

@@ -9,10 +9,10 @@ use nix::sched::CloneFlags;
 use nix::unistd::{Pid, getegid, geteuid, getpid, gettid};
 
 use crate::error::Error;
-use crate::mounts::c_string;
 use crate::namespaces::Namespaces;
-use crate::nsenter::{OpenNamespaces, namespace};
-use crate::sys::Call;
+use crate::namespaces::mounts::c_string;
+use crate::namespaces::nsenter::{OpenNamespaces, namespace};
+use crate::namespaces::sys::Call;
 
 #[derive(Debug)]
 pub struct OwnNetworks {

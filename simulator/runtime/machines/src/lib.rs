@@ -18,42 +18,24 @@
 //! in place of the host's.
 #![deny(unsafe_code)]
 
-mod accounts;
-mod agent;
-mod child;
-mod cluster;
 mod config_files;
-mod disk;
+mod corosync;
 mod error;
 mod executables;
-#[allow(unsafe_code, reason = "fork and exec")]
-mod gated_spawn;
 mod machine;
-mod mounts;
 mod namespaces;
 mod network;
-mod node;
-mod nsenter;
-mod own_network;
 #[allow(unsafe_code, reason = "system calls")]
 pub mod signals;
-mod stability;
-#[allow(
-    unsafe_code,
-    reason = "namespaces require system calls that nix does not wrap safely"
-)]
-mod sys;
 
-pub use agent::Observation;
-pub use child::{Child, id_on_node};
-pub use cluster::RealCluster;
-pub use disk::Disk;
+pub use corosync::{Observation, RealCluster};
 pub use error::Error;
 pub use executables::Corosync;
-pub use gated_spawn::spawn_gated;
 pub use machine::Machine;
-pub use mounts::Mount;
+pub use namespaces::child::{Child, id_on_node};
+pub use namespaces::disk::Disk;
+pub use namespaces::gated_spawn::spawn_gated;
+pub use namespaces::mounts::Mount;
+pub use namespaces::nsenter::{Kind, OpenNamespaces};
 pub use namespaces::{Namespaces, Setup};
-pub use network::{Departure, Network, Rules, SimulatedNetwork};
-pub use nsenter::{Kind, OpenNamespaces};
-pub use own_network::{OwnNetworks, join_network};
+pub use network::{Departure, Network, OwnNetworks, Rules, SimulatedNetwork, join_network};

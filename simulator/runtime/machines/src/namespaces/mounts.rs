@@ -30,7 +30,7 @@ use std::path::{Path, PathBuf};
 use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_PRIVATE, MS_REC, c_ulong};
 
 use crate::error::Error;
-use crate::sys::Call;
+use crate::namespaces::sys::Call;
 
 /// The path by which the first process reaches the node's future root directory.
 pub(crate) const NEW_ROOT: &str = "/..";

@@ -13,8 +13,11 @@
 //! The module `stability` decides when the cluster is idle. `operations` carries out the steps of a
 //! scenario, and `network_faults` those that affect the network.
 
+mod agent;
 mod network_faults;
+mod node;
 mod operations;
+mod stability;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,13 +35,13 @@ use quorate_scenario::{
     DaemonState, NodeId, Nodes, Operation, ProgramAction, Scenario, Situation, Target,
 };
 
-use crate::agent::Observation;
 use crate::config_files;
 use crate::executables::{Corosync, find_program};
 use crate::machine::Machine;
 use crate::network::{Network, Rules, SERVER};
-use crate::node::Node;
-use crate::stability::{RingState, Stability};
+pub use agent::Observation;
+use node::Node;
+use stability::{RingState, Stability};
 
 /// A cluster of real corosync daemons, each on its own [`Machine`], connected by a private network.
 #[derive(Debug)]

@@ -10,10 +10,10 @@ use std::{fs, io};
 
 use quorate_conf::ClusterConfig;
 
-use crate::child::Child;
 use crate::config_files;
-use crate::disk::Disk;
-use crate::mounts::Mount;
+use crate::namespaces::child::Child;
+use crate::namespaces::disk::Disk;
+use crate::namespaces::mounts::Mount;
 use crate::namespaces::{Namespaces, Setup};
 
 /// The computer of one node, through all its boots. If the kernel refuses namespaces, the errors of

@@ -9,9 +9,9 @@ use quorate_scenario::NodeId;
 
 use crate::config_files;
 use crate::namespaces::Namespaces;
+use crate::namespaces::nsenter::OpenNamespaces;
 use crate::network::switch::Port;
 use crate::network::{Additions, ip, neighbours};
-use crate::nsenter::OpenNamespaces;
 
 /// The settings below `/proc/sys/net`.
 const SETTINGS: [(&str, &str); 21] = [

@@ -20,9 +20,9 @@ use quorate_scenario::{
 
 use super::RealCluster;
 use crate::config_files;
+use crate::corosync::node::Node;
 use crate::executables::find_program;
 use crate::network::SERVER;
-use crate::node::Node;
 
 /// Returns whether the effect of an operation may show only after one of corosync's timeouts has
 /// expired, as the loss of a killed node does. The cluster then waits longer before it counts as
