@@ -246,6 +246,7 @@ impl ClusterArguments {
         let mut scenario = scenario.map_err(|error| anyhow!(error.render()))?;
         // If the scenario is a find, note which release of Quorate has stored it.
         scenario.found_by = find_text::release_of(&scenario, &text);
+        scenario.migrate_own_network();
         if source.is_none() {
             // The rules for how a program must use corosync apply only if the user has written a
             // scenario.

@@ -44,6 +44,14 @@ impl Scenario {
         Ok(())
     }
 
+    /// Lets a find run on the shared network if its nodes could not reach each other on their own.
+    /// Before release 0.2.0, `own_network` gave all nodes one network, and needed no addresses.
+    pub fn migrate_own_network(&mut self) {
+        if self.found_by.is_some() && self.validate_own_network().is_err() {
+            self.own_network = None;
+        }
+    }
+
     /// Checks that a test in C or Rust can run the scenario.
     ///
     /// # Errors

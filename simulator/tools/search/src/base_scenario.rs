@@ -37,6 +37,10 @@ pub fn table(
     for key in ["found_by", "directory", "timeout"] {
         table.remove(key);
     }
+    // An old find may have lost that key.
+    if scenario.own_network.is_none() && scenario.found_by.is_some() {
+        table.remove("own_network");
+    }
     if scenario.libraries != scenario.default_libraries() || table.contains_key("libraries") {
         table.insert("libraries".to_owned(), scenario.libraries.name().into());
     }

@@ -156,7 +156,8 @@ impl StoredFind {
             files.borrow_mut().insert(name.to_owned(), content.clone());
             Ok(content)
         });
-        let scenario = scenario.map_err(|error| anyhow!(error.render()))?;
+        let mut scenario = scenario.map_err(|error| anyhow!(error.render()))?;
+        scenario.migrate_own_network();
         Self::new(file, scenario, &text, files.into_inner())
     }
 
