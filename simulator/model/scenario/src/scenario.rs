@@ -397,6 +397,23 @@ impl Scenario {
             .collect()
     }
 
+    /// Returns a node that `operation` would add to a cluster with private nodes, although the scenario
+    /// does not know it.
+    #[must_use]
+    pub fn unprepared_private_node(&self, operation: &Operation) -> Option<NodeId> {
+        let Operation::Reload(reload) = operation else {
+            return None;
+        };
+        let (_, config) = reload.loaded.as_ref()?;
+        self.programs.iter().find(|it| it.private.is_some())?;
+        let known = self.nodes();
+        config
+            .nodes()
+            .iter()
+            .map(|it| it.id)
+            .find(|id| !known.contains(id))
+    }
+
     /// Returns all operations in the order in which they run: those of the tables `[[setup]]`, and
     /// then those of the steps.
     pub fn operations(&self) -> impl Iterator<Item = &Operation> {

@@ -215,6 +215,13 @@ fn change(
     if let Some(reason) = hardware_faults::refusal(&operation, &mut testbed.state.scheduler) {
         return Ok(Reply::refused(ErrorKind::State, reason));
     }
+    if let Some(node) = testbed.state.scenario.unprepared_private_node(&operation) {
+        let reason = format!(
+            "node {node} would not be private, because private nodes are created at the start; \
+             name the new file in a reload step of the scenario"
+        );
+        return Ok(Reply::refused(ErrorKind::Invalid, reason));
+    }
     // Freeze the attached programs of a node that loses power, and kill them after the operation,
     // so that corosync does not see them end.
     let _frozen = match &operation {
