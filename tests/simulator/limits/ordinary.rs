@@ -83,7 +83,7 @@ fn cut_is_refused_only_while_node_between_runs() {
             0,
             "",
         ),
-        ("{ up = 4 }", 123, "both reach node 4; use --real"),
+        ("{ up = 4 }", 125, "both reach node 4; use --real"),
     ] {
         shell.write(
             "s.toml",

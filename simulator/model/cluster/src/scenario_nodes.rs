@@ -99,7 +99,10 @@ impl Nodes for Cluster {
     fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
         self.operate(operation).map_err(|error| match error {
             OperationError::KeyName(_) => Refusal::new(ErrorKind::Invalid, error.to_string()),
-            _ => Refusal::new(ErrorKind::State, error.to_string()),
+            _ => Refusal {
+                is_unmodelled: matches!(error, OperationError::NotSimulated(_)),
+                ..Refusal::new(ErrorKind::State, error.to_string())
+            },
         })
     }
 

@@ -24,7 +24,7 @@ use crate::Cluster;
 use quorate_scenario::fault::Call;
 use quorate_scenario::{
     Behaviour, COMMAND_TIMEOUT, Check, Condition, ConditionKind, Counts, EventTrigger, Nodes,
-    Observations, Operation, RETRY_INTERVAL, Scenario, Step, Trigger, When,
+    Observations, Operation, RETRY_INTERVAL, Scenario, Step, Trigger, Voids, When,
 };
 
 use super::points::{Points, Position};
@@ -558,9 +558,19 @@ impl<'a> ScenarioPlayer<'a> {
             } else {
                 cluster.apply(operation)
             };
-            if let Err(error) = result {
-                let failure = Some(error.to_string());
-                self.check(cluster, step.line, "the step is carried out", failure);
+            match result {
+                Ok(_) => {}
+                Err(error) if error.is_unmodelled => self.checks.push(Check {
+                    place: Some(self.scenario.place(step.line)),
+                    ..Check::skipped("the step", cluster.now(), error.text)
+                        .voiding(Voids::PassAndFailure)
+                }),
+                Err(error) => self.check(
+                    cluster,
+                    step.line,
+                    "the step is carried out",
+                    Some(error.text),
+                ),
             }
             // Stay in `Awaiting::Idle`, so that `expect` sees the operation's final result.
             if step.when == When::Idle && !step.expect.is_empty() {
