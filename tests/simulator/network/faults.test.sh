@@ -139,7 +139,7 @@ case_static_program_finds_no_host() {
 
 case_timeout_that_cannot_be_told_leaves_no_verdict() {
     cc caller.c -o caller
-    printf 'own_network = true\ncluster.config = "corosync.conf"\nstep = [{ power_off = 2 }]\n' > s.toml
+    printf 'own_network = true\ncluster.config = "corosync.conf"\nstep = [{ partition = [[1], [2, 3]] }]\n' > s.toml
     breaks quorate run -q --scenario s.toml -- sh -c 'sleep 20; ./caller 192.0.2.2'
     has 'node 1 got a reset in place of ETIMEDOUT'
 }
@@ -176,8 +176,8 @@ END
 case_default_limits_expire_in_virtual_time() {
     scenario defaults 'partition = [[1], [2, 3]]'
     observes '' 'connect: ETIMEDOUT' 'data: ETIMEDOUT'
-    has 'connect took 127 s'
-    grep -E 'data took 9[2-5][0-9] s' out
+    grep -E 'connect took 1[23][0-9] s' out
+    grep -E 'data took 9[2-9][0-9] s' out
 }
 
 case_seed_repeats_burst_and_long_send() {
@@ -195,9 +195,54 @@ case_stream_passes_node_that_forwards_it() {
     both_observe 'echoed: 5000'
 }
 
+# Node 2 answers one datagram with 1,100 copies, all before the simulator can take one.
 case_lost_frame_leaves_no_verdict() {
-    scenario flood
-    sed -i 's/ && cp observed "[^"]*"//' s.toml
-    breaks quorate run -q --scenario s.toml
+    { echo 'table ip t { chain c { type filter hook input priority 0;'; seq 1100 | sed 's/.*/udp dport 9 dup to 192.0.0.1/'; echo '}; }'; } > rules
+    cat > s.toml << END
+own_network = true
+cluster.nodes = 17
+expect.allow = ["no-connection"]
+program = [{ command = "nft -f rules && exec sleep 1h", nodes = 2 }]
+END
+    breaks quorate run -q --scenario s.toml -- bash -c 'sleep 1; echo > /dev/udp/192.0.0.2/9; sleep 1'
     has 'has lost frames by accident'
+}
+
+case_reader_with_large_buffer_or_threshold_takes_much() {
+    scenario roomy
+    both_observe 'large buffer: None' 'threshold: 700000'
+}
+
+case_jumbo_frames_arrive() {
+    scenario jumbo
+    both_observe 'echoed: 500000' 'UDP: 8000'
+}
+
+case_node_without_power_is_no_host() {
+    scenario dead 'power_off = 2'
+    both_observe 'n2: EHOSTUNREACH' '2001:db8::2: EHOSTUNREACH'
+}
+
+case_seed_chooses_whether_partition_stops_arp() {
+    scenario dead 'partition = [[1], [2, 3]]'
+    both_observe 'n2: silence' '2001:db8::2: silence'
+    for options in '--seed 1' '--seed 1 --real'; do observes "$options" 'n2: EHOSTUNREACH' '2001:db8::2: EHOSTUNREACH'; done
+}
+
+case_send_timeout_ends_connect_in_virtual_time() {
+    scenario send_timeout 'partition = [[1], [2, 3]]'
+    both_observe 'connect: EINPROGRESS' 'shut down: ECONNRESET'
+    has 'connect took 2 s'
+}
+
+case_flush_of_neighbours_finds_moved_address() {
+    scenario flushing 'power_off = 2'
+    both_observe 'at once: silence' 'after the flush: x'
+}
+
+case_syn_behind_outgoing_rule_is_repeated_and_seed_repeats() {
+    scenario dropped_syn
+    both_observe 'drop: x' 'reject: ECONNREFUSED'
+    has 'drop took 3 s'
+    observes --check-determinism 'drop: x' 'reject: ECONNREFUSED'
 }

@@ -8,6 +8,7 @@ import contextlib
 import errno
 import hashlib
 import os
+import select
 import signal
 import socket
 import struct
@@ -369,17 +370,84 @@ def forwarded():
     observe("echoed", lambda: echoed("n3", 10, 500))
 
 
-def flood():
-    peer = socket.socket(type=socket.SOCK_DGRAM)
-    subprocess.run(["ip", "link", "set", "wire", "mtu", "9000"], check=True)
-    subprocess.run(["ip", "link", "set", "eth0", "mtu", "9000"], check=True)
-    peer.sendto(bytes(8000), ("n2", PORT))
+def set_mtu(size):
+    subprocess.run(["ip", "link", "set", "eth0", "mtu", str(size)], check=True)
 
 
+def serve_roomily():
+    large, waiting = socket.create_server(("", PORT)), socket.create_server(("", PORT + 1))
+    large.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
+    (SHARED / "size").write_text(str(large.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF)))
+    (SHARED / "size").rename(SHARED / "listening")
+    with waiting.accept()[0] as peer:
+        peer.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, 700_000)
+        select.select([peer], [], [])
+        peer.sendall(str(len(peer.recv(700_000, socket.MSG_WAITALL))).encode())
+        time.sleep(1e6)
+
+
+def roomy():
+    await_file("listening")
+    # The machine's rmem_max may have limited the buffer.
+    size = int((SHARED / "listening").read_text()) // 4
+    observe("large buffer", lambda: connect("n3", 5).sendall(bytes(size)))
+    peer = connect("n3", 5, port=PORT + 1)
+    peer.sendall(bytes(700_000))
+    observe("threshold", lambda: peer.recv(10).decode())
+
+
+def jumbo():
+    set_mtu(9000)
+    observe("echoed", lambda: echoed("n2", 500_000, 1))
+    observe("UDP", lambda: datagram("n2", 8000))
+
+
+def dead():
+    for family in ["ipv4", "ipv6"]:
+        for name, value in {"base_reachable_time_ms": 1000, "delay_first_probe_time": 1}.items():
+            Path(f"/proc/sys/net/{family}/neigh/eth0/{name}").write_text(str(value))
+    subprocess.run(["ip", "neighbour", "flush", "dev", "eth0"], check=True)
+    exchange("ready", "broken")
+    time.sleep(7)
+    for caller in [start(observe, host, lambda host=host: connect(host, 5)) for host in ["n2", "2001:db8::2"]]:
+        caller.join()
+
+
+def send_timeout():
+    peer = socket.socket()
+    peer.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("ll", 2, 0))
+    exchange("ready", "broken")
+    observe("connect", lambda: peer.connect(("192.0.2.2", PORT)))
+    other = socket.socket()
+    threading.Timer(0.5, other.shutdown, [socket.SHUT_RDWR]).start()
+    observe("shut down", lambda: other.connect(("192.0.2.2", PORT)))
+
+
+def flushing():
+    ask(connect(FLOATING[0]))
+    exchange("ready", "broken")
+    observe("at once", lambda: connect(FLOATING[0], 1))
+    subprocess.run(["ip", "neighbour", "flush", "dev", "eth0"], check=True)
+    observe("after the flush", lambda: ask(connect(FLOATING[0], 1)))
+
+
+def dropped_syn():
+    for verdict in ["drop", "reject"]:
+        firewall("filter", "output", f"tcp dport {PORT} {verdict}")
+        removal = threading.Timer(2.5, subprocess.run, [["nft", "flush", "ruleset"]])
+        removal.start()
+        observe(verdict, lambda: ask(connect("192.0.2.2")))
+        removal.join()
+
+
+if NODE == 2 and sys.argv[1] == "jumbo":
+    set_mtu(9000)
 if NODE == 2:
     serve()
-if NODE == 3 and sys.argv[1] == "moving":
+if NODE == 3 and sys.argv[1] in ["moving", "flushing"]:
     take_over()
+if NODE == 3 and sys.argv[1] == "roomy":
+    serve_roomily()
 if NODE == 3 and sys.argv[1] == "burst":
     serve_slowly()
 if NODE == 3 and sys.argv[1] == "forwarded":

@@ -194,6 +194,36 @@ case_node_that_a_reload_will_add_is_outside_the_network_of_the_machine() {
     lacks "$(readlink /proc/self/ns/net)"
 }
 
+case_reload_adds_no_node_that_would_not_be_private() {
+    corosync_conf 1 2 > two.conf
+    corosync_conf 1 2 3 > three.conf
+    printf '%s\n' 'cluster.config = "two.conf"' 'program = [{ command = "sleep 100", client = true, private = [] }]' > s.toml
+    passes serve --pace manual
+    is_refused ctl reload three.conf
+    has 'node 3 would not be private'
+}
+
+case_old_find_with_loopback_addresses_runs_on_shared_network() {
+    NODE='ring0_addr: 127.0.0.%' corosync_conf 1 2 3 > loopback.conf
+    cat > found.toml << END
+found_by = "quorate 0.1.5"
+own_network = true
+cluster.config = "loopback.conf"
+expect.allow = ["no-connection"]
+step = [{ partition = [[1, 2], [3]] }, { check = 'test "\$(readlink /proc/self/ns/net)" = "$(readlink /proc/self/ns/net)"' }]
+END
+    passes quorate run -q --scenario found.toml
+    passes quorate search --retry --runs 1 --scenario found.toml -- sleep 1h
+}
+
+case_burst_on_local_server_is_served() {
+    for key in 'own_network = true' 'own_network = false' 'schedule = "plain"'; do
+        printf '%s\n' "$key" 'cluster.nodes = 3' 'expect.allow = ["no-connection"]' > s.toml
+        passes quorate run -q --scenario s.toml -- python3 local_burst.py
+        has 'after a repeated SYN: True'
+    done
+}
+
 case_power_cut_leaves_no_process_if_exec_reaps_late() {
     printf 'cluster.nodes = 1\nprogram = [{ command = "sleep infinity", private = [] }]' > s.toml
     passes serve

@@ -51,8 +51,10 @@ pub enum Voids {
     PassOfOwnFault,
     /// A limit of the simulation can make a correct program fail.
     Failure,
-    /// The programs' traffic has escaped a fault, which can also make a broken program pass.
+    /// Such a limit can also make a broken program pass.
     PassAndFailure,
+    /// The same, for a fault that has hit only the programs' traffic, or only corosync's.
+    UncutTraffic,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

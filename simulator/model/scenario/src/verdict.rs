@@ -200,7 +200,7 @@ impl Verdict {
             Voids::Nothing => false,
             Voids::Pass | Voids::PassOfOwnFault => is_success,
             Voids::Failure => !is_success && !is_certain,
-            Voids::PassAndFailure => !is_certain,
+            Voids::PassAndFailure | Voids::UncutTraffic => !is_certain,
         })
     }
 
@@ -212,7 +212,8 @@ impl Verdict {
     pub fn doubt_messages(&self) -> impl Iterator<Item = String> {
         self.doubts().map(|check| {
             let (condition, word) = match check.voids {
-                Voids::PassAndFailure => {
+                Voids::PassAndFailure => return format!("no verdict: {check}"),
+                Voids::UncutTraffic => {
                     ("if corosync has a separate network", Allowed::UncutTraffic)
                 }
                 _ => ("to accept that", Allowed::Untested),

@@ -18,6 +18,7 @@
 use std::time::Duration;
 
 use quorate_control_protocol::{ClusterName, Summary};
+use quorate_machines::Finding;
 use quorate_scenario::Verdict;
 use quorate_schedule::{
     Agenda, FIRST_POLL, Findings as _, Influence, Next, Output, POLL, Pace, ProgramsState,
@@ -332,6 +333,16 @@ impl<'a> EventLoop<'a> {
             );
 
             let next = self.testbed.state.scheduler.next(state, &agenda);
+            let until = match next {
+                Next::Wait { .. } => Duration::MAX,
+                next => agenda.time_of(next),
+            };
+            match self.testbed.inspect_networks(until) {
+                _ if state != ProgramsState::Blocked => {}
+                Finding::Change => return Ok(AT_ONCE),
+                Finding::AwaitsKernel => return Ok(Some(POLL)),
+                Finding::Nothing => {}
+            }
             if programs.intervenes(agenda.time_of(next)) {
                 return Ok(AT_ONCE);
             }

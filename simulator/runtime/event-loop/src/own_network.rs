@@ -3,8 +3,9 @@
 use std::io;
 use std::time::Duration;
 
-use quorate_machines::{Namespaces, SimulatedNetwork};
-use quorate_scenario::NodeId;
+use quorate_machines::{Departure, Finding, Namespaces, SharedNetwork, SimulatedNetwork};
+use quorate_preload_protocol::reports::Fact;
+use quorate_scenario::{DaemonState, NodeId};
 
 use crate::error::Result;
 use crate::testbed::Testbed;
@@ -45,7 +46,43 @@ impl Testbed<'_> {
 
     /// Returns when the next frame arrives, or the next timer of a socket expires.
     pub(crate) fn next_frame(&self) -> Option<Duration> {
-        Some(self.state.network.as_ref()?.next()?.max(self.now()))
+        let own = self.state.network.as_ref().and_then(SimulatedNetwork::next);
+        let shared = (self.state.shared_network.as_ref()).and_then(SharedNetwork::next);
+        Some(own.into_iter().chain(shared).min()?.max(self.now()))
+    }
+
+    /// Passes on what the preload library has reported of a program's sockets.
+    pub(crate) fn tell_network(&mut self, node: NodeId, fact: Fact<'_>) -> io::Result<()> {
+        let (now, state) = (self.now(), &mut self.state);
+        match (fact, &mut state.network) {
+            (Fact::Connection(connection), Some(network)) => network.describe(node, connection),
+            (Fact::Firewall, Some(network)) => network.note_firewall(node, now)?,
+            (Fact::LostSyn(connection), _) => {
+                let shared = state
+                    .shared_network
+                    .take()
+                    .map_or_else(SharedNetwork::new, Ok)?;
+                state
+                    .shared_network
+                    .insert(shared)
+                    .note(node, connection, now);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Looks for what the kernel has not sent. Call this before virtual time advances to `until`.
+    pub(crate) fn inspect_networks(&mut self, until: Duration) -> Finding {
+        let (now, nodes) = (self.now(), self.backend.nodes());
+        let runs_corosync = |node| nodes.daemon_state(node) == Some(DaemonState::Up);
+        let own = (self.state.network.as_mut()).map(|it| it.inspect(now, until, &runs_corosync));
+        let shared = self.state.shared_network.as_mut().map(|it| it.inspect(now));
+        let finding = own.max(shared).unwrap_or(Finding::Nothing);
+        if finding == Finding::Change {
+            self.state.scheduler.expect_activity();
+        }
+        finding
     }
 
     fn is_unordered(&self) -> bool {
@@ -76,6 +113,11 @@ impl Testbed<'_> {
     /// Delivers the frames that are due. Returns whether that may have woken a program.
     pub(crate) fn deliver_frames(&mut self) -> Result<bool> {
         let now = self.now();
+        if let Some(node) = (self.state.shared_network.as_mut()).and_then(|it| it.advance(now)) {
+            self.state
+                .limits
+                .note_departure(now, node, Departure::LongConnect);
+        }
         let Some(network) = &mut self.state.network else {
             return Ok(false);
         };

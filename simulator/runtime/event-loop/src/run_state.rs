@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use quorate_cluster::player::{Due, ScenarioPlayer};
-use quorate_machines::SimulatedNetwork;
+use quorate_machines::{SharedNetwork, SimulatedNetwork};
 use quorate_scenario::log::Record;
 use quorate_scenario::{NodeId, Nodes, QuietTime, Scenario};
 use quorate_schedule::Scheduler;
@@ -34,6 +34,8 @@ pub struct RunState<'a> {
     pub(crate) hardware_faults: HardwareFaults,
     pub(crate) limits: Limits,
     pub(crate) network: Option<SimulatedNetwork>,
+    /// The machine's network, once it has lost a SYN of a program.
+    pub(crate) shared_network: Option<SharedNetwork>,
     pub log: Log<'a>,
     /// The virtual time at which a program was last started. A step that is due at the same instant
     /// waits until the new program has run. While such a step is waiting, further starts do not
@@ -63,6 +65,7 @@ impl<'a> RunState<'a> {
             scheduler,
             limits,
             network,
+            shared_network: None,
             settling: Settling::new(scenario.settle),
             quiet: QuietTime::default(),
             programs: NodePrograms::default(),

@@ -72,7 +72,9 @@ impl<'a> Testbed<'a> {
         let timeouts = has_network
             .then(|| create_shared(&directory.join(TIMEOUTS)))
             .transpose()?;
-        let network = timeouts.map(|file| SimulatedNetwork::new(scenario.seed, file));
+        let network = timeouts
+            .map(|file| SimulatedNetwork::new(scenario.seed, file))
+            .transpose()?;
         let mut state = RunState::new(
             scenario,
             directory.to_owned(),
@@ -210,9 +212,7 @@ impl<'a> Testbed<'a> {
             if !matches!(fact, Fact::Crash { signal, .. } if scenario.allows_abort(128 + signal)) {
                 self.state.limits.note(node, fact, self.backend.nodes());
             }
-            if let (Fact::Connection(it), Some(network)) = (fact, &mut self.state.network) {
-                network.describe(node, it, at);
-            }
+            self.tell_network(node, fact)?;
             self.observe_fact(node, fact);
             let node = Some(node);
             refusals.extend(refusal(fact).map(|event| Record { at, node, event }));

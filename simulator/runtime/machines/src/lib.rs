@@ -38,4 +38,6 @@ pub use namespaces::gated_spawn::spawn_gated;
 pub use namespaces::mounts::Mount;
 pub use namespaces::nsenter::{Kind, OpenNamespaces};
 pub use namespaces::{Namespaces, Setup};
-pub use network::{Departure, Network, OwnNetworks, Rules, SimulatedNetwork, join_network};
+pub use network::{
+    Departure, Finding, Network, OwnNetworks, Rules, SharedNetwork, SimulatedNetwork, join_network,
+};

@@ -131,6 +131,12 @@ pub enum Fact<'a> {
     },
     /// On a node's own network, the process makes or accepts this connection, or changes its options.
     Connection(Connection),
+    /// On the machine's network, the SYN of this local connection is lost.
+    LostSyn(Connection),
+    /// On a node's own network, the process has set this option of a timer that is not simulated.
+    TimerOption(&'a str),
+    /// On a node's own network, the process has replaced a table of iptables-legacy.
+    Firewall,
     /// One process has sent another a signal such as SIGSEGV, so the receiver's death is no crash.
     Sent {
         /// The id of the process that receives the signal, or 0 for a group of processes.
@@ -293,6 +299,8 @@ impl<'a> Report<'a> {
             "forbidden" => Fact::Forbidden(first),
             "no-daemon" => Fact::NoDaemon(first),
             "multicast-refused" => Fact::MulticastRefused,
+            "timer-option" => Fact::TimerOption(first),
+            "firewall" => Fact::Firewall,
             "crash" => Fact::Crash {
                 process: first.parse().ok()?,
                 signal: second.parse().ok()?,
@@ -319,6 +327,7 @@ impl<'a> Report<'a> {
             },
             // These events have more details, so they get the rest of the line.
             "connection" => Fact::Connection(Connection::parse(line.splitn(3, ' ').nth(2)?)?),
+            "lost-syn" => Fact::LostSyn(Connection::parse(line.splitn(3, ' ').nth(2)?)?),
             "ends" => Fact::Ends(Ending::parse(line.splitn(3, ' ').nth(2)?)?),
             _ => return None,
         };
@@ -362,6 +371,9 @@ impl fmt::Display for Report<'_> {
             },
             Fact::Sent { process, signal } => write!(f, "sent {process} {signal}"),
             Fact::Connection(connection) => write!(f, "connection {connection}"),
+            Fact::LostSyn(connection) => write!(f, "lost-syn {connection}"),
+            Fact::TimerOption(name) => write!(f, "timer-option {name}"),
+            Fact::Firewall => write!(f, "firewall"),
             Fact::Ends(ending) => write!(f, "ends {ending}"),
         }
     }
@@ -378,6 +390,7 @@ impl fmt::Display for Socket {
 mod tests {
     extern crate std;
     use super::*;
+    use crate::tcp::{Occasion, Timeouts};
     use std::string::ToString as _;
 
     #[test]
@@ -386,6 +399,14 @@ mod tests {
             protocol,
             address: ([10, 0, 0, 1], 80).into(),
             inode: 9,
+        };
+        let connection = |occasion, has_own_buffer| Connection {
+            inode: 9,
+            own: ([10, 0, 0, 2], 40000).into(),
+            peer: socket(Protocol::Tcp).address,
+            timeouts: Timeouts::DEFAULT,
+            has_own_buffer,
+            occasion,
         };
         let ends = |kinship, cause| {
             Fact::Ends(Ending {
@@ -406,13 +427,13 @@ mod tests {
             Fact::NoAddress("10.0.0.1"),
             Fact::Forbidden("reboot"),
             Fact::NoDaemon("cpg"),
-            Fact::Connection(Connection {
-                inode: 9,
-                port: 40000,
-                peer: socket(Protocol::Tcp).address,
-                timeouts: crate::tcp::Timeouts::DEFAULT,
-                linger: 5,
-            }),
+            Fact::Connection(connection(Occasion::Lingering(5), true)),
+            Fact::Connection(connection(Occasion::Resized(4096), false)),
+            Fact::Connection(connection(Occasion::Options, false)),
+            Fact::Connection(connection(Occasion::PortTaken, false)),
+            Fact::LostSyn(connection(Occasion::Connecting, false)),
+            Fact::TimerOption("TCP_RTO_MAX_MS"),
+            Fact::Firewall,
             Fact::Calls {
                 process: 6,
                 inode: 9,

@@ -4,19 +4,49 @@
 use core::fmt;
 use core::net::SocketAddr;
 
-/// The file in the cluster's directory that lists the sockets which the network has reset in place
-/// of a timeout. A line has a socket's inode.
+/// The file in the cluster's directory that lists the sockets which the network has ended in place
+/// of a timeout. Each line is a [`Timeout`].
 pub const TIMEOUTS: &str = "timeouts";
+
+/// The receive buffer that the kernel gives each socket on a node's own network.
+pub const RECEIVE_BUFFER: u32 = 3 << 20;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Timeout {
+    pub inode: u32,
+    /// Whether the socket has found no route, which Linux reports in place of the timeout.
+    pub is_unroutable: bool,
+}
+
+impl fmt::Display for Timeout {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.inode, self.is_unroutable)
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Connection {
     pub inode: u32,
-    /// The socket's own port.
-    pub port: u16,
+    pub own: SocketAddr,
     pub peer: SocketAddr,
     pub timeouts: Timeouts,
-    /// The seconds of `SO_LINGER` if the socket is being closed, and otherwise 0.
-    pub linger: u32,
+    /// Whether the kernel's receive buffer has the size that the program needs or has chosen.
+    pub has_own_buffer: bool,
+    pub occasion: Occasion,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Occasion {
+    /// The socket has been accepted, or has new options.
+    Options,
+    /// The socket has sent its SYN, or has tried to.
+    Connecting,
+    /// The socket cannot connect, because an earlier connection has its port and peer.
+    PortTaken,
+    /// The program has asked for a smaller receive buffer of this size, which the kernel has not got.
+    Resized(u32),
+    /// The socket is being closed, which may take these seconds of `SO_LINGER`.
+    Lingering(u32),
 }
 
 /// The options that decide when a socket gives up; see tcp(7).
@@ -45,12 +75,21 @@ impl Timeouts {
 impl Connection {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut words = text.split(' ');
-        let peer = words.next()?.parse().ok()?;
+        let (own, peer) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+        let occasion = match words.next()? {
+            "options" => Occasion::Options,
+            "connecting" => Occasion::Connecting,
+            "port-taken" => Occasion::PortTaken,
+            "resized" => Occasion::Resized(words.next()?.parse().ok()?),
+            "lingering" => Occasion::Lingering(words.next()?.parse().ok()?),
+            _ => return None,
+        };
         let mut number = || words.next()?.parse::<u32>().ok();
         Some(Self {
+            own,
             peer,
+            occasion,
             inode: number()?,
-            port: number()?.try_into().ok()?,
             timeouts: Timeouts {
                 idle: number()?,
                 interval: number()?,
@@ -58,16 +97,27 @@ impl Connection {
                 user_timeout: number()?,
                 syn_retries: number()?,
             },
-            linger: number()?,
+            has_own_buffer: number()? != 0,
         })
     }
 }
 
 impl fmt::Display for Connection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let it = self.timeouts;
-        write!(f, "{} {} {} ", self.peer, self.inode, self.port)?;
-        write!(f, "{} {} {} ", it.idle, it.interval, it.probes)?;
-        write!(f, "{} {} {}", it.user_timeout, it.syn_retries, self.linger)
+        write!(f, "{} {} ", self.own, self.peer)?;
+        match self.occasion {
+            Occasion::Options => write!(f, "options"),
+            Occasion::Connecting => write!(f, "connecting"),
+            Occasion::PortTaken => write!(f, "port-taken"),
+            Occasion::Resized(size) => write!(f, "resized {size}"),
+            Occasion::Lingering(seconds) => write!(f, "lingering {seconds}"),
+        }?;
+        let (it, buffer) = (self.timeouts, u8::from(self.has_own_buffer));
+        write!(
+            f,
+            " {} {} {} {}",
+            self.inode, it.idle, it.interval, it.probes
+        )?;
+        write!(f, " {} {} {buffer}", it.user_timeout, it.syn_retries)
     }
 }

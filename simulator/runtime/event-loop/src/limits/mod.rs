@@ -53,10 +53,14 @@ enum Limit {
     /// The programs' own TCP or UDP traffic has passed between nodes that a simulated fault, such
     /// as a partition, should have separated.
     UncutTraffic,
+    /// A node's own interface or firewall would have cut corosync off.
+    UncutCorosync,
     /// A node has sent more frames at once than its own network can take.
     LostFrames,
     /// A timeout of a socket on such a network has not reached its program.
     SocketTimeout,
+    /// A program has changed its node's own network in a way that the simulation does not follow.
+    NetworkChange,
     /// A program has tried to reach or bind to a node's address from corosync.conf. Simulated nodes
     /// do not have these addresses.
     NodeAddress,
@@ -77,14 +81,21 @@ impl Limit {
                 "on the machine's network the programs' TCP or UDP has escaped the fault; put \
                  `own_network = true` into the scenario to cut that too",
             ],
+            Self::UncutCorosync => [
+                "corosync behind a node's interface or firewall",
+                "the simulated corosync sends no packets; use a step such as `partition`, or pass --real",
+            ],
             Self::LostFrames => [
                 "the programs' own network",
-                "the simulation has lost frames by accident; send less at once, keep the MTU at 1500, \
-                 or pass --real",
+                "the simulation has lost frames by accident; send less at once, or pass --real",
             ],
             Self::SocketTimeout => [
                 "a timeout of TCP",
                 "the simulation cannot report that timeout to the program; pass --real",
+            ],
+            Self::NetworkChange => [
+                "a change of a node's network",
+                "the simulation does not follow that change; pass --real",
             ],
             Self::NodeAddress => [
                 "connections to the addresses of corosync.conf",
@@ -162,12 +173,17 @@ impl Limits {
     }
 
     pub(crate) fn note_departure(&mut self, at: Duration, node: NodeId, departure: Departure) {
-        let (limit, deed) = match departure {
-            Departure::LostFrames => (Limit::LostFrames, "sent a burst"),
-            Departure::LongLinger => (Limit::SocketTimeout, "waited in close beyond SO_LINGER"),
-            Departure::UntoldTimeout => (Limit::SocketTimeout, "got a reset in place of ETIMEDOUT"),
+        let limit = match departure {
+            Departure::LostFrames => Limit::LostFrames,
+            Departure::LongLinger | Departure::UntoldTimeout | Departure::LongConnect => {
+                Limit::SocketTimeout
+            }
+            Departure::QueueDiscipline | Departure::Setting(_) | Departure::LocalFirewall => {
+                Limit::NetworkChange
+            }
+            Departure::CutsCorosync(_) => Limit::UncutCorosync,
         };
-        self.meet(limit, at, format!("node {node} {deed}"));
+        self.meet(limit, at, format!("node {node} {departure}"));
     }
 
     /// Records `fact`, something that the preload library has seen a program on `node` do, such as
@@ -184,6 +200,9 @@ impl Limits {
             Fact::NoAddress(host) => {
                 let occasion = format!("node {node} could not bind to {host}");
                 self.meet(Limit::NodeAddress, now, occasion);
+            }
+            Fact::TimerOption(name) => {
+                self.meet(Limit::NetworkChange, now, format!("node {node} set {name}"));
             }
             Fact::Forbidden(what) => {
                 self.meet(Limit::Machine, now, format!("{what} on node {node}"))
@@ -330,13 +349,15 @@ impl Limits {
         let mut met = self.met.clone();
         if scenario.allow.contains(&Allowed::UncutTraffic) {
             met.remove(&Limit::UncutTraffic);
+            met.remove(&Limit::UncutCorosync);
         } else if let Some(call) = self.network.unanswered_call() {
             met.entry(Limit::UncutTraffic).or_insert(call);
         }
         Vec::from_iter(met.iter().map(|(limit, (at, occasion))| {
             let [name, reason] = limit.words();
             let voids = match limit {
-                Limit::UncutTraffic | Limit::LostFrames | Limit::SocketTimeout => {
+                Limit::UncutTraffic | Limit::UncutCorosync => Voids::UncutTraffic,
+                Limit::LostFrames | Limit::SocketTimeout | Limit::NetworkChange => {
                     Voids::PassAndFailure
                 }
                 _ => Voids::Failure,

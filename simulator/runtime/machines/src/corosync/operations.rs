@@ -22,7 +22,7 @@ use super::RealCluster;
 use crate::config_files;
 use crate::corosync::node::Node;
 use crate::executables::find_program;
-use crate::network::SERVER;
+use crate::network::{SERVER, has_room_for_neighbours};
 
 /// Returns whether the effect of an operation may show only after one of corosync's timeouts has
 /// expired, as the loss of a killed node does. The cluster then waits longer before it counts as
@@ -246,9 +246,10 @@ impl RealCluster {
         // its link 0.
         let addresses = own.chain(server.filter(|_| id == SERVER)).collect();
         let own_server = config_files::server(&node.config).map(|server| server.address);
-        let peers = config_files::addresses(&node.config)
-            .chain(own_server)
-            .collect();
+        let mut peers = Vec::from_iter(config_files::addresses(&node.config).chain(own_server));
+        if has_room_for_neighbours(node.config.nodes().len() + 1, &peers) {
+            peers.clear();
+        }
         let machine = std::rc::Rc::clone(&node.machine);
         self.network
             .attach(id, machine.borrow_mut().booted()?, addresses, prefix, peers)

@@ -7,6 +7,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
+use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::Command;
@@ -17,6 +18,7 @@ use nix::unistd::Pid;
 
 use crate::error::Error;
 use crate::namespaces::child::Child;
+use crate::namespaces::sys::Opening;
 use crate::namespaces::{mounts, sys};
 
 /// A kind of Linux namespace. A node has one namespace of each kind.
@@ -95,14 +97,21 @@ impl OpenNamespaces {
 
     /// Opens a socket that reads and writes the Ethernet frames of the node's interface with this
     /// index.
-    pub(crate) fn packet_socket(&self, interface: i32) -> io::Result<std::os::fd::OwnedFd> {
-        let files = self
-            .0
-            .iter()
-            .filter(|(kind, _)| [Kind::User, Kind::Network].contains(kind));
-        sys::packet_socket(
+    pub(crate) fn packet_socket(&self, interface: i32) -> io::Result<OwnedFd> {
+        let [socket] = self.open_in_network([Opening::Socket(libc::AF_PACKET, 0)])?;
+        sys::bind_packet_socket(&socket, interface)?;
+        Ok(socket)
+    }
+
+    /// See [`sys::open_inside`].
+    pub(crate) fn open_in_network<const N: usize>(
+        &self,
+        openings: [Opening; N],
+    ) -> io::Result<[OwnedFd; N]> {
+        let files = (self.0.iter()).filter(|(kind, _)| [Kind::User, Kind::Network].contains(kind));
+        sys::open_inside(
             &Vec::from_iter(files.map(|(_, file)| file.clone())),
-            interface,
+            openings,
         )
     }
 

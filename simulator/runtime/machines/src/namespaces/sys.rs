@@ -318,56 +318,81 @@ pub(crate) fn as_daemon(command: &mut Command) {
     unsafe { command.pre_exec(detach) };
 }
 
-/// Opens a packet socket on an interface in other namespaces. Each frame on the socket is preceded
-/// by a `struct virtio_net_hdr`.
+/// Something that belongs to the network namespace in which it is opened.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Opening {
+    /// A raw socket of this domain and protocol.
+    Socket(c_int, c_int),
+    Directory(&'static CStr),
+}
+
+/// Opens sockets and directories in other namespaces. Only a failure of the first is an error. For
+/// any other that the kernel lacks, such as a socket of IPv6, the result has `/dev/null`.
 ///
 /// A process with threads cannot enter a user namespace. So a short-lived child enters the
-/// namespaces and opens the socket. The child shares this process's table of descriptors, where the
-/// socket remains.
-pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::Result<OwnedFd> {
-    // Reserve a descriptor number, which the child replaces with the socket.
-    let socket = OwnedFd::from(File::open("/dev/null")?);
-    // SAFETY: the child runs `open_packet_socket`, which only makes system calls, and then exits.
+/// namespaces. The child shares this process's table of descriptors, where the new ones remain.
+pub(crate) fn open_inside<const N: usize>(
+    namespaces: &[Arc<File>],
+    openings: [Opening; N],
+) -> io::Result<[OwnedFd; N]> {
+    // Reserve the descriptor numbers, which the child replaces.
+    let reserved = openings.map(|_| File::open("/dev/null").map(OwnedFd::from));
+    let reserved = reserved.into_iter().collect::<io::Result<Vec<_>>>()?;
+    // SAFETY: the child only makes system calls, and then exits.
     let forked = unsafe { fork_with(CloneFlags::CLONE_FILES) }?;
     if forked == 0 {
-        let status = match open_packet_socket(namespaces, interface, &socket) {
-            Ok(()) => 0,
-            Err(errno) => errno as c_int,
-        };
+        let result = join(namespaces).and_then(|()| {
+            let mut results = openings
+                .iter()
+                .zip(&reserved)
+                .map(|(it, place)| open_at_number(*it, place));
+            let first = results.next();
+            results.for_each(drop);
+            first.unwrap_or(Ok(()))
+        });
         // SAFETY: `_exit` ends only the child, and skips the destructors that would close shared
         // descriptors.
-        unsafe { libc::_exit(status) };
+        unsafe { libc::_exit(result.err().map_or(0, |errno| errno as c_int)) };
     }
     // The exit status of the child is 0, or the errno of the call that has failed.
     match wait(Pid::from_raw(forked), true)?.unwrap_or_default() {
-        0 => Ok(socket),
+        0 => Ok(reserved
+            .try_into()
+            .expect("each opening has its descriptor")),
         status => Err(io::Error::other(format!(
-            "a packet socket: {}",
+            "a raw socket: {}",
             Errno::from_raw(libc::WEXITSTATUS(status))
         ))),
     }
 }
 
-/// Runs in the child of `packet_socket`. Enters the `namespaces`, opens the socket, and puts it in
-/// the place of the descriptor `reserved`, where the parent finds it.
-fn open_packet_socket(
-    namespaces: &[Arc<File>],
-    interface: c_int,
-    reserved: &OwnedFd,
-) -> Result<(), Errno> {
+fn open_at_number(opening: Opening, reserved: &OwnedFd) -> Result<(), Errno> {
+    // SAFETY: the path is a NUL-terminated string, and `fd` was just opened and has no other owner.
+    unsafe {
+        let fd = Errno::result(match opening {
+            Opening::Socket(domain, protocol) => {
+                libc::socket(domain, libc::SOCK_RAW | libc::SOCK_CLOEXEC, protocol)
+            }
+            Opening::Directory(path) => libc::open(path.as_ptr(), libc::O_PATH | libc::O_CLOEXEC),
+        })?;
+        let _opened = OwnedFd::from_raw_fd(fd);
+        Errno::result(libc::dup3(fd, reserved.as_raw_fd(), libc::O_CLOEXEC)).map(drop)
+    }
+}
+
+/// Lets a packet socket read and write the frames of an interface. Each frame on the socket is
+/// preceded by a `struct virtio_net_hdr`.
+pub(crate) fn bind_packet_socket(socket: &OwnedFd, interface: c_int) -> Result<(), Errno> {
     const PACKET_VNET_HDR: c_int = 15;
     const RECEIVE_BUFFER: c_int = 4 << 20;
-    join(namespaces)?;
-    // SAFETY: `fd` is a descriptor that was just opened and has no other owner. All zeros are a
-    // valid `sockaddr_ll`, and each pointer refers to a local variable of the given size.
+    let fd = socket.as_raw_fd();
+    let options: [(c_int, c_int, c_int); 2] = [
+        (libc::SOL_PACKET, PACKET_VNET_HDR, 1),
+        (libc::SOL_SOCKET, libc::SO_RCVBUF, RECEIVE_BUFFER),
+    ];
+    // SAFETY: all zeros are a valid `sockaddr_ll`, and each pointer refers to a local variable of
+    // the given size.
     unsafe {
-        let fd = libc::socket(libc::AF_PACKET, libc::SOCK_RAW | libc::SOCK_CLOEXEC, 0);
-        // This closes `fd` on every return.
-        let _socket = OwnedFd::from_raw_fd(Errno::result(fd)?);
-        let options: [(c_int, c_int, c_int); 2] = [
-            (libc::SOL_PACKET, PACKET_VNET_HDR, 1),
-            (libc::SOL_SOCKET, libc::SO_RCVBUF, RECEIVE_BUFFER),
-        ];
         for (level, name, value) in options {
             let length = size_of::<c_int>() as libc::socklen_t;
             let result = libc::setsockopt(fd, level, name, (&raw const value).cast(), length);
@@ -378,10 +403,8 @@ fn open_packet_socket(
         address.sll_protocol = (libc::ETH_P_ALL as u16).to_be();
         address.sll_ifindex = interface;
         let length = size_of_val(&address) as libc::socklen_t;
-        Errno::result(libc::bind(fd, (&raw const address).cast(), length))?;
-        Errno::result(libc::dup3(fd, reserved.as_raw_fd(), libc::O_CLOEXEC))?;
+        Errno::result(libc::bind(fd, (&raw const address).cast(), length)).map(drop)
     }
-    Ok(())
 }
 
 /// Reaps a child and returns its wait status. If `blocks` is false and the child still runs,

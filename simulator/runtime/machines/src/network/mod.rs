@@ -15,9 +15,14 @@
 //!
 //! No interface of the host is involved, so no packet can leave the namespaces.
 
+mod local;
+mod netlink;
 mod own_network;
+mod settings;
 mod simulated;
+mod sockets;
 mod switch;
+mod timers;
 
 use std::collections::BTreeSet;
 use std::io::{self, Read as _, Write as _};
@@ -33,6 +38,7 @@ use nix::sys::socket::{MsgFlags, recv};
 use parking_lot::Mutex;
 use quorate_scenario::NodeId;
 
+pub use local::{Finding, SharedNetwork};
 pub use own_network::{OwnNetworks, join_network};
 pub use simulated::{Departure, SimulatedNetwork};
 pub use switch::Rules;
@@ -45,8 +51,12 @@ use crate::namespaces::Namespaces;
 use crate::namespaces::nsenter::{Kind, OpenNamespaces};
 use crate::namespaces::{mounts, sys};
 
-/// The interface index of `wire`.
+/// The interface indexes of `eth0` and `wire`.
+const ETH0: u32 = 98;
 const WIRE: i32 = 99;
+
+/// The default of `gc_thresh3`, the size of the machine's table of neighbours.
+const USUAL_TABLE_SIZE: usize = 1024;
 
 /// The size of the longest frame. The kernel passes on IP packets of up to 64 KiB without
 /// segmenting them, and an IPv6 header adds 40 bytes.
@@ -85,8 +95,8 @@ impl Network {
     /// Connects a node to the network, or gives a connected node further addresses.
     ///
     /// `addresses` are the node's own addresses, each with the number of its link, and `prefix` is
-    /// the prefix length of their IPv4 networks. `peers` are the addresses that corosync.conf gives
-    /// to all machines.
+    /// the prefix length of their IPv4 networks. `peers` are the addresses that the node is to reach
+    /// without ARP.
     pub fn attach(
         &mut self,
         node: NodeId,
@@ -125,6 +135,7 @@ impl Network {
             &[],
             &format!("address flush dev eth0\n{kept}route replace default dev eth0\n"),
         )
+        .map(drop)
     }
 
     pub(crate) fn detach(&mut self, node: NodeId) -> io::Result<()> {
@@ -172,8 +183,8 @@ impl Port {
         let mut script = match known {
             Some(_) => String::new(),
             None => format!(
-                "link add name wire index {WIRE} type veth peer name eth0 address {}\n\
-                 link set wire arp off up\nlink set eth0 up\nroute add default dev eth0\n",
+                "link add name wire index {WIRE} type veth peer name eth0 index {ETH0} address {}\n\
+                 link set wire mtu 65535 arp off up\nlink set eth0 up\nroute add default dev eth0\n",
                 HardwareAddress::of(node)
             ),
         };
@@ -219,19 +230,48 @@ fn assignments(addresses: &[(usize, IpAddr)], ipv4_prefix: u8) -> String {
 /// addresses without ARP.
 fn neighbours(peers: &[IpAddr]) -> String {
     let peers = peers.iter().filter(|peer| !peer.is_loopback());
-    let to = HardwareAddress::CONFIGURED;
+    let to = HardwareAddress::PLACEHOLDER;
     peers
         .map(|peer| format!("neighbour replace {peer} lladdr {to} dev eth0 nud permanent\n"))
         .collect()
 }
 
+/// Returns whether the machine's table of neighbours has room for a cluster whose nodes all talk to
+/// all these addresses. A quarter is left for the machine itself.
+pub(crate) fn has_room_for_neighbours(nodes: usize, addresses: &[IpAddr]) -> bool {
+    [("ipv4", true), ("ipv6", false)]
+        .into_iter()
+        .all(|(family, is_ipv4)| {
+            // Only the machine's first network namespace shows the setting.
+            let text =
+                std::fs::read_to_string(format!("/proc/sys/net/{family}/neigh/default/gc_thresh3"));
+            let size = text.ok().and_then(|it| it.trim().parse().ok());
+            let count = addresses
+                .iter()
+                .filter(|it| it.is_ipv4() == is_ipv4)
+                .count();
+            nodes.saturating_sub(1) * count <= size.unwrap_or(USUAL_TABLE_SIZE) / 4 * 3
+        })
+}
+
+fn bytes_at<const N: usize>(bytes: &[u8], start: usize) -> Option<[u8; N]> {
+    bytes.get(start..)?.first_chunk().copied()
+}
+
+fn octets(address: IpAddr) -> Vec<u8> {
+    match address {
+        IpAddr::V4(address) => address.octets().into(),
+        IpAddr::V6(address) => address.octets().into(),
+    }
+}
+
 /// Runs a script for ip(8), with one command on each line, in a node's network namespace. The
-/// `settings` below `/proc/sys/net` are made first.
+/// `settings` below `/proc/sys/net` are made first. Returns the output, which is in JSON.
 fn ip(
     namespaces: &OpenNamespaces,
     settings: &[(&str, &'static str)],
     script: &str,
-) -> io::Result<()> {
+) -> io::Result<Vec<u8>> {
     let mut command = Command::new(find_program("ip", "iproute2")?);
     namespaces.enter(&mut command, &[Kind::Network]);
     let mut calls = Vec::new();
@@ -240,9 +280,9 @@ fn ip(
         calls.push(sys::Call::Set { path, value });
     }
     sys::make_before_exec(&mut command, calls);
-    let command = command.args(["-batch", "-"]).stdin(Stdio::piped());
+    let command = command.args(["-json", "-batch", "-"]).stdin(Stdio::piped());
     let mut child = command
-        .stdout(Stdio::null())
+        .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
         .map_err(|error| Error::of_settings(&error))?;
@@ -252,7 +292,7 @@ fn ip(
         .map(|mut input| input.write_all(script.as_bytes()));
     let output = child.wait_with_output()?;
     if output.status.success() {
-        return written.unwrap_or(Ok(()));
+        return written.transpose().map(|_| output.stdout);
     }
     let errors = String::from_utf8_lossy(&output.stderr);
     let cause = errors.lines().next().unwrap_or_default();
@@ -285,7 +325,10 @@ fn forward(switch: &Mutex<Switch>, mut changed: UnixStream) {
                 else {
                     break;
                 };
-                switch.lock().deliver(*node, &mut frame[..length]);
+                let mut switch = switch.lock();
+                for to in switch.receivers(*node, &mut frame[..length]) {
+                    switch.ports[&to].send(&frame[..length]);
+                }
             }
         }
         // The last descriptor is `changed`. Discard its bytes, which only served to end the wait.

@@ -1,23 +1,24 @@
 //! Decides which nodes receive each frame of the private network.
 //!
-//! In general this is an Ethernet switch. So ARP and neighbour discovery find any address that a
-//! program adds to a node, and announcements move such an address to another node.
+//! This is an Ethernet switch. So ARP and neighbour discovery find any address that a node has, and
+//! announcements move an address to another node.
 //!
-//! The addresses of corosync.conf are the exception. If ARP resolved them, a lost peer would cause
-//! errors instead of silence, and the timers of ARP would delay the peer's return. So each node has
-//! permanent neighbour entries that map all these addresses to one placeholder,
-//! [`HardwareAddress::CONFIGURED`]. The switch delivers such a frame by its IP address, and fills
-//! in the receiver's real hardware address.
+//! The kernel has one table of neighbours for all namespaces, which is too small for a large cluster.
+//! Its nodes have permanent entries that map the addresses of corosync.conf to
+//! [`HardwareAddress::PLACEHOLDER`]. The switch delivers such a frame by its IP address, and fills in
+//! the receiver's real hardware address.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::sync::Arc;
 
 use nix::sys::socket::{MsgFlags, send};
 use quorate_random::Rng;
 use quorate_scenario::{NodeId, Operation};
+
+use super::bytes_at;
 
 /// The offset of the Ethernet header in a frame from a packet socket. A `struct virtio_net_hdr`
 /// comes first, which carries the state of checksums and segmentation.
@@ -31,6 +32,10 @@ pub(super) const HEADERS: usize = ETHERNET_START + 14;
 const IPV4: [u8; 2] = [0x08, 0x00];
 const ARP: [u8; 2] = [0x08, 0x06];
 const IPV6: [u8; 2] = [0x86, 0xdd];
+
+/// Two types of ICMPv6.
+pub(super) const NEIGHBOUR_SOLICITATION: u8 = 135;
+pub(super) const NEIGHBOUR_ADVERTISEMENT: u8 = 136;
 
 /// The node id that stands for the machine of corosync-qnetd.
 pub(crate) const SERVER: NodeId = NodeId::QDEVICE;
@@ -84,11 +89,17 @@ impl Rules {
     pub(crate) fn permits(&self, from: NodeId, to: NodeId, link: Option<usize>) -> bool {
         let group = |node| self.groups.iter().position(|group| group.contains(&node));
         let is_everywhere = [from, to].contains(&SERVER) && group(SERVER).is_none();
-        let is_down = |node| link.is_some_and(|link| self.links_down.contains(&(node, link)));
         (is_everywhere || group(from) == group(to))
             && !self.cuts.contains(&(from, to))
-            && !is_down(from)
-            && !is_down(to)
+            && !self.is_link_down(from, to, link)
+    }
+
+    fn is_link_down(&self, one: NodeId, other: NodeId, link: Option<usize>) -> bool {
+        link.is_some_and(|link| {
+            [one, other]
+                .iter()
+                .any(|node| self.links_down.contains(&(*node, link)))
+        })
     }
 }
 
@@ -96,8 +107,8 @@ impl Rules {
 pub(super) struct HardwareAddress(pub(super) [u8; 6]);
 
 impl HardwareAddress {
-    /// The placeholder to which nodes send all packets for the IP addresses of corosync.conf.
-    pub(super) const CONFIGURED: Self = Self([2, 1, 0, 0, 0, 0]);
+    /// The address to which a node sends a packet if its kernel is not to find the receiver.
+    pub(super) const PLACEHOLDER: Self = Self([2, 1, 0, 0, 0, 0]);
 
     /// Returns the locally administered address of a node's `eth0`, which contains the node id.
     pub(super) fn of(node: NodeId) -> Self {
@@ -107,6 +118,44 @@ impl HardwareAddress {
 
     pub(super) fn target(frame: &[u8]) -> Option<Self> {
         bytes_at(frame, ETHERNET_START).map(Self)
+    }
+
+    pub(super) fn sender(frame: &[u8]) -> Option<Self> {
+        bytes_at(frame, ETHERNET_START + 6).map(Self)
+    }
+
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let bytes = text
+            .split(':')
+            .map(|byte| u8::from_str_radix(byte, 16).ok());
+        bytes.collect::<Option<Vec<_>>>()?.try_into().ok().map(Self)
+    }
+
+    pub(super) fn is_group(self) -> bool {
+        self.0[0] & 1 != 0
+    }
+
+    /// Returns the IPv6 address that the kernel derives from this one; see RFC 4291.
+    pub(super) fn link_local(self) -> Ipv6Addr {
+        let [a, b, c, d, e, f] = self.0;
+        Ipv6Addr::from([
+            0xfe,
+            0x80,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            a ^ 2,
+            b,
+            c,
+            0xff,
+            0xfe,
+            d,
+            e,
+            f,
+        ])
     }
 
     pub(super) fn make_target(self, frame: &mut [u8]) {
@@ -145,6 +194,12 @@ impl Port {
         found.map(|(link, _)| *link)
     }
 
+    /// Returns whether the node has an address without a program's doing.
+    fn owns(&self, address: IpAddr) -> bool {
+        let is_link_local = matches!(address, IpAddr::V6(it) if it.is_unicast_link_local());
+        is_link_local || self.link_with_address(address).is_some()
+    }
+
     /// Returns the number of this node's first corosync link whose IP network contains the address
     /// `wanted`.
     fn link_with_network_of(&self, wanted: IpAddr) -> Option<usize> {
@@ -180,6 +235,10 @@ pub(super) struct Switch {
     pub(super) rules: Rules,
     /// Selects the packets that a packet loss drops.
     rng: Rng,
+    /// Whether partitions and cuts are made as by a firewall, which lets the nodes find each other's
+    /// own addresses, so that a call meets silence. Otherwise they are broken cables, and a call
+    /// soon finds no host. Both are common, so the seed chooses.
+    is_filter: bool,
 }
 
 impl Switch {
@@ -188,22 +247,36 @@ impl Switch {
             ports: BTreeMap::new(),
             rules: Rules::default(),
             rng: Rng::new(seed),
+            is_filter: seed.is_multiple_of(2),
         }
     }
 
-    /// Returns whether the rules let a frame with these addresses pass between two connected nodes.
-    pub(super) fn permits(&self, from: NodeId, to: NodeId, ends: Option<Endpoints>) -> bool {
-        let link = if [from, to].contains(&SERVER) {
-            None
+    /// Returns whether a node's questions for another's own address on this link pass, or the answers.
+    pub(super) fn lets_find(&self, from: NodeId, to: NodeId, link: Option<usize>) -> bool {
+        if self.is_filter {
+            !self.rules.is_link_down(from, to, link)
         } else {
-            self.ports[&to].link_from(&self.ports[&from], ends)
-        };
-        self.rules.permits(from, to, link)
+            self.rules.permits(from, to, link)
+        }
     }
 
-    /// Sends a frame of the node `from` to each node that it is addressed to, unless the rules
-    /// block it or it is lost at random. Returns the nodes that have received it.
-    pub(super) fn deliver(&mut self, from: NodeId, frame: &mut [u8]) -> Vec<NodeId> {
+    /// Returns whether the rules let a frame pass between two connected nodes.
+    fn permits(&self, from: NodeId, to: NodeId, frame: &[u8], ends: Option<Endpoints>) -> bool {
+        let (sender, receiver) = (&self.ports[&from], &self.ports[&to]);
+        let is_of_server = [from, to].contains(&SERVER);
+        let link = |ends| receiver.link_from(sender, ends).filter(|_| !is_of_server);
+        match Endpoints::of_neighbours(frame) {
+            Some(ends) if sender.owns(ends.source) && receiver.owns(ends.destination) => {
+                self.lets_find(from, to, link(Some(ends)))
+            }
+            Some(ends) => self.rules.permits(from, to, link(Some(ends))),
+            None => self.rules.permits(from, to, link(ends)),
+        }
+    }
+
+    /// Returns the nodes to which a frame of the node `from` is addressed, except for those from
+    /// which the rules or a random loss keep it.
+    pub(super) fn receivers(&mut self, from: NodeId, frame: &mut [u8]) -> Vec<NodeId> {
         let mut receivers = Vec::new();
         let (Some(target), true) = (
             HardwareAddress::target(frame),
@@ -223,14 +296,14 @@ impl Switch {
             }
             // Only the node that has the destination IP address receives the frame. That node's
             // kernel accepts the frame only with its own hardware address.
-            if target == HardwareAddress::CONFIGURED {
+            if target == HardwareAddress::PLACEHOLDER {
                 let link = ends.and_then(|ends| port.link_with_address(ends.destination));
                 if link.is_none() {
                     continue;
                 }
                 HardwareAddress::of(to).make_target(frame);
             }
-            if !self.permits(from, to, ends) {
+            if !self.permits(from, to, frame, ends) {
                 continue;
             }
             // The sender's and the receiver's packet loss each get a chance to drop the frame.
@@ -238,7 +311,6 @@ impl Switch {
                 .into_iter()
                 .filter_map(|node| self.rules.loss.get(&node));
             if !losses.any(|percent| self.rng.chance((*percent).into())) {
-                port.send(frame);
                 receivers.push(to);
             }
         }
@@ -255,6 +327,30 @@ pub(super) struct Endpoints {
 }
 
 impl Endpoints {
+    /// For a frame of ARP or neighbour discovery, returns the address that the sender states as its
+    /// own, and the one that it asks for or answers to.
+    fn of_neighbours(frame: &[u8]) -> Option<Self> {
+        const ICMP: usize = HEADERS + 40;
+        let ends = Self::of(frame)?;
+        let target = || bytes_at::<16>(frame, ICMP + 8).map(IpAddr::from);
+        let is_icmp = frame.get(HEADERS + 6) == Some(&(libc::IPPROTO_ICMPV6 as u8));
+        match (
+            bytes_at(frame, HEADERS - 2)?,
+            frame.get(ICMP).filter(|_| is_icmp),
+        ) {
+            (ARP, _) => Some(ends),
+            (IPV6, Some(&NEIGHBOUR_SOLICITATION)) => Some(Self {
+                destination: target()?,
+                ..ends
+            }),
+            (IPV6, Some(&NEIGHBOUR_ADVERTISEMENT)) => Some(Self {
+                source: target()?,
+                ..ends
+            }),
+            _ => None,
+        }
+    }
+
     /// Reads the IP addresses from a frame. Returns `None` for other protocols and for truncated
     /// frames.
     pub(super) fn of(frame: &[u8]) -> Option<Self> {
@@ -273,8 +369,4 @@ impl Endpoints {
             destination,
         })
     }
-}
-
-fn bytes_at<const N: usize>(frame: &[u8], start: usize) -> Option<[u8; N]> {
-    frame.get(start..)?.first_chunk().copied()
 }

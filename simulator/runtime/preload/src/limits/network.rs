@@ -75,7 +75,7 @@ pub(crate) unsafe fn refuse_or_report(
         return Some(fail(libc::ENETUNREACH));
     }
     if addresses::has_own_network() {
-        own_network::before_sending(fd, peer);
+        own_network::before_sending(fd);
         return None;
     }
     if protocol == Some(Protocol::Udp) && (is_configured || is_group(host)) {

@@ -10,15 +10,15 @@ use libc::{c_int, sockaddr, sockaddr_un, socklen_t};
 use quorate_preload_protocol::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES, SYSLOG};
 
 use crate::limits::{network, polling, refusals};
-use crate::processes::environment::{has_filter, run_dir};
+use crate::processes::environment::run_dir;
 use crate::processes::own_cluster;
 use crate::sockets::node_socket::{self, PATH_LEN, PATH_OFFSET};
-use crate::sockets::own_network::{describe, explain};
+use crate::sockets::own_network::explain;
+use crate::sockets::{inet, tcp_connect};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, result_of};
 use crate::support::fd::{close, send_with_descriptor};
 use crate::support::interpose::interpose;
-use crate::waits::unannounced;
 
 /// The file whose existence makes libqb use sockets in the file system in place of abstract
 /// sockets.
@@ -36,11 +36,7 @@ interpose! {
             return unsafe {
                 let original = connect::original()?;
                 network::refuse_or_report(fd, address, len).or_else(|| {
-                    let result = unannounced::call(|| original(fd, address, len));
-                    if has_filter() {
-                        describe(fd);
-                    }
-                    Some(result)
+                    Some(tcp_connect::connect(fd, inet::parse(address, len), |fd| original(fd, address, len)))
                 })
             };
         };

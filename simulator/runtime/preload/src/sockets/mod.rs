@@ -4,7 +4,9 @@
 //! * `connect` redirects connections to the node's sockets, which `node_socket` finds.
 //!   `got_redirect` applies that to a process that has started without this library.
 //! * `socket_timeouts` interposes sending, receiving and accepting.
-//! * `own_network` adapts the sockets of a node that has its own network.
+//! * `tcp_connect` lets the simulator follow each attempt to connect by TCP.
+//! * `own_network` adapts the sockets of a node that has its own network, and `receive_buffer` their
+//!   buffers.
 //! * `packet_times` gives the timestamps of packets the node's date.
 //! * `tcp_nodelay` keeps the kernel from holding back data while virtual time passes.
 //! * `syslog` sends log messages to the run's output.
@@ -19,7 +21,9 @@ pub(crate) mod libqb;
 pub(crate) mod node_socket;
 pub(crate) mod own_network;
 mod packet_times;
+mod receive_buffer;
 pub(crate) mod socket_timeouts;
 pub(crate) mod sparse_rings;
 mod syslog;
+mod tcp_connect;
 pub(crate) mod tcp_nodelay;

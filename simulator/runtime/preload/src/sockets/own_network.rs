@@ -10,9 +10,10 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use libc::{c_int, c_void, sockaddr, sockaddr_in6, socklen_t, ssize_t};
 use quorate_preload_protocol::reports::{Fact, Protocol};
-use quorate_preload_protocol::tcp::{Connection, Timeouts};
+use quorate_preload_protocol::tcp::{Connection, Occasion, Timeout, Timeouts};
 
 use super::inet::{address_of, peer_of, protocol_of, raw_address_of};
+use super::receive_buffer;
 use super::socket_timeouts::{option, option_at};
 use crate::limits::addresses::{has_own_network, has_used_own_network};
 use crate::limits::cluster_file::TIMEOUTS;
@@ -48,10 +49,20 @@ const DELAYS: [(c_int, c_int); 4] = [
     (libc::SOL_SOCKET, libc::SO_MAX_PACING_RATE),
 ];
 
+/// The options of timers that the simulated network does not follow.
+const UNMODELLED: [(c_int, &str); 3] = [
+    (libc::TCP_THIN_LINEAR_TIMEOUTS, "TCP_THIN_LINEAR_TIMEOUTS"),
+    (44, "TCP_RTO_MAX_MS"),
+    (45, "TCP_RTO_MIN_US"),
+];
+
+/// The option of IPv4 and IPv6 with which iptables-legacy replaces a table.
+const REPLACE_TABLE: c_int = 64;
+
 /// Whether this process has ever set `SO_LINGER`.
 static MAY_LINGER: AtomicBool = AtomicBool::new(false);
 
-fn is_simulated(fd: c_int) -> bool {
+pub(super) fn is_simulated(fd: c_int) -> bool {
     Clock::current().is_some() && has_own_network() && protocol_of(fd) == Some(Protocol::Tcp)
 }
 
@@ -71,8 +82,7 @@ pub(crate) fn linger_of(fd: c_int) -> Option<u32> {
 
 /// Tells the network how long the `close` of `fd` that follows may take.
 pub(crate) fn report_linger(fd: c_int) -> Option<bool> {
-    let linger = linger_of(fd)?;
-    report_connection(fd, peer_of(fd)?, linger)
+    report_connection(fd, Occasion::Lingering(linger_of(fd)?))
 }
 
 /// Returns the value that the program has set, given the kernel's.
@@ -80,6 +90,19 @@ fn lowered(name: c_int, value: c_int) -> c_int {
     let rule = RAISED.into_iter().find(|it| it.0 == name);
     let rule = rule.filter(|(_, limit, added)| (added + 1..=added + limit).contains(&value));
     rule.map_or(value, |(.., added)| value - added)
+}
+
+/// Returns an option of TCP as the program or its node has set it, and raises the kernel's value if
+/// that has yet to be done.
+fn raised_option(fd: c_int, name: c_int) -> u32 {
+    let value = option_at(fd, libc::IPPROTO_TCP, name, 0);
+    let rule = RAISED
+        .into_iter()
+        .find(|it| it.0 == name && (1..=it.1).contains(&value));
+    if let Some((.., added)) = rule.filter(|_| Clock::current().is_some() && has_own_network()) {
+        set_option(fd, libc::IPPROTO_TCP, name, value + added);
+    }
+    lowered(name, value) as u32
 }
 
 /// Binds a socket to `address` with the run's next source port, because the kernel would choose one
@@ -130,27 +153,22 @@ pub(crate) unsafe fn bind_any_port(
     bind_next_port(fd, (copy, len))
 }
 
-/// Prepares a socket that is about to connect or send to `peer`.
-pub(crate) fn before_sending(fd: c_int, peer: SocketAddr) {
-    let mut own = raw_address_of(fd);
-    // A seccomp filter may forbid `bind`, so such a socket is described after `connect`.
-    if own.0.sin6_port == 0 && has_filter() {
-        return;
+/// Gives a socket that is about to connect or send its port. A seccomp filter may forbid `bind`.
+pub(crate) fn before_sending(fd: c_int) {
+    let own = raw_address_of(fd);
+    if own.0.sin6_port == 0 && !has_filter() {
+        bind_next_port(fd, own);
     }
-    if own.0.sin6_port == 0
-        && bind_next_port(fd, own).is_none()
-        && protocol_of(fd) == Some(Protocol::Tcp)
-    {
-        // The report needs the port.
-        // SAFETY: `raw_address_of` limits the length to the size of the address.
-        keeping_errno(|| unsafe { direct!(SYS_bind(fd, &raw mut own.0, own.1)) });
-    }
-    report_connection(fd, peer, 0);
 }
 
-fn report_connection(fd: c_int, peer: SocketAddr, linger: u32) -> Option<bool> {
-    protocol_of(fd).filter(|it| *it == Protocol::Tcp && !peer.ip().is_loopback())?;
-    let value = |name| lowered(name, option_at(fd, libc::IPPROTO_TCP, name, 0)) as u32;
+/// Returns whether the simulator runs a timer for a socket that has connected to `peer`.
+pub(super) fn is_worth_reporting(fd: c_int, peer: SocketAddr) -> bool {
+    !peer.ip().is_loopback() || option_at(fd, libc::IPPROTO_TCP, libc::TCP_USER_TIMEOUT, 0) != 0
+}
+
+/// Returns what the simulator must know of a TCP socket.
+pub(super) fn connection(fd: c_int, peer: SocketAddr, occasion: Occasion) -> Option<Connection> {
+    let value = |name| raised_option(fd, name);
     let mut timeouts = Timeouts {
         user_timeout: value(libc::TCP_USER_TIMEOUT),
         syn_retries: value(libc::TCP_SYNCNT),
@@ -161,19 +179,26 @@ fn report_connection(fd: c_int, peer: SocketAddr, linger: u32) -> Option<bool> {
         timeouts.interval = value(libc::TCP_KEEPINTVL);
         timeouts.probes = value(libc::TCP_KEEPCNT);
     }
-    Some(report(Fact::Connection(Connection {
+    Some(Connection {
         inode: inode(fd),
-        port: address_of(fd)?.port(),
+        own: address_of(fd)?,
         peer,
         timeouts,
-        linger,
-    })))
+        has_own_buffer: has_own_network() && receive_buffer::is_own(fd),
+        occasion,
+    })
+}
+
+pub(super) fn report_connection(fd: c_int, occasion: Occasion) -> Option<bool> {
+    protocol_of(fd).filter(|it| *it == Protocol::Tcp)?;
+    let peer = peer_of(fd).filter(|peer| is_worth_reporting(fd, *peer))?;
+    Some(report(Fact::Connection(connection(fd, peer, occasion)?)))
 }
 
 /// Reports the options of a socket that is new or has changed, if it has a peer. Returns `fd`.
 pub(crate) fn describe(fd: c_int) -> c_int {
     if fd >= 0 && has_own_network() {
-        peer_of(fd).and_then(|peer| report_connection(fd, peer, 0));
+        report_connection(fd, Occasion::Options);
     }
     fd
 }
@@ -183,54 +208,80 @@ pub(crate) fn after_setting(fd: c_int, level: c_int, name: c_int, result: c_int)
     if (level, name) == (libc::SOL_SOCKET, libc::SO_LINGER) && has_own_network() {
         MAY_LINGER.store(true, Relaxed);
     }
-    let rule = RAISED.into_iter().find(|it| it.0 == name);
-    let is_timer = match level {
-        libc::SOL_SOCKET => name == libc::SO_KEEPALIVE,
+    let fact = match level {
+        libc::IPPROTO_IP | libc::IPPROTO_IPV6 => (name == REPLACE_TABLE).then_some(Fact::Firewall),
         libc::IPPROTO_TCP => {
-            rule.is_some() || [libc::TCP_KEEPINTVL, libc::TCP_KEEPCNT].contains(&name)
+            let is_set = |it: &(c_int, _)| it.0 == name && option_at(fd, level, name, 0) != 0;
+            UNMODELLED
+                .into_iter()
+                .find(is_set)
+                .map(|(_, name)| Fact::TimerOption(name))
+        }
+        _ => None,
+    };
+    fact.filter(|_| result == 0 && has_own_network())
+        .map(report);
+    let is_reported = match level {
+        libc::SOL_SOCKET => [libc::SO_KEEPALIVE, libc::SO_RCVLOWAT].contains(&name),
+        libc::IPPROTO_TCP => {
+            RAISED.iter().any(|it| it.0 == name)
+                || [libc::TCP_KEEPINTVL, libc::TCP_KEEPCNT].contains(&name)
         }
         _ => false,
     };
-    if result == 0 && is_timer && has_own_network() {
-        let value = option_at(fd, level, name, 0);
-        let rule = rule
-            .filter(|(_, limit, _)| level == libc::IPPROTO_TCP && (1..=*limit).contains(&value));
-        if let Some((.., added)) = Clock::current().and(rule) {
-            set_tcp_option(fd, name, value + added);
+    if result == 0 && is_reported && has_own_network() {
+        if level == libc::IPPROTO_TCP {
+            raised_option(fd, name);
         }
         describe(fd);
     }
     result
 }
 
-fn set_tcp_option(fd: c_int, name: c_int, value: c_int) {
+pub(super) fn set_option(fd: c_int, level: c_int, name: c_int, value: c_int) {
     let (value, size) = (&raw const value, size_of::<c_int>());
     // SAFETY: the pointer is to a local variable of the given size.
-    unsafe { direct!(SYS_setsockopt(fd, libc::IPPROTO_TCP, name, value, size)) };
+    keeping_errno(|| unsafe { direct!(SYS_setsockopt(fd, level, name, value, size)) });
 }
 
 /// Follows a call that has sent with `flags`, and returns its `result`.
 pub(crate) fn after_sending(fd: c_int, flags: c_int, result: ssize_t) -> ssize_t {
     if result > 0 && flags & libc::MSG_MORE != 0 && has_used_own_network() && is_simulated(fd) {
         // This sends what the kernel would hold back by the wall clock.
-        set_tcp_option(fd, libc::TCP_NODELAY, 1);
+        set_option(fd, libc::IPPROTO_TCP, libc::TCP_NODELAY, 1);
+    }
+    if flags & libc::MSG_FASTOPEN != 0 {
+        describe(fd);
     }
     explain(fd, result)
 }
 
-/// Returns `ETIMEDOUT` if the network has reset a socket for that reason, or else `error`.
+/// Returns the error of a timeout if the network has ended a socket for that reason, or else `error`.
 fn cause_of(fd: c_int, error: c_int) -> c_int {
-    if ![libc::ECONNRESET, libc::ECONNREFUSED].contains(&error)
+    if ![libc::ECONNRESET, libc::ECONNREFUSED, libc::ECONNABORTED].contains(&error)
         || has_filter()
         || !has_own_network()
     {
         return error;
     }
-    let line = Text::new(format_args!("{}", inode(fd)));
-    if TIMEOUTS.has_any(&[line]) == Ok(true) {
-        libc::ETIMEDOUT
-    } else {
-        error
+    let inode = inode(fd);
+    let lines = [false, true].map(|is_unroutable| {
+        Text::new(format_args!(
+            "{}",
+            Timeout {
+                inode,
+                is_unroutable
+            }
+        ))
+    });
+    let place = |line: &[u8]| lines.iter().position(|it| it.as_str().as_bytes() == line);
+    match TIMEOUTS.find(place) {
+        // Linux reports the last error that ICMP has brought, which the socket still has.
+        Ok(Some(0)) => Some(option(fd, libc::SO_ERROR, 0))
+            .filter(|it| *it != 0)
+            .unwrap_or(libc::ETIMEDOUT),
+        Ok(Some(_)) => libc::ENETUNREACH,
+        _ => error,
     }
 }
 
@@ -248,7 +299,8 @@ interpose! {
     fn getsockopt(fd: c_int, level: c_int, name: c_int, value: *mut c_void, size: *mut socklen_t) -> c_int {
         let is_error = (level, name) == (libc::SOL_SOCKET, libc::SO_ERROR);
         let is_raised = level == libc::IPPROTO_TCP && RAISED.iter().any(|it| it.0 == name) && has_own_network();
-        if !is_error && !is_raised {
+        let is_buffer = (level, name) == (libc::SOL_SOCKET, libc::SO_RCVBUF) && has_used_own_network();
+        if !is_error && !is_raised && !is_buffer {
             return None;
         }
         let original = getsockopt::original()?;
@@ -258,7 +310,13 @@ interpose! {
             let result = original(fd, level, name, value, size);
             if result == 0 && *size as usize == size_of::<c_int>() {
                 let kernel = value.cast::<c_int>().read_unaligned();
-                let shown = if is_error { cause_of(fd, kernel) } else { lowered(name, kernel) };
+                let shown = if is_error {
+                    cause_of(fd, kernel)
+                } else if is_buffer {
+                    receive_buffer::requested(fd).map_or(kernel, |it| it as c_int)
+                } else {
+                    lowered(name, kernel)
+                };
                 value.cast::<c_int>().write_unaligned(shown);
             }
             Some(result)

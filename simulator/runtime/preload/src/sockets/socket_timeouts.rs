@@ -3,8 +3,8 @@
 //!
 //! A call on a socket with such a timeout is replaced by non-blocking calls, with polls in virtual
 //! time between them. To keep other programs fast, sockets are checked for a timeout only after the
-//! program has set one. Other waits on such a socket, as in `connect` or through stdio, take real
-//! time, which the simulator reports.
+//! program has set one. Other waits on such a socket, as through stdio, take real time, which the
+//! simulator reports.
 //!
 //! With a seeded schedule, these functions also keep the calls without a timeout within their
 //! thread's turn.
@@ -31,6 +31,7 @@ use crate::scheduling::wait::{Wait, kernel_poll, poll_result};
 use crate::sockets::inet::protocol_of;
 use crate::sockets::own_network::{after_sending, after_setting, describe, explain, is_ignored};
 use crate::sockets::packet_times::after_receiving;
+use crate::sockets::receive_buffer;
 use crate::support::errno::{errno, fail, keeping_errno, set_errno};
 use crate::support::interpose::interpose;
 use crate::support::kernel::direct;
@@ -330,6 +331,12 @@ unsafe fn transfer_many(
     count as c_int
 }
 
+/// Waits until a socket that connects has its result, and returns true. After the timeout or a signal,
+/// sets `errno` and returns false. Returns `None` if the kernel can do the waiting.
+pub(super) fn await_handshake(fd: c_int) -> Option<bool> {
+    Some(TimedCall::new(Send, fd, 0)?.wait(fd))
+}
+
 /// Waits until a listening socket has a connection, and then accepts it by calling `original`.
 /// Returns `None` if the original can do the waiting.
 fn await_connection(fd: c_int, original: impl Fn(c_int) -> c_int) -> Option<c_int> {
@@ -392,7 +399,8 @@ interpose! {
         if level == libc::SOL_SOCKET && [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO].contains(&name) {
             HAS_TIMEOUTS.store(true, Ordering::Relaxed);
         }
-        is_ignored(fd, level, name).then_some(0)
+        // SAFETY: the program passes a value of `size` bytes, as setsockopt(2) requires.
+        is_ignored(fd, level, name).then_some(0).or_else(|| unsafe { receive_buffer::shrink(fd, level, name, value, size) })
     } => |result| after_setting(fd, level, name, result);
 
     fn accept(fd: c_int, address: *mut sockaddr, len: *mut socklen_t) -> c_int {

@@ -201,8 +201,9 @@ impl HistoryRunner {
                 last_lines(&printed)
             )));
         };
-        // Other histories cannot make up for one in which a fault has not cut the programs' traffic.
-        let has_escaped = verdict.doubts().any(|it| it.voids == Voids::PassAndFailure);
+        // Other histories cannot make up for one that the simulation could not follow.
+        let has_escaped = (verdict.doubts())
+            .any(|it| matches!(it.voids, Voids::PassAndFailure | Voids::UncutTraffic));
         if has_escaped || (!verdict.is_success() && verdict.is_void()) {
             let messages = Vec::from_iter(verdict.failure_messages());
             return Err(SearchError::Broken(anyhow!(messages.join("\n"))));

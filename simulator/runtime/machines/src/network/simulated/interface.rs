@@ -7,6 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use quorate_conf::ClusterConfig;
 use quorate_scenario::NodeId;
 
+use super::monitor::Route;
 use crate::config_files;
 use crate::namespaces::Namespaces;
 use crate::namespaces::nsenter::OpenNamespaces;
@@ -15,12 +16,13 @@ use crate::network::{Additions, ip, neighbours};
 
 /// The settings below `/proc/sys/net`.
 const SETTINGS: [(&str, &str); 21] = [
-    // The timers that repeat a segment, or that give a connection up. The preload library reports
-    // 106 retries as the usual 6.
+    // The timers that repeat a segment, or that give a connection up. The preload library and
+    // `Settings` take these numbers of retries for the usual ones.
     ("ipv4/tcp_early_retrans", "0"),
     ("ipv4/tcp_recovery", "0"),
     ("ipv4/tcp_sack", "0"),
     ("ipv4/tcp_syn_retries", "106"),
+    ("ipv4/tcp_syn_linear_timeouts", "127"),
     ("ipv4/tcp_synack_retries", "100"),
     // What the kernel derives from measured times.
     ("ipv4/tcp_autocorking", "0"),
@@ -34,7 +36,8 @@ const SETTINGS: [(&str, &str); 21] = [
     ("ipv6/icmp/ratelimit", "0"),
     // A connection has at most 64 KiB under way, so that the ring holds the frames of many.
     ("ipv4/tcp_window_scaling", "0"),
-    // Buffers do not grow, so they begin with room for a large request that nobody reads yet.
+    // Buffers do not grow, so they begin with their full size, which is `RECEIVE_BUFFER` of the
+    // preload library.
     ("ipv4/tcp_rmem", "4096 3145728 3145728"),
     // TIME_WAIT within a node lasts in real time, and must not use up the ports.
     ("ipv4/tcp_max_tw_buckets", "16384"),
@@ -42,13 +45,34 @@ const SETTINGS: [(&str, &str); 21] = [
     ("ipv6/conf/all/accept_dad", "0"),
     ("ipv6/conf/default/accept_dad", "0"),
     ("ipv6/conf/default/router_solicitations", "0"),
-    // A segment to an address that has moved to its own node arrives there from outside.
-    ("ipv4/conf/all/accept_local", "1"),
     ("ipv4/ip_unprivileged_port_start", "0"),
 ];
 
+/// The buffers with which a writer blocks as early as on Linux.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Buffers {
+    /// The value of `tcp_wmem`. Each frame has its own overhead here, so a buffer needs more memory.
+    send: &'static str,
+    /// The unread bytes that a receiver takes until its program reads fast. They make up for the send
+    /// buffer, which on Linux grows further while they are acknowledged.
+    pub(super) receive: u32,
+}
+
+impl Buffers {
+    /// The sizes depend on the congestion control. Every third seed has Reno's, the others BBR's.
+    pub(super) fn of(seed: u64) -> Self {
+        let (send, receive) = match seed % 3 {
+            2 => ("4096 73728 4194304", 288 << 10),
+            _ => ("4096 110592 4194304", 608 << 10),
+        };
+        Self { send, receive }
+    }
+}
+
 /// The attributes of each route. The kernel acknowledges at once, and hardly ever repeats a segment.
 const METRICS: &str = "rto_min 120s quickack 1 congctl reno";
+
+pub(super) const USUAL_MTU: u32 = 1500;
 
 /// All routes lead through these made-up routers, so that the kernel needs no ARP.
 const ROUTER_V4: IpAddr = IpAddr::V4(Ipv4Addr::new(169, 254, 255, 254));
@@ -60,6 +84,7 @@ pub(super) fn configure(
     node: NodeId,
     namespaces: &Namespaces,
     config: &ClusterConfig,
+    buffers: Buffers,
 ) -> io::Result<Port> {
     let addresses = Vec::from_iter(config.node(node).into_iter().flat_map(|it| it.links()));
     let peers = Vec::from_iter(config_files::addresses(config));
@@ -68,23 +93,21 @@ pub(super) fn configure(
     if let Some(port) = &mut known {
         port.addresses.retain(|(_, old)| !peers.contains(old));
     }
-    let v4 = format!("via {ROUTER_V4} dev eth0 onlink {METRICS}");
-    let v6 = format!("via {ROUTER_V6} dev eth0 metric 1 {METRICS}");
     // Frames must have their final size, because each gets one slot of the ring.
-    let mut script = "link set eth0 gso_max_segs 1\n".to_owned() + &neighbours(&[ROUTER_V4]);
-    let _ = writeln!(script, "route replace default {v4}");
+    let mut script = "link set eth0 gso_max_segs 1\n".to_owned();
+    script += &route("default", ROUTER_V4, None, USUAL_MTU);
     // If two links have one network, the route of the first stays.
-    for (_, own) in addresses.iter().rev().filter(|(_, it)| !it.is_loopback()) {
+    for &(_, own) in addresses.iter().rev().filter(|(_, it)| !it.is_loopback()) {
         script += &match own {
-            // Agents such as IPaddr2 look for the direct route, so that stays with a lower priority.
-            IpAddr::V4(own) => {
-                let network = Ipv4Addr::from(own.to_bits() & u32::MAX << (32 - prefix));
-                let route = format!("route replace {network}/{prefix} src {own}");
-                format!("{route} {v4}\n{route} dev eth0 metric 100\n")
+            IpAddr::V4(address) => {
+                let network = Ipv4Addr::from(address.to_bits() & u32::MAX << (32 - prefix));
+                routes_of_network(&format!("{network}/{prefix}"), Some(own), USUAL_MTU)
             }
-            IpAddr::V6(own) => {
-                let routes = format!("route replace {own}/64 {v6}\nroute replace ::/0 {v6}\n");
-                neighbours(&[ROUTER_V6]) + &routes
+            IpAddr::V6(_) => {
+                let networks = [&format!("{own}/64"), "::/0"];
+                networks
+                    .map(|it| routes_of_network(it, None, USUAL_MTU))
+                    .concat()
             }
         };
     }
@@ -97,22 +120,88 @@ pub(super) fn configure(
             let _ = writeln!(script, "route replace unreachable {server}");
         }
     }
+    let settings = [&SETTINGS[..], &[("ipv4/tcp_wmem", buffers.send)]].concat();
     let additions = Additions {
-        settings: &SETTINGS,
+        // A program may have changed the settings of a node that only gets more addresses.
+        settings: if known.is_some() { &[] } else { &settings },
         script: &script,
     };
-    Port::connect(known, node, namespaces, addresses, prefix, peers, additions)
+    Port::connect(
+        known,
+        node,
+        namespaces,
+        addresses,
+        prefix,
+        Vec::new(),
+        additions,
+    )
 }
 
-/// Routes the traffic from a node's address `own` to `peer` like all other. A program that adds an
-/// address in a new network also gets a direct route, for which the kernel would use ARP.
-pub(super) fn reroute(namespaces: &OpenNamespaces, own: IpAddr, peer: IpAddr) -> io::Result<()> {
+/// Returns the commands that lead the traffic to `destination` through a router.
+///
+/// The route states the interface's MTU. Otherwise a socket would take 68 for its next write after
+/// the interface was down, and fill its buffer with the overhead of tiny segments.
+fn route(destination: &str, router: IpAddr, source: Option<IpAddr>, mtu: u32) -> String {
+    let source = source.map_or(String::new(), |own| format!("src {own}"));
+    let kind = if router.is_ipv4() {
+        "onlink"
+    } else {
+        "metric 1"
+    };
+    let route = format!("route replace {destination} via {router} dev eth0 {kind} {source}");
+    format!("{}{route} {METRICS} mtu {mtu}\n", neighbours(&[router]))
+}
+
+/// Returns the routes of a network. An IPv4 network has the node's address in it as its `source`.
+fn routes_of_network(network: &str, source: Option<IpAddr>, mtu: u32) -> String {
+    let Some(own) = source else {
+        return route(network, ROUTER_V6, None, mtu);
+    };
+    // Agents such as IPaddr2 look for the direct route, so that stays with a lower priority.
+    route(network, ROUTER_V4, source, mtu)
+        + &format!("route replace {network} src {own} dev eth0 metric 100\n")
+}
+
+/// Leads the networks through a router for which the kernel has made a direct route, as it does when
+/// a program adds an address or brings the interface up. With `is_new_mtu`, renews the other routes.
+pub(super) fn repair_routes(
+    namespaces: &OpenNamespaces,
+    all: &[Route],
+    mtu: u32,
+    is_new_mtu: bool,
+) {
+    let has_router = |network| {
+        all.iter()
+            .any(|it| it.dst == network && it.gateway.is_some())
+    };
+    let script = String::from_iter(all.iter().filter_map(|it| match it.gateway {
+        Some(router @ (ROUTER_V4 | ROUTER_V6)) => {
+            is_new_mtu.then(|| route(&it.dst, router, it.prefsrc, mtu))
+        }
+        _ if it.protocol.as_deref() != Some("kernel")
+            || it.dst == "fe80::/64"
+            || has_router(&*it.dst) =>
+        {
+            None
+        }
+        _ => Some(routes_of_network(
+            &it.dst,
+            it.prefsrc.filter(IpAddr::is_ipv4),
+            mtu,
+        )),
+    }));
+    if !script.is_empty() {
+        // This fails only if the program has just changed more, which is followed in turn.
+        let _ = ip(namespaces, &[], &script);
+    }
+}
+
+/// Routes the traffic from a node's address `own` to `peer` like all other. The kernel would use ARP
+/// for it, because a program has added a direct route.
+pub(super) fn reroute(namespaces: &OpenNamespaces, own: IpAddr, peer: IpAddr, mtu: u32) {
     let router = if peer.is_ipv4() { ROUTER_V4 } else { ROUTER_V6 };
-    let route = format!("route replace {peer} via {router} dev eth0 onlink src {own} {METRICS}\n");
     // The entry for the peer releases the packet that waits for an answer.
-    ip(
-        namespaces,
-        &[],
-        &(neighbours(&[router]) + &route + &neighbours(&[peer])),
-    )
+    let script = route(&peer.to_string(), router, Some(own), mtu) + &neighbours(&[peer]);
+    // This fails only if the program has just removed the address.
+    let _ = ip(namespaces, &[], &script);
 }

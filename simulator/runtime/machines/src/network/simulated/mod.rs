@@ -5,45 +5,53 @@
 //! into the future, and two modules do their work:
 //!
 //! * `tcp` repeats segments, sends probes, and ends connections that get no answer.
-//! * `neighbours` finds the node that has a floating address.
+//! * `neighbours` finds the node that has an address.
 //!
-//! `interface` configures the kernel for that, `ring` receives the frames, `frame` parses them,
-//! `offload` joins those of a stream, and `tables` reads what they do not show.
+//! `interface` configures each `kernel` for that, and `monitor` notices what programs change of it.
+//! `heartbeats` and `corosync_links` stand in for corosync's own packets. `ring` receives the frames,
+//! `frame` parses them, `offload` joins those of a stream, and `delivery` passes them on.
 
+mod corosync_links;
+mod delivery;
 mod frame;
+mod heartbeats;
 mod interface;
+mod kernel;
+mod monitor;
 mod neighbours;
 mod offload;
 #[allow(unsafe_code, reason = "memory that is shared with the kernel")]
 mod ring;
-mod tables;
 mod tcp;
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::fs::File;
 use std::io::{self, Write as _};
-use std::net::IpAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::time::Duration;
 
+use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollTimeout};
 use quorate_conf::ClusterConfig;
-use quorate_preload_protocol::tcp::Connection;
-use quorate_random::Rng;
+use quorate_preload_protocol::tcp::{Connection, Occasion, Timeout};
 use quorate_scenario::log::Record;
 use quorate_scenario::{NodeId, Operation};
 
-use super::switch::{Endpoints, HardwareAddress, Switch};
+use super::Finding;
+use super::switch::{HardwareAddress, Switch};
 use crate::namespaces::Namespaces;
-use crate::namespaces::nsenter::OpenNamespaces;
-use frame::Content;
-use neighbours::Neighbours;
+use corosync_links::CorosyncLinks;
+use frame::Segment;
+use heartbeats::Heartbeats;
+use interface::Buffers;
+use kernel::Kernel;
+use monitor::Changes;
 use ring::Ring;
-use tables::Tables;
-use tcp::{Action, Tcp};
+use tcp::{Action, Kernels, Tcp};
 
-/// The least time that a frame takes with a seeded schedule, and the most that the seed adds.
-const LATENCY: Duration = Duration::from_micros(50);
-const JITTER: Duration = Duration::from_micros(200);
+/// The most virtual time that passes before data is found that a kernel holds back.
+const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Something that has happened on a node, and would have gone otherwise on a real one.
 #[derive(Clone, Copy, Debug)]
@@ -52,29 +60,58 @@ pub enum Departure {
     LostFrames,
     /// A `close` still waits, although its time of `SO_LINGER` is over.
     LongLinger,
-    /// A socket that the preload library does not know has got a reset in place of a timeout.
+    /// A socket has given up, and its program cannot be told why.
     UntoldTimeout,
+    /// A `connect` on the machine's network still waits, although its time is over.
+    LongConnect,
+    QueueDiscipline,
+    /// This setting of a timer matters, and has no effect in the simulation.
+    Setting(&'static str),
+    LocalFirewall,
+    /// The node stops corosync's packets to or from this peer, for longer than the token timeout.
+    CutsCorosync(NodeId),
 }
 
-/// The network stack of a node that has power.
-#[derive(Debug)]
-struct Kernel {
-    ring: Ring,
-    tables: Tables,
-    namespaces: OpenNamespaces,
+/// Says what the node has done.
+impl fmt::Display for Departure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::LostFrames => write!(f, "sent a burst"),
+            Self::LongLinger => write!(f, "waited in close beyond SO_LINGER"),
+            Self::UntoldTimeout => write!(f, "got a reset in place of ETIMEDOUT"),
+            Self::LongConnect => write!(f, "waited in connect beyond its timeout"),
+            Self::QueueDiscipline => write!(f, "added a queue discipline"),
+            Self::Setting(name) => write!(f, "set {name}"),
+            Self::LocalFirewall => write!(f, "blocked a connection between two of its own sockets"),
+            Self::CutsCorosync(peer) => {
+                write!(
+                    f,
+                    "cut its corosync off from node {peer} for the token timeout"
+                )
+            }
+        }
+    }
 }
 
 #[derive(Debug)]
 pub struct SimulatedNetwork {
     switch: Switch,
-    kernels: BTreeMap<NodeId, Kernel>,
-    neighbours: Neighbours,
+    kernels: Kernels,
+    /// Reports the nodes whose monitors have news.
+    changes: Epoll,
     tcp: Tcp,
+    corosync: CorosyncLinks,
+    heartbeats: Heartbeats,
     seed: u64,
     /// The frames that are under way, by their time of arrival and their sender.
     in_flight: BTreeMap<(Duration, NodeId), Vec<Vec<u8>>>,
     /// When each node's last frame arrives. No later frame overtakes that one.
     last_arrivals: BTreeMap<NodeId, Duration>,
+    /// The addresses of a socket that is being aborted, whose reset must not travel.
+    muted: Option<(SocketAddr, SocketAddr)>,
+    /// The reports of the preload library that have yet to be followed.
+    reports: Vec<(NodeId, Connection)>,
+    looked_at: Duration,
     /// The file that tells the preload library why a connection has ended.
     timeouts: File,
     /// Whether the frames that are sent now take no time.
@@ -83,20 +120,24 @@ pub struct SimulatedNetwork {
 }
 
 impl SimulatedNetwork {
-    #[must_use]
-    pub fn new(seed: u64, timeouts: File) -> Self {
-        Self {
+    pub fn new(seed: u64, timeouts: File) -> io::Result<Self> {
+        Ok(Self {
             switch: Switch::new(seed),
             kernels: BTreeMap::new(),
-            neighbours: Neighbours::default(),
-            tcp: Tcp::new(seed),
+            changes: Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?,
+            tcp: Tcp::new(Buffers::of(seed).receive),
+            corosync: CorosyncLinks::default(),
+            heartbeats: Heartbeats::default(),
             seed,
             in_flight: BTreeMap::new(),
             last_arrivals: BTreeMap::new(),
+            muted: None,
+            reports: Vec::new(),
+            looked_at: Duration::ZERO,
             timeouts,
             is_instant: false,
             departures: Vec::new(),
-        }
+        })
     }
 
     /// Connects a node with the addresses that its corosync.conf gives it, or adds those to a
@@ -109,16 +150,23 @@ impl SimulatedNetwork {
     ) -> io::Result<Option<BorrowedFd<'_>>> {
         let known = self.switch.ports.get(&node).cloned();
         let is_new = known.is_none();
-        let port = interface::configure(known, node, namespaces, config)?;
-        if is_new {
-            let kernel = Kernel {
-                ring: Ring::new(&port.socket, config.nodes().len())?,
-                tables: Tables(namespaces.id()),
-                namespaces: namespaces.opened.clone(),
-            };
+        let port = interface::configure(known, node, namespaces, config, Buffers::of(self.seed))?;
+        if let Some(kernel) = self.kernels.get_mut(&node) {
+            kernel.mtu = interface::USUAL_MTU;
+        } else {
+            let ring = Ring::new(&port.socket, config.nodes().len())?;
+            let mut kernel = Kernel::new(node, namespaces, ring, &self.changes, self.seed)?;
+            kernel
+                .addresses
+                .extend(port.addresses.iter().map(|(_, it)| it));
+            kernel
+                .addresses
+                .insert(HardwareAddress::of(node).link_local().into());
             self.kernels.insert(node, kernel);
         }
         self.switch.ports.insert(node, port);
+        self.corosync.configure(node, config);
+        self.heartbeats.is_outdated = true;
         Ok(is_new.then(|| self.switch.ports[&node].socket.as_fd()))
     }
 
@@ -130,23 +178,36 @@ impl SimulatedNetwork {
     /// Disconnects a node that has lost power. It sends nothing more, not even what is under way.
     pub fn detach(&mut self, node: NodeId) {
         self.switch.ports.remove(&node);
-        self.kernels.remove(&node);
+        if let Some(kernel) = self.kernels.remove(&node) {
+            kernel.monitor.unsubscribe(&self.changes);
+        }
         self.in_flight.retain(|(_, sender), _| *sender != node);
-        self.neighbours.remove(node);
         self.tcp.remove(node);
+        self.corosync.remove(node);
+        self.heartbeats.is_outdated = true;
     }
 
     /// Follows an operation of the cluster, such as a partition or a power cut.
     pub fn apply(&mut self, operation: &Operation) {
         self.switch.rules.apply(operation);
+        self.heartbeats.is_outdated = true;
         if let Operation::PowerOff(nodes) = operation {
             nodes.iter().for_each(|node| self.detach(*node));
         }
     }
 
     /// Takes note of the options of a program's socket.
-    pub fn describe(&mut self, node: NodeId, connection: Connection, now: Duration) {
-        self.tcp.describe(node, connection, now);
+    pub fn describe(&mut self, node: NodeId, connection: Connection) {
+        self.reports.push((node, connection));
+    }
+
+    /// Takes note that a program has changed the firewall in a way that the kernel does not announce.
+    pub fn note_firewall(&mut self, node: NodeId, now: Duration) -> io::Result<()> {
+        let changes = Changes {
+            firewall: true,
+            ..Changes::default()
+        };
+        self.follow(node, changes, now)
     }
 
     #[must_use]
@@ -158,7 +219,8 @@ impl SimulatedNetwork {
     #[must_use]
     pub fn next(&self) -> Option<Duration> {
         let arrival = self.in_flight.keys().next().map(|(at, _)| *at);
-        arrival.into_iter().chain(self.tcp.next()).min()
+        let timers = self.kernels.values().filter_map(Kernel::next);
+        timers.chain(arrival).chain(self.tcp.next()).min()
     }
 
     /// Takes the events for the log.
@@ -166,120 +228,194 @@ impl SimulatedNetwork {
         std::mem::take(&mut self.tcp.log)
     }
 
-    /// Puts the frames that the nodes have sent on their way. That wakes no program.
-    pub fn collect(&mut self, now: Duration) {
-        let mut frames = Vec::new();
-        for (&node, kernel) in &mut self.kernels {
-            let is_complete = kernel
-                .ring
-                .read(|frame| frames.push((node, frame.to_vec())));
-            if !is_complete {
-                self.departures.push((now, node, Departure::LostFrames));
-            }
-        }
-        for (node, frame) in frames {
-            let passes = match Content::of(&frame) {
-                Content::Segment(segment) => self.tcp.sent(node, &segment, &frame, now),
-                Content::Chatter => false,
-                Content::Claim(_) | Content::Question(_) | Content::Other => true,
-            };
-            if !passes {
-                continue;
-            }
-            // Repetitions stay apart, because a firewall may have dropped the joined frame.
-            let batch = self.batch(node, now);
-            if !(batch.last_mut()).is_some_and(|last| offload::join(last, &frame)) {
-                batch.push(frame);
-            }
-        }
-    }
-
     /// Delivers the frames and runs the timers that are due. Returns whether there were any.
     pub fn advance(&mut self, now: Duration) -> io::Result<bool> {
+        if let Some((node, peer, at)) = self.corosync.overdue(now) {
+            self.departures
+                .push((at, node, Departure::CutsCorosync(peer)));
+        }
+        for (&node, kernel) in &mut self.kernels {
+            let expiry = kernel.address_expiry.take_if(|at| *at < now);
+            let departure = Departure::Setting("the lifetime of an address");
+            self.departures
+                .extend(expiry.map(|at| (at, node, departure)));
+        }
+        self.collect(now);
+        self.follow_changes(now)?;
+        self.follow_reports(now);
+        self.tcp.widen_windows(&self.kernels, now);
         self.collect(now);
         if self.next().is_none_or(|at| at > now) {
             return Ok(false);
         }
-        let mut due = Vec::new();
-        while let Some(first) = self.in_flight.first_entry().filter(|it| it.key().0 <= now) {
-            due.push(first.remove_entry());
+        self.deliver_due(now);
+        // If a SYN's limit and ARP's end at one tick, Linux reports the timeout.
+        self.tcp.expire(&self.kernels, now);
+        self.perform_actions(now)?;
+        for node in Vec::from_iter(self.kernels.keys().copied()) {
+            self.expire_on(node, now)?;
         }
-        for ((_, from), frames) in due {
-            for mut frame in frames {
-                self.deliver(from, &mut frame, now);
-                // The receiver's kernel answers at once, and an acknowledgement releases more data.
-                self.collect(now);
-            }
-        }
-        self.tcp.expire(now, |node| self.kernels[&node].tables);
-        for action in std::mem::take(&mut self.tcp.actions) {
-            match action {
-                Action::Send(node, frame) => self.batch(node, now).push(frame),
-                Action::Explain(inode) => {
-                    self.timeouts.write_all(format!("{inode}\n").as_bytes())?
-                }
-                Action::Depart(node, how) => self.departures.push((now, node, how)),
-                Action::Inject(node, frame) => self.switch.ports[&node].send(&frame),
-            }
-        }
+        self.collect(now);
         Ok(true)
     }
 
-    /// Returns the frames with which those that a node sends now will arrive.
-    fn batch(&mut self, from: NodeId, now: Duration) -> &mut Vec<Vec<u8>> {
-        // The frames of one moment arrive together, however many calls have collected them.
-        let mut rng = Rng::new(self.seed ^ now.as_nanos() as u64 ^ u64::from(from.0) << 48);
-        let latency = (LATENCY + rng.below(JITTER)) * u32::from(!self.is_instant);
-        let arrival = self.last_arrivals.entry(from).or_default();
-        *arrival = (now + latency).max(*arrival);
-        self.in_flight.entry((*arrival, from)).or_default()
+    /// Looks for what the kernels have not sent. Call this before virtual time advances to `until`.
+    /// `runs_corosync` says on which nodes that daemon runs.
+    pub fn inspect(
+        &mut self,
+        now: Duration,
+        until: Duration,
+        runs_corosync: &dyn Fn(NodeId) -> bool,
+    ) -> Finding {
+        self.corosync.update(&self.switch, runs_corosync, now);
+        (self.heartbeats).update(&self.switch, &self.kernels, runs_corosync, now);
+        let mut finding = self.tcp.find_dropped_syns(&self.kernels, now);
+        if self.tcp.awaits_kernel() {
+            let repeated = self.tcp.repeated_syns(&self.kernels);
+            let had_traffic = self.in_flight.len();
+            self.collect(now);
+            self.tcp.stop_awaiting(&repeated);
+            finding = finding.max(
+                if repeated.is_empty() && had_traffic == self.in_flight.len() {
+                    Finding::AwaitsKernel
+                } else {
+                    Finding::Change
+                },
+            );
+        }
+        let is_look_due = until >= self.looked_at + LOOK_INTERVAL;
+        if is_look_due {
+            self.looked_at = now;
+            finding = finding.max(self.tcp.find_unsent(&self.kernels, now));
+        }
+        for (&node, kernel) in &mut self.kernels {
+            finding = finding.max(kernel.local.await_kernel(&kernel.sockets, now));
+            if is_look_due {
+                let (within, departure) = kernel.look_within(now);
+                finding = finding.max(within);
+                self.departures.extend(departure.map(|it| (now, node, it)));
+            }
+        }
+        finding
     }
 
-    fn deliver(&mut self, from: NodeId, frame: &mut [u8], now: Duration) {
-        let content = Content::of(frame);
-        if let Content::Segment(segment) = &content
-            && self
-                .kernels
-                .keys()
-                .any(|to| self.tcp.is_early(*to, segment))
-        {
-            return;
+    fn follow_changes(&mut self, now: Duration) -> io::Result<()> {
+        let mut events = [EpollEvent::empty(); 16];
+        while let Ok(count @ 1..) = self.changes.wait(&mut events, EpollTimeout::ZERO) {
+            for node in events[..count].iter().map(|it| NodeId(it.data() as u32)) {
+                self.follow(node, self.kernels[&node].monitor.changes(), now)?;
+            }
         }
-        let is_floating = |ends: &Endpoints| {
-            HardwareAddress::target(frame) == Some(HardwareAddress::CONFIGURED)
-                && !self.switch.ports[&from].peers.contains(&ends.destination)
+        Ok(())
+    }
+
+    fn follow(&mut self, node: NodeId, changes: Changes, now: Duration) -> io::Result<()> {
+        let Some(kernel) = self.kernels.get_mut(&node) else {
+            return Ok(());
         };
-        if let Some(ends) = Endpoints::of(frame).filter(is_floating) {
-            match (
-                self.neighbours
-                    .find(&self.switch, &self.kernels, from, ends, now),
-                content,
-            ) {
-                (Some(holder), _) => HardwareAddress::of(holder).make_target(frame),
-                (None, Content::Segment(segment)) => {
-                    return self.tcp.unrouted(from, &segment, frame, now);
-                }
-                (None, _) => return,
-            }
+        let departure = kernel.follow(changes, now)?;
+        self.tcp.follow_addresses(node, kernel);
+        self.departures.extend(departure.map(|it| (now, node, it)));
+        self.serve_neighbours(node, now);
+        self.heartbeats.is_outdated |= changes.interfaces;
+        if changes.firewall || changes.interfaces {
+            let paths = (self.corosync).try_outwards(node, &self.kernels[&node], &self.switch);
+            self.collect(now);
+            let (kernel, port) = (&self.kernels[&node], &self.switch.ports[&node]);
+            self.corosync.try_inwards(node, kernel, port, &paths)?;
         }
-        if let Content::Question(ends) = content {
-            self.reroute(from, ends.source, ends.destination);
-        }
-        for to in self.switch.deliver(from, frame) {
-            match content {
-                Content::Segment(segment) => self.tcp.arrived(to, &segment, now),
-                Content::Claim(address) => self.neighbours.learn(to, address, from, now),
-                Content::Question(ends) => self.reroute(to, ends.destination, ends.source),
-                Content::Chatter | Content::Other => {}
+        Ok(())
+    }
+
+    fn follow_reports(&mut self, now: Duration) {
+        for (node, connection) in std::mem::take(&mut self.reports) {
+            let Some(kernel) = self.kernels.get_mut(&node) else {
+                continue;
+            };
+            if connection.occasion == Occasion::PortTaken {
+                self.free_port(node, connection, now);
+            } else if kernel.has(connection.peer.ip()) {
+                kernel.local.note(&kernel.sockets, node, connection, now);
+            } else {
+                self.tcp.describe(node, connection, now);
             }
         }
     }
 
-    fn reroute(&self, node: NodeId, own: IpAddr, peer: IpAddr) {
+    /// Ends the `TIME_WAIT` that keeps a socket from connecting. Linux would reuse the port at once,
+    /// but only with timestamps, which are off because they come from the wall clock.
+    fn free_port(&mut self, node: NodeId, connection: Connection, now: Duration) {
+        let (mut own, peer) = (connection.own, connection.peer);
+        let closed = self.tcp.closed(node, &connection);
         let kernel = &self.kernels[&node];
-        if !peer.is_unspecified() && kernel.tables.has_address(own) {
-            // This fails only if the program has just removed the address.
-            let _ = interface::reroute(&kernel.namespaces, own, peer);
+        let mut sources = closed.map(|it| it.destination.ip()).into_iter().chain(
+            [own.ip(), peer.ip(), Ipv4Addr::LOCALHOST.into()]
+                .into_iter()
+                .chain(kernel.addresses.iter().copied()),
+        );
+        let remnant = sources.find_map(|source| {
+            own.set_ip(source);
+            let is_possible = source.is_ipv4() == peer.is_ipv4();
+            is_possible
+                .then(|| kernel.sockets.find(own, peer))?
+                .filter(|it| it.is_remnant())
+        });
+        if remnant.is_some() {
+            if let Some(reset) = closed {
+                self.inject(node, reset);
+            }
+            self.abort(node, own, peer, now);
         }
+    }
+
+    fn expire_on(&mut self, node: NodeId, now: Duration) -> io::Result<()> {
+        let kernel = self.kernels.get_mut(&node).expect("the node has power");
+        kernel.neighbours.expire(&kernel.settings, now);
+        for (_, socket) in kernel.local.expire(&kernel.sockets, &kernel.settings, now) {
+            self.explain(Timeout {
+                inode: socket.inode,
+                is_unroutable: false,
+            })?;
+            self.abort(node, socket.own, socket.peer, now);
+        }
+        self.serve_neighbours(node, now);
+        Ok(())
+    }
+
+    fn perform_actions(&mut self, now: Duration) -> io::Result<()> {
+        for (node, action) in std::mem::take(&mut self.tcp.actions) {
+            match action {
+                Action::Send(frame) => self.batch(node, now).push(frame),
+                Action::Loop(frame) => _ = self.kernels[&node].emit(&frame),
+                Action::Inject(segment) => self.inject(node, segment),
+                Action::Abort(own, peer) => self.abort(node, own, peer, now),
+                Action::Explain(timeout) => self.explain(timeout)?,
+                Action::Depart(how) => self.departures.push((now, node, how)),
+            }
+        }
+        Ok(())
+    }
+
+    fn explain(&mut self, timeout: Timeout) -> io::Result<()> {
+        self.timeouts.write_all(format!("{timeout}\n").as_bytes())
+    }
+
+    fn inject(&self, node: NodeId, segment: Segment) {
+        let mut frame = segment.frame();
+        self.kernels[&node].hardware.make_target(&mut frame);
+        self.switch.ports[&node].send(&frame);
+    }
+
+    fn abort(&mut self, node: NodeId, own: SocketAddr, peer: SocketAddr, now: Duration) {
+        let kernel = &self.kernels[&node];
+        let Some(socket) = kernel.sockets.find(own, peer) else {
+            return;
+        };
+        if !kernel.sockets.destroy(&socket) {
+            self.departures.push((now, node, Departure::UntoldTimeout));
+        }
+        self.muted = Some((own, peer));
+        self.collect(now);
+        self.muted = None;
     }
 }

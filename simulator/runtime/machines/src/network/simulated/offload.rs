@@ -4,14 +4,13 @@
 
 use etherparse::{Ipv4Header, Ipv6Header, TcpHeader, checksum::Sum16BitWords};
 
-use super::frame::Content;
+use super::frame::{Content, NEEDS_CHECKSUM};
 use crate::network::switch::{ETHERNET_START, HEADERS};
 
 /// The offsets of the fields of `struct virtio_net_hdr`, and their values.
 const GSO_TYPE: usize = 1;
 const HEADER_LENGTH: usize = 2;
 const GSO_SIZE: usize = 4;
-const NEEDS_CHECKSUM: u8 = 1;
 const GSO_TCP_V4: u8 = 1;
 const GSO_TCP_V6: u8 = 4;
 

@@ -1,7 +1,8 @@
 //! Receives the frames of a packet socket through a ring in shared memory; see packet(7).
 //!
 //! The socket's ordinary buffer may hold only a hundred frames unless root has raised its limit.
-//! And a look at an empty ring needs no system call.
+//! And a look at an empty ring needs no system call. Only a jumbo frame, which is too large for a
+//! slot, goes through that buffer.
 
 use std::io;
 use std::os::fd::{AsRawFd as _, OwnedFd};
@@ -10,6 +11,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use libc::{c_int, tpacket_req, tpacket2_hdr};
 use nix::errno::Errno;
+use nix::sys::socket::{MsgFlags, recv};
 use rustix::mm::{Advice, MapFlags, ProtFlags, madvise, mmap, munmap};
 
 use crate::network::switch::ETHERNET_START;
@@ -22,6 +24,8 @@ const FEWEST_SLOTS: usize = 1024;
 const SMALL_CLUSTER: usize = 16;
 /// The size of one allocation of the kernel, which is a multiple of any page size.
 const BLOCK: usize = 1 << 16;
+/// The option with which a frame that is too large for its slot is also queued on the socket.
+const PACKET_COPY_THRESH: c_int = 7;
 
 #[derive(Debug)]
 pub(super) struct Ring {
@@ -47,6 +51,7 @@ impl Ring {
         };
         let version = libc::tpacket_versions::TPACKET_V2 as c_int;
         set(socket, libc::PACKET_VERSION, version)?;
+        set(socket, PACKET_COPY_THRESH, 1)?;
         set(socket, libc::PACKET_RX_RING, request)?;
         let (size, access) = (slots * SLOT, ProtFlags::READ | ProtFlags::WRITE);
         // SAFETY: the kernel chooses the address, so the mapping overlaps no existing memory.
@@ -87,14 +92,28 @@ impl Ring {
                 let header = slot.cast::<tpacket2_hdr>().read();
                 let start = slot.add(usize::from(header.tp_mac) - ETHERNET_START);
                 let length = ETHERNET_START + header.tp_snaplen as usize;
-                take(std::slice::from_raw_parts(start, length));
-                is_complete &= header.tp_snaplen == header.tp_len;
+                if header.tp_snaplen == header.tp_len {
+                    take(std::slice::from_raw_parts(start, length));
+                } else if header.tp_status & libc::TP_STATUS_COPY != 0
+                    && let Some(frame) = self.receive_copy(header.tp_len as usize)
+                {
+                    take(&frame);
+                } else {
+                    is_complete = false;
+                }
                 status.store(libc::TP_STATUS_KERNEL, Ordering::Release);
             }
             self.next = (self.next + 1) % self.slots;
         }
         // The ring may have been full.
         is_complete && !self.has_dropped()
+    }
+
+    fn receive_copy(&self, length: usize) -> Option<Vec<u8>> {
+        let mut frame = vec![0; ETHERNET_START + length];
+        let socket = self.socket.as_ref()?.as_raw_fd();
+        let size = recv(socket, &mut frame, MsgFlags::MSG_DONTWAIT).ok()?;
+        (size == frame.len()).then_some(frame)
     }
 
     fn has_dropped(&self) -> bool {
