@@ -61,7 +61,7 @@ check-ncs-upgrade: dropin $(RELEASED_NCSSDK)
 LONG_GROUPS := both timed edits rows virtual-time replicated pacemaker races install bindings readme
 
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
-LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories long-postgresql long-redis \
+LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories long-network long-postgresql long-redis \
 	instrumented outside old-kernel other-releases ncs-model ncs-search ncs-generated ncs-pacemaker \
 	ncs-real ncs-upgrade ncs-two-node deb booted
 .PHONY: $(LONG_PARTS:%=check-%)
@@ -104,6 +104,10 @@ check-long-random: test-programs
 
 check-long-histories: test-programs
 	QUORATE_SIMULATION_SEED=$$(date +%s) QUORATE_SIMULATION_HISTORIES=60 tests/suites.py histories/random --nocapture
+
+check-long-network: command
+	tests/simulator/network/comparison/compare.py --quorate $(abspath $(QUORATE)) --seeds $$(date +%s) 100
+	tests/simulator/network/comparison/compare.py --quorate $(abspath $(QUORATE)) --seeds $$(date +%s) 20 --real --jobs 8
 
 check-long-postgresql: command
 	tests/deps.sh postgresql resource-agents resource-agents-paf
