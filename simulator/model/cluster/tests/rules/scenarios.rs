@@ -257,9 +257,9 @@ fn scenario_node_without_links_is_lost() {
         { node = 2, quorate = false, members = [2] }]\n\
         [[step]]\nlink_up = { node = 2, link = 1 }\nexpect = { members = [1, 2, 3] }\n";
     assert_eq!(failures(text), [""; 0]);
-    let refused = failures(&format!(
-        "{text}[[step]]\nlink_down = {{ node = 3, link = 1 }}"
-    ));
+    let bridged = format!("{text}[[step]]\nlink_down = {{ node = 3, link = 1 }}");
+    let (report, _) = quorate_cluster::player::run(&parse(&bridged).unwrap()).unwrap();
+    let refused = Vec::from_iter(report.doubt_messages());
     assert!(
         refused[0].contains("that both reach node 1; use --real"),
         "{refused:?}"
