@@ -12,7 +12,7 @@ use crate::config_files;
 use crate::namespaces::Namespaces;
 use crate::namespaces::nsenter::OpenNamespaces;
 use crate::network::switch::Port;
-use crate::network::{Additions, ip, neighbours};
+use crate::network::{Additions, ETH0, ip, neighbours};
 
 /// The settings below `/proc/sys/net`.
 const SETTINGS: [(&str, &str); 21] = [
@@ -122,6 +122,7 @@ pub(super) fn configure(
     }
     let settings = [&SETTINGS[..], &[("ipv4/tcp_wmem", buffers.send)]].concat();
     let additions = Additions {
+        index: Some(ETH0),
         // A program may have changed the settings of a node that only gets more addresses.
         settings: if known.is_some() { &[] } else { &settings },
         script: &script,
