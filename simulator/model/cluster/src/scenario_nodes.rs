@@ -12,12 +12,25 @@ use quorate_proto::votequorum::{
 };
 use quorate_scenario::log::Record;
 use quorate_scenario::message::{ErrorKind, NodeStatus, Qdevice, Refusal, RingId};
-use quorate_scenario::{DaemonState, Nodes, Operation, ProgramAction, Situation, Target};
+use quorate_scenario::{
+    DaemonState, Nodes, NotApplied, Operation, ProgramAction, Situation, Target,
+};
 
 use crate::cluster::{Cluster, OperationError, ViolationKind};
 
 // A call such as `self.now()` in `now` is no recursion. It calls `Cluster`'s own method of that
 // name, which takes precedence over the trait's.
+impl From<OperationError> for NotApplied {
+    fn from(error: OperationError) -> Self {
+        let refusal = |kind| Refusal::new(kind, error.to_string());
+        match error {
+            OperationError::KeyName(_) => Self::Refused(refusal(ErrorKind::Invalid)),
+            OperationError::NotSimulated(_) => Self::Unmodelled(refusal(ErrorKind::State)),
+            _ => Self::Refused(refusal(ErrorKind::State)),
+        }
+    }
+}
+
 impl Nodes for Cluster {
     fn now(&self) -> Duration {
         self.now()
@@ -96,27 +109,19 @@ impl Nodes for Cluster {
         self.situation()
     }
 
-    fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
-        self.operate(operation).map_err(|error| match error {
-            OperationError::KeyName(_) => Refusal::new(ErrorKind::Invalid, error.to_string()),
-            _ => Refusal {
-                is_unmodelled: matches!(error, OperationError::NotSimulated(_)),
-                ..Refusal::new(ErrorKind::State, error.to_string())
-            },
-        })
+    fn apply(&mut self, operation: &Operation) -> Result<CsError, NotApplied> {
+        self.operate(operation).map_err(NotApplied::from)
     }
 
     /// For `link_down` and `link_up`, skips the check that the simulation can model the resulting
     /// network, because another change of a link follows at the same instant.
-    fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+    fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, NotApplied> {
         let (Operation::LinkDown(link) | Operation::LinkUp(link)) = operation else {
             return self.apply(operation);
         };
         let is_up = matches!(operation, Operation::LinkUp(_));
         let result = self.set_link(link.node, link.link, is_up);
-        result
-            .map(|()| CsError::CS_OK)
-            .map_err(|error| Refusal::new(ErrorKind::State, error.to_string()))
+        result.map(|()| CsError::CS_OK).map_err(NotApplied::from)
     }
 
     fn warn(&mut self, node: NodeId, text: String) {

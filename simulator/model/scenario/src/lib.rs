@@ -81,7 +81,7 @@ pub use failure::{Failure, Misuse, ProgramEnd};
 pub use libraries::{CorosyncLibraryUsers, Libraries, Vendor};
 pub use network_faults::{Cut, Link, PacketLoss};
 pub use node_names::{NodeNameError, NodeNames};
-pub use nodes::{KNET_BACKOFF, Nodes, SimulatedOnly};
+pub use nodes::{KNET_BACKOFF, Nodes, NotApplied, SimulatedOnly};
 pub use observations::{Behaviour, Observations, Point, PointKind, QuietTime};
 pub use operation::*;
 pub use own_network::OwnNetworkError;

@@ -169,20 +169,13 @@ pub struct Refusal {
     /// The message for the user. Text that is quoted from files is escaped, because programs print
     /// the message.
     pub text: String,
-    /// Whether the request is possible, and only the simulation does not model it.
-    #[serde(skip)]
-    pub is_unmodelled: bool,
 }
 
 impl Refusal {
     /// Creates a refusal, and escapes its text so that the text is safe to print on a terminal.
     pub fn new(kind: ErrorKind, text: impl Into<String>) -> Self {
         let text = quorate_conf::escape(&text.into()).into_owned();
-        Self {
-            kind,
-            text,
-            is_unmodelled: false,
-        }
+        Self { kind, text }
     }
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use quorate_conf::ClusterConfig;
 use quorate_engine::NodeId;
 use quorate_proto::CsError;
+use thiserror::Error;
 
 use crate::daemon_state::DaemonState;
 use crate::log::Record;
@@ -17,6 +18,23 @@ use crate::operation::Operation;
 use crate::scenario::{Scenario, When};
 use crate::validate::Situation;
 use crate::{EventExpectation, ProgramAction, Target};
+
+/// The reason why a cluster has not applied an operation.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub enum NotApplied {
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// Real nodes could carry the operation out, so the refusal says nothing about the programs.
+    #[error(transparent)]
+    Unmodelled(Refusal),
+}
+
+impl From<NotApplied> for Refusal {
+    fn from(reason: NotApplied) -> Self {
+        let (NotApplied::Refused(refusal) | NotApplied::Unmodelled(refusal)) = reason;
+        refusal
+    }
+}
 
 /// A simulated or real cluster, as the code that plays a scenario sees it: something to query and
 /// to apply operations to.
@@ -81,11 +99,11 @@ pub trait Nodes {
     fn situation(&self) -> Situation;
     /// Applies an operation to the cluster. If the operation is a request to votequorum, the result
     /// is votequorum's answer.
-    fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal>;
+    fn apply(&mut self, operation: &Operation) -> Result<CsError, NotApplied>;
     /// Applies a `link_down` or `link_up` that another link change follows at the same instant.
     /// Unlike `apply`, this does not refuse a resulting network that the simulation cannot model,
     /// because the next change replaces that state at once.
-    fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+    fn apply_transient(&mut self, operation: &Operation) -> Result<CsError, NotApplied> {
         self.apply(operation)
     }
     /// Writes a warning about a node to the event log.
@@ -100,7 +118,7 @@ pub trait Nodes {
     /// for each node that is left out: `kill = [2, 3]` kills only node 2 if node 3 is down already.
     /// An operation that has no list of nodes is skipped altogether if its node is in the wrong
     /// state.
-    fn apply_where_possible(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+    fn apply_where_possible(&mut self, operation: &Operation) -> Result<CsError, NotApplied> {
         let transition = operation.transition();
         let mut operation = operation.clone();
         for node in transition.nodes {

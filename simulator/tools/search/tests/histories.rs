@@ -57,8 +57,11 @@ fn generated_histories_are_valid_scenarios() {
             let scenario = scenario(&history);
             assert!(scenario.steps.len() > history.len());
             let (report, _) = quorate_cluster::player::run(&scenario).unwrap();
-            let failed: Vec<_> = report.failures().collect();
-            assert!(failed.is_empty(), "{failed:?}\n{}", history.to_toml());
+            assert!(
+                report.is_success() && !report.is_void(),
+                "{report:?}\n{}",
+                history.to_toml()
+            );
         }
     }
 }
@@ -82,7 +85,11 @@ fn histories_of_programs_have_few_kinds_and_end_whole() {
     for seed in 0..if is_long() { 5000 } else { 300 } {
         let history = generator.history(seed);
         let (report, mut cluster) = quorate_cluster::player::run(&scenario(&history)).unwrap();
-        assert!(report.is_success(), "{report:?}\n{}", history.to_toml());
+        assert!(
+            report.is_success() && !report.is_void(),
+            "{report:?}\n{}",
+            history.to_toml()
+        );
         cluster.run_until_idle();
         for node in cluster.nodes() {
             let is_up = cluster.daemon_state(node) == Some(DaemonState::Up);
@@ -461,7 +468,11 @@ fn administer(cluster: &str, kinds: &[StepKind]) -> [usize; 3] {
     for history in (0..rounds(100) as u64).map(|seed| generator.history(seed)) {
         let scenario = scenario(&history);
         let (report, _) = quorate_cluster::player::run(&scenario).unwrap();
-        assert!(report.is_success(), "{report:?}\n{}", history.to_toml());
+        assert!(
+            report.is_success() && !report.is_void(),
+            "{report:?}\n{}",
+            history.to_toml()
+        );
         let (mut cluster, mut seen, mut was_quorate) = (
             quorate_cluster::player::start(&scenario).unwrap(),
             [false; 3],

@@ -206,7 +206,7 @@ impl Backend for Real {
         operation: &Operation,
     ) -> Result<std::result::Result<CsError, Refusal>> {
         self.poll(run)?;
-        let result = self.cluster.apply(operation);
+        let result = self.cluster.apply(operation).map_err(Refusal::from);
         self.update_state(run);
         Ok(result)
     }

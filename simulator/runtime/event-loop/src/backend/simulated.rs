@@ -172,7 +172,9 @@ impl Backend for Simulated {
         run: &mut RunState<'_>,
         operation: &Operation,
     ) -> Result<std::result::Result<CsError, Refusal>> {
-        self.disturb(run, |cluster, _| cluster.apply(operation))
+        self.disturb(run, |cluster, _| {
+            cluster.apply(operation).map_err(Refusal::from)
+        })
     }
 
     fn connections(&self) -> Vec<Connection> {

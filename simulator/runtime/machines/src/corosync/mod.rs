@@ -32,7 +32,7 @@ use quorate_proto::CsError;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::message::{Connection, ErrorKind, NodeStatus, Refusal, RingId};
 use quorate_scenario::{
-    DaemonState, NodeId, Nodes, Operation, ProgramAction, Scenario, Situation, Target,
+    DaemonState, NodeId, Nodes, NotApplied, Operation, ProgramAction, Scenario, Situation, Target,
 };
 
 use crate::config_files;
@@ -554,7 +554,7 @@ impl Nodes for RealCluster {
         }
     }
 
-    fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+    fn apply(&mut self, operation: &Operation) -> Result<CsError, NotApplied> {
         // Refuse the operation before anything changes, if one of its nodes is unknown or in the
         // wrong state.
         let transition = operation.transition();
@@ -562,16 +562,16 @@ impl Nodes for RealCluster {
             match self.daemon_state(node) {
                 Some(state) if transition.from.contains(&state) => {}
                 Some(state) => {
-                    return Err(Refusal::new(
-                        ErrorKind::State,
-                        format!("node {node} is {state}"),
-                    ));
+                    return Err(
+                        Refusal::new(ErrorKind::State, format!("node {node} is {state}")).into(),
+                    );
                 }
                 None => {
                     return Err(Refusal::new(
                         ErrorKind::Invalid,
                         format!("node {node} is not in the scenario, which names all real nodes"),
-                    ));
+                    )
+                    .into());
                 }
             }
         }
@@ -579,14 +579,15 @@ impl Nodes for RealCluster {
             return Err(Refusal::new(
                 ErrorKind::Invalid,
                 format!("only the simulation can do '{operation}'"),
-            ));
+            )
+            .into());
         }
         let was_idle = self.is_idle();
         self.stability
             .step(self.now, operations::has_timeouts(operation), was_idle);
         self.has_warned = false;
         self.operate(operation)
-            .map_err(|error| Refusal::new(ErrorKind::System, error.to_string()))
+            .map_err(|error| Refusal::new(ErrorKind::System, error.to_string()).into())
     }
 
     fn warn(&mut self, node: NodeId, text: String) {

@@ -194,7 +194,11 @@ mod tests {
             let variant =
                 stored(&generator.history(seed).to_toml()).variant(seed, Stalls::AddedToHalf);
             let (report, _) = quorate_cluster::player::run(variant.base_scenario()).unwrap();
-            assert!(report.is_success(), "{report:?}\n{}", variant.to_toml());
+            assert!(
+                report.is_success() && !report.is_void(),
+                "{report:?}\n{}",
+                variant.to_toml()
+            );
         }
     }
 

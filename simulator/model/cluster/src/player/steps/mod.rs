@@ -24,7 +24,7 @@ use crate::Cluster;
 use quorate_scenario::fault::Call;
 use quorate_scenario::{
     Behaviour, COMMAND_TIMEOUT, Check, Condition, ConditionKind, Counts, EventTrigger, Nodes,
-    Observations, Operation, RETRY_INTERVAL, Scenario, Step, Trigger, Voids, When,
+    NotApplied, Observations, Operation, RETRY_INTERVAL, Scenario, Step, Trigger, Voids, When,
 };
 
 use super::points::{Points, Position};
@@ -560,12 +560,12 @@ impl<'a> ScenarioPlayer<'a> {
             };
             match result {
                 Ok(_) => {}
-                Err(error) if error.is_unmodelled => self.checks.push(Check {
+                Err(NotApplied::Unmodelled(error)) => self.checks.push(Check {
                     place: Some(self.scenario.place(step.line)),
                     ..Check::skipped("the step", cluster.now(), error.text)
                         .voiding(Voids::PassAndFailure)
                 }),
-                Err(error) => self.check(
+                Err(NotApplied::Refused(error)) => self.check(
                     cluster,
                     step.line,
                     "the step is carried out",
