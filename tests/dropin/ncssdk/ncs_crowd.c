@@ -33,6 +33,9 @@ int main(int count, char **arguments)
 	for (int i = 0; i < processes && read(results[0], &result, sizeof(result)) > 0; i++) {
 		accepted += result == NCS_SUCCESS;
 		refused += result == NCS_NO_RESOURCES;
+		if (result != NCS_SUCCESS && result != NCS_NO_RESOURCES) {
+			printf("the result %d, ", (int)result);
+		}
 	}
 	printf("%d accepted, %d refused\n", accepted, refused);
 	return 0;

@@ -108,7 +108,11 @@ fn simultaneous_looks_never_overfill_group() {
 /// Without the limit, the corosync of node 2 dies when it learns of the processes.
 #[quorate_testkit::test(NEEDS)]
 fn full_group_refuses_processes_and_lets_node_join() {
-    let cluster = Cluster::on_any_transport().nodes(2).votes(&[2, 1]).start();
+    let cluster = Cluster::on_any_transport()
+        .nodes(2)
+        .votes(&[2, 1])
+        .token(20_000)
+        .start();
     cluster.node(2).stop();
     cluster.wait_members(&[1], true);
     let register = |node, count| output_on(cluster.node(node), program("ncs_crowd"), count);
@@ -130,5 +134,11 @@ fn full_group_refuses_processes_and_lets_node_join() {
     assert!(refusal.contains("128 of at most 128"), "{refusal}");
     cluster.node(2).start();
     cluster.wait_all_members();
-    assert_eq!(register(2, "1"), "0 accepted, 1 refused\n");
+    let result = register(2, "1");
+    assert_eq!(
+        result,
+        "0 accepted, 1 refused\n",
+        "{}",
+        cluster.node(2).log()
+    );
 }
