@@ -61,6 +61,7 @@ class Author:
         self.host = self.random.choice([self.server, FLOATING])
         self.holder = self.server
         self.fault_times = []
+        self.ends_of_rejection = []
         self.port = 8000
 
     def chance(self, probability):
@@ -116,9 +117,9 @@ class Author:
             if self.chance(probability):
                 settings[name] = self.random.choice(values)
         calls = [f"sh echo {value} > /proc/sys/net/{name}" for name, value in settings.items()]
-        calls += ["sh ip link set eth0 mtu 9000"] * self.chance(0.15)
+        jumbo = self.pick(NODES, NODES, [self.client], [self.server]) if self.chance(0.2) else []
         for node in NODES:
-            self.add("boot", node, list(calls), f".{node}")
+            self.add("boot", node, calls + ["sh ip link set eth0 mtu 9000"] * (node in jumbo), f".{node}")
             self.add("server", node, [*listener(ECHO, 128), "serve"], f".{node}")
             self.add("server", node, ["at 0", "udp 6", f"bind :: {ECHO}", "serve_datagrams"], f".{node}u")
         if self.host == FLOATING:
@@ -163,8 +164,9 @@ class Author:
             "meta l4proto tcp", f"{family} {side} {peer}", f"meta l4proto {{ tcp, udp }} th {port} 7000-8999"
         )
         interface = "" if self.chance(0.1) else "iifname eth0" if hook == "input" else "oifname eth0"
-        rule = f"{interface} {match} {self.pick('drop', 'drop', 'drop', 'reject')}"
-        chain = f"chain c {{ type filter hook {hook} priority 0; {rule}; }}"
+        action = self.pick("drop", "drop", "drop", "reject")
+        self.ends_of_rejection += [end] * (action == "reject")
+        chain = f"chain c {{ type filter hook {hook} priority 0; {interface} {match} {action}; }}"
         self.administer(node, at, f"sh nft 'table inet {table} {{ {chain}; }}'")
         self.administer(node, end, f"sh nft delete table inet {table}")
         return end
@@ -194,12 +196,14 @@ class Author:
         changes = [at for at, *_ in self.history.steps]
         changes += [int(calls[0].split()[1]) for name, (_, calls) in self.history.threads.items() if "admin" in name]
         boots = [at for at, operation, _ in self.history.steps if operation == "power_on"]
+        # On a bridge only the second SYN is rejected, so the rule must outlast that; see `with_latency`.
+        spans = [(it, it + BOOT) for it in boots] + [(it - 1300, it) for it in self.ends_of_rejection]
         times = []
         while len(times) < count:
             at = self.random.randrange(1000, self.history.length - 3000)
             if self.fault_times and self.chance(0.5):
                 at = self.random.choice(self.fault_times) + self.random.randrange(300, 2000)
-            if all(abs(at - it) > 280 for it in changes) and not any(it < at < it + BOOT for it in boots):
+            if all(abs(at - it) > 280 for it in changes) and not any(first < at < last for first, last in spans):
                 times.append(at)
         return sorted(times)
 
@@ -233,7 +237,7 @@ class Author:
         """One connection has several exchanges, and then waits for its end."""
         node, family, host = self.ends()
         calls = [f"at {self.beginning()}", f"tcp {family}", *self.options(), f"connect {host} {ECHO}"]
-        size = self.pick(1, 1, 1, 1000, 300_000, 1_000_000)
+        size = self.pick(1, 1, 1, 1000, 300_000, 1_000_000, 2_500_000)
         calls += [f"write {size}", f"read {size}"]
         for at in self.times(self.random.randrange(1, 6)):
             size = self.size()
@@ -263,7 +267,7 @@ class Author:
             reader.append(option(socket.SOL_SOCKET, socket.SO_RCVBUF, self.pick(65_536, 212_992)))
         is_large = self.chance(0.35)
         for at in self.times(self.random.randrange(1, 4)):
-            size = self.pick(100_000, 1_500_000, 2_500_000) if is_large else self.size()
+            size = self.pick(150_000, 1_500_000, 2_500_000) if is_large else self.size()
             writer += [f"at {at}", f"write {size}"]
             reader += [] if is_large else [f"read {size}"]
             total += size
@@ -289,7 +293,8 @@ class Author:
         receives_errors = [option(level, name, 1)] * self.chance(0.3)
         for number, at in enumerate([self.beginning(), *self.times(self.random.randrange(2, 7))]):
             calls = [f"at {at}", f"udp {family}", *receives_errors, f"timeout {self.pick(1500, 4500)}"]
-            calls += [f"connect {host} {port}", f"send {self.pick(1, 1000, 5000)}", "receive", "close"]
+            exchanges = [f"send {self.pick(1, 1000, 5000)}", "receive"] * self.pick(1, 1, 1, 1, 8)
+            calls += [f"connect {host} {port}", *exchanges, "close"]
             self.add("datagram", node, calls, f"-{number}")
 
     def burst(self):

@@ -29,6 +29,8 @@ link set eth0 up
 address add 192.0.2.$2/24 dev eth0
 address add 2001:db8::$2/64 dev eth0 nodad
 END
+    # The kernel drops unused entries only from a table as large as that of many runs at once.
+    for family in ipv4 ipv6; do echo 3600 > /proc/sys/net/$family/neigh/eth0/gc_stale_time; done
     nsenter --net --target 1 ip link set "port$2" master switch up
     exec "$PLAYER" . "$2"
     ;;

@@ -66,6 +66,7 @@ def on_linux(history, player, sample):
 
     That is how long a neighbour is trusted, and whether a change comes just before or after a timer.
     Every other sample has the congestion control that every kernel knows, in place of the machine's.
+    One of the later samples has interfaces that cannot split large segments.
     """
     chance = random.Random(sample)
     place = [-1, 0, 1][sample] if sample < 3 else chance.uniform(-1, 1)
@@ -74,7 +75,8 @@ def on_linux(history, player, sample):
     for name, (node, calls) in history.threads.items():
         if name.startswith("boot"):
             reno = ["sh echo reno > /proc/sys/net/ipv4/tcp_congestion_control"] * (sample % 2)
-            threads[name] = (node, [*calls, *reno, f"reachable {round(100 + 48 * place)}", f"beat {node}"])
+            no_offload = ["sh ip link set eth0 gso_max_segs 1"] * (sample == 4)
+            threads[name] = (node, [*calls, *reno, *no_offload, f"reachable {round(100 + 48 * place)}", f"beat {node}"])
         elif name.startswith("admin"):
             threads[name] = (node, shifted(calls, shift))
     for number, (at, operation, nodes) in enumerate(history.steps):
