@@ -246,3 +246,18 @@ case_syn_behind_outgoing_rule_is_repeated_and_seed_repeats() {
     has 'drop took 3 s'
     observes --check-determinism 'drop: x' 'reject: ECONNREFUSED'
 }
+
+case_address_passes_through_node_that_calls_it() {
+    scenario passing 'power_off = 2'
+    both_observe 'arrived: x' 'left: ETIMEDOUT'
+}
+
+case_refusals_are_limited_unless_node_turns_that_off() {
+    scenario refusals
+    both_observe '192.0.2.2: 6' '192.0.2.3: all'
+}
+
+case_writer_of_small_segments_blocks_no_earlier_than_on_linux() {
+    scenario small_segments
+    for seed in 0 2; do observes "--seed $seed" 'unread: None'; done
+}

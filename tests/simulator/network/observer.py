@@ -440,6 +440,48 @@ def dropped_syn():
         removal.join()
 
 
+def passing():
+    listen()
+    ask(connect(FLOATING[0]))
+    exchange("ready", "broken")
+    threading.Timer(0.5, change_address, ["add", FLOATING[0]]).start()
+    peer = connect(FLOATING[0], 20, {socket.TCP_USER_TIMEOUT: 5000})
+    observe("arrived", lambda: ask(peer))
+    change_address("delete", FLOATING[0])
+    observe("left", lambda: ask(peer))
+
+
+def refusals():
+    def count(host):
+        peer = socket.socket(type=socket.SOCK_DGRAM)
+        peer.connect((host, PORT + 1))
+        for number in range(10):
+            peer.send(b"x")
+            if not select.select([peer], [], [], 0.5)[0]:
+                return number
+            assert peer.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) == errno.ECONNREFUSED
+        return "all"
+
+    # A real node has refused corosync's packets while that started.
+    time.sleep(7)
+    for host in ["192.0.2.2", "192.0.2.3"]:
+        observe(host, lambda host=host: count(host))
+
+
+def small_segments():
+    await_file("listening")
+    peer = socket.socket()
+    peer.settimeout(5)
+    peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
+    peer.connect(("n3", PORT))
+    observe("unread", lambda: peer.sendall(bytes(450_000)))
+
+
+if NODE == 3 and sys.argv[1] == "refusals":
+    Path("/proc/sys/net/ipv4/icmp_ratemask").write_text("0")
+if NODE == 3 and sys.argv[1] == "small_segments":
+    never_accepting = socket.create_server(("", PORT))
+    (SHARED / "listening").touch()
 if NODE == 2 and sys.argv[1] == "jumbo":
     set_mtu(9000)
 if NODE == 2:

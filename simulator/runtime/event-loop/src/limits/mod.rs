@@ -178,9 +178,10 @@ impl Limits {
             Departure::LongLinger | Departure::UntoldTimeout | Departure::LongConnect => {
                 Limit::SocketTimeout
             }
-            Departure::QueueDiscipline | Departure::Setting(_) | Departure::LocalFirewall => {
-                Limit::NetworkChange
-            }
+            Departure::QueueDiscipline
+            | Departure::Setting(_)
+            | Departure::LocalFirewall
+            | Departure::LocalLoss => Limit::NetworkChange,
             Departure::CutsCorosync(_) => Limit::UncutCorosync,
         };
         self.meet(limit, at, format!("node {node} {departure}"));

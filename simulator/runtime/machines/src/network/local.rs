@@ -53,6 +53,10 @@ enum Stage {
 /// The kernel counts a repetition before it delivers that, which takes less than this real time.
 const DELIVERY: Duration = Duration::from_millis(10);
 
+/// A socket that first tried to reach another node keeps the long timer of the simulated routes, for
+/// which virtual time does not stop.
+pub(super) const LONGEST_REAL_WAIT: Duration = Duration::from_secs(30);
+
 /// After this many repetitions, a listener has forgotten a handshake.
 const LAST_ANSWER: u32 = 9;
 
@@ -63,9 +67,16 @@ struct Watched {
     wait: Wait,
     /// Whether the node's network has changed while the socket was connected.
     is_exposed: bool,
+    /// Since when the node has lacked the peer's address.
+    stranded_since: Option<Duration>,
 }
 
 impl Watched {
+    /// Returns whether the socket has keepalive, and a peer whose address can leave the node.
+    fn may_probe(&self) -> bool {
+        self.connection.timeouts.idle > 0 && !self.connection.peer.ip().is_loopback()
+    }
+
     fn due(&self) -> Option<Duration> {
         let timeouts = self.connection.timeouts;
         match self.wait {
@@ -150,13 +161,14 @@ impl LocalSockets {
             connection,
             wait: Wait::Nothing,
             is_exposed: false,
+            stranded_since: None,
         };
         if let Some(known) = self.watched.get_mut(&connection.inode) {
             known.connection = connection;
             return;
         } else if let Some((stage, _)) = new.pending(sockets) {
             new.wait = Wait::Answer(stage, Backoff::new(now));
-        } else if user_timeout(connection.timeouts).is_none() {
+        } else if user_timeout(connection.timeouts).is_none() && !new.may_probe() {
             return;
         }
         self.watched.insert(connection.inode, new);
@@ -177,29 +189,58 @@ impl LocalSockets {
             connection,
             wait: Wait::Nothing,
             is_exposed: true,
+            stranded_since: None,
         };
         self.watched.entry(socket.inode).or_insert(new).is_exposed = true;
     }
 
-    /// Starts the timer of each exposed socket that has lost data, if the node has both its addresses.
-    /// Returns whether there is one.
+    /// Starts the timer of each exposed socket that has lost data, if the node has its address. Returns
+    /// those sockets.
     pub(super) fn find_losses(
         &mut self,
         sockets: &Sockets,
         has: impl Fn(IpAddr) -> bool,
         now: Duration,
-    ) -> bool {
-        let mut has_found = false;
+    ) -> Vec<Socket> {
+        let mut losers = Vec::new();
         for it in self.watched.values_mut().filter(|it| it.is_exposed) {
             if matches!(it.wait, Wait::Nothing | Wait::Window { .. })
                 && has(it.connection.own.ip())
-                && has(it.connection.peer.ip())
                 && let Some((stage, _)) = it.pending(sockets)
+                && let Some(socket) = it.socket(sockets)
             {
-                (it.wait, has_found) = (Wait::Answer(stage, Backoff::new(now)), true);
+                if socket.timer_left <= LONGEST_REAL_WAIT {
+                    it.wait = Wait::Answer(stage, Backoff::new(now));
+                } else {
+                    it.is_exposed = false;
+                }
+                losers.push(socket);
             }
         }
-        has_found
+        losers
+    }
+
+    /// Returns whether keepalive would probe a peer whose address has left the node, before `until`.
+    pub(super) fn misses_probe(
+        &mut self,
+        has: impl Fn(IpAddr) -> bool,
+        now: Duration,
+        until: Duration,
+    ) -> bool {
+        let mut misses = false;
+        for it in self.watched.values_mut().filter(|it| it.may_probe()) {
+            let is_stranded = has(it.connection.own.ip()) && !has(it.connection.peer.ip());
+            it.stranded_since = is_stranded.then(|| it.stranded_since.unwrap_or(now));
+            let idle = Duration::from_secs(it.connection.timeouts.idle.into());
+            misses |= it.stranded_since.is_some_and(|since| since + idle < until);
+        }
+        misses
+    }
+
+    /// Hands over the exposed sockets whose frames now leave the node, because their peer's address has.
+    pub(super) fn release(&mut self, has_left: impl Fn(&Connection) -> bool) -> Vec<Connection> {
+        let left = (self.watched).extract_if(.., |_, it| it.is_exposed && has_left(&it.connection));
+        left.map(|(_, it)| it.connection).collect()
     }
 
     pub(super) fn next(&self) -> Option<Duration> {
@@ -262,7 +303,10 @@ impl LocalSockets {
                 return true;
             }
             let is_limited = user_timeout(it.connection.timeouts).is_some();
-            let Some(socket) = it.socket(sockets).filter(|_| is_limited || it.is_exposed) else {
+            if !is_limited && !it.is_exposed && !it.may_probe() {
+                return false;
+            }
+            let Some(socket) = it.socket(sockets) else {
                 return false;
             };
             if !socket.has_unsent || !is_limited {
@@ -303,8 +347,8 @@ impl SharedNetwork {
             Mode::empty(),
         )?;
         Ok(Self {
-            sockets: Sockets::new(netlink)?,
-            settings: Settings([tcp.try_clone()?, tcp]),
+            sockets: Sockets::new(netlink, 0)?,
+            settings: Settings([tcp.try_clone()?, tcp.try_clone()?, tcp]),
             local: LocalSockets::default(),
         })
     }

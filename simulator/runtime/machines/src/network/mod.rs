@@ -51,8 +51,8 @@ use crate::namespaces::Namespaces;
 use crate::namespaces::nsenter::{Kind, OpenNamespaces};
 use crate::namespaces::{mounts, sys};
 
-/// The interface indexes of a simulated node's `eth0`, and of `wire`.
-const ETH0: u32 = 98;
+/// The interface index of `wire`. It leaves 2 to `eth0`, because corosync gives each link-local address
+/// that scope.
 const WIRE: i32 = 99;
 
 /// The default of `gc_thresh3`, the size of the machine's table of neighbours.
@@ -156,9 +156,6 @@ impl Network {
 /// What a simulated node's network has beyond that of a real node.
 #[derive(Clone, Copy, Default)]
 struct Additions<'a> {
-    /// The index of `eth0`. A real node must keep the kernel's choice, because corosync gives each
-    /// link-local address the scope 2.
-    index: Option<u32>,
     settings: &'a [(&'a str, &'static str)],
     script: &'a str,
 }
@@ -186,11 +183,8 @@ impl Port {
         let mut script = match known {
             Some(_) => String::new(),
             None => format!(
-                "link add name wire index {WIRE} type veth peer name eth0 {} address {}\n\
+                "link add name wire index {WIRE} type veth peer name eth0 address {}\n\
                  link set wire mtu 65535 arp off up\nlink set eth0 up\nroute add default dev eth0\n",
-                additions
-                    .index
-                    .map_or(String::new(), |it| format!("index {it}")),
                 HardwareAddress::of(node)
             ),
         };

@@ -75,13 +75,17 @@ pub(super) fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
     bytes
 }
 
-pub(super) fn find_attribute(mut attributes: &[u8], kind: u16) -> Option<&[u8]> {
-    loop {
-        let length = usize::from(u16::from_ne_bytes(bytes_at(attributes, 0)?));
-        let value = attributes.get(ATTRIBUTE_HEADER..length)?;
-        if bytes_at(attributes, 2) == Some(kind.to_ne_bytes()) {
-            return Some(value);
-        }
-        attributes = attributes.get(length.next_multiple_of(4)..)?;
-    }
+/// Returns the type and the value of each attribute.
+pub(super) fn attributes(mut bytes: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
+    std::iter::from_fn(move || {
+        let length = usize::from(u16::from_ne_bytes(bytes_at(bytes, 0)?));
+        let kind = u16::from_ne_bytes(bytes_at(bytes, 2)?) & libc::NLA_TYPE_MASK as u16;
+        let value = bytes.get(ATTRIBUTE_HEADER..length)?;
+        bytes = bytes.get(length.next_multiple_of(4)..).unwrap_or_default();
+        Some((kind, value))
+    })
+}
+
+pub(super) fn find_attribute(bytes: &[u8], kind: u16) -> Option<&[u8]> {
+    attributes(bytes).find(|it| it.0 == kind).map(|it| it.1)
 }

@@ -5,12 +5,17 @@
 use std::io::Read as _;
 use std::net::IpAddr;
 use std::os::fd::OwnedFd;
+use std::time::Duration;
 
 use rustix::fs::{Mode, OFlags, openat};
 
-/// The directories `ipv4` and `ipv6`. They stay those of the namespace in which they were opened.
+pub(super) const TRACKING_TIME: &str = "nf_conntrack_tcp_timeout_established";
+const USUAL_TRACKING_TIME: Duration = Duration::from_hours(5 * 24);
+
+/// The directories `ipv4`, `ipv6` and `netfilter`. They stay those of the namespace in which they
+/// were opened.
 #[derive(Debug)]
-pub(super) struct Settings(pub(super) [OwnedFd; 2]);
+pub(super) struct Settings(pub(super) [OwnedFd; 3]);
 
 impl Settings {
     /// Returns `None` if this kernel lacks the setting.
@@ -38,6 +43,27 @@ impl Settings {
     /// Returns the second number of `tcp_rmem`.
     pub(super) fn first_receive_buffer(&self) -> Option<u32> {
         read(&self.0[0], "tcp_rmem", 1)
+    }
+
+    /// Returns the mean time between two errors that are reported to a peer by ICMP.
+    pub(super) fn icmp_interval(&self, peer: IpAddr) -> Duration {
+        let milliseconds = match peer {
+            IpAddr::V4(_) if read(&self.0[0], "icmp_ratemask", 0) == Some(2) => {
+                read(&self.0[0], "icmp_ratelimit", 0)
+            }
+            IpAddr::V6(_) if read(&self.0[1], "icmp/ratemask", 0) == Some(0) => {
+                read(&self.0[1], "icmp/ratelimit", 0)
+            }
+            // A program has replaced the simulated node's mask, so the kernel applies the limit.
+            _ => None,
+        };
+        Duration::from_millis(milliseconds.unwrap_or(0).into())
+    }
+
+    /// Returns for how long the firewall remembers an idle connection, if a program has shortened that.
+    pub(super) fn tracking_time(&self) -> Option<Duration> {
+        let seconds = read(&self.0[2], TRACKING_TIME, 0)?;
+        Some(Duration::from_secs(seconds.into())).filter(|it| *it < USUAL_TRACKING_TIME)
     }
 
     /// Returns a setting for the neighbours of `eth0` that have addresses of the same family.

@@ -6,11 +6,12 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::os::fd::OwnedFd;
+use std::time::Duration;
 
 use nix::errno::Errno;
 use procfs::net::TcpState;
 
-use super::{ETH0, bytes_at, netlink, octets};
+use super::{bytes_at, netlink, octets};
 
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
 const SOCK_DESTROY: u16 = 21;
@@ -35,6 +36,8 @@ pub(super) struct Socket {
     pub(super) peer: SocketAddr,
     pub(super) state: TcpState,
     timer: u8,
+    /// The real time that is left of the timer.
+    pub(super) timer_left: Duration,
     /// How often the kernel has repeated the first segment that is not acknowledged.
     pub(super) repetitions: u8,
     /// The bytes that the program has not read. For a listener, the connections not yet accepted.
@@ -69,6 +72,7 @@ impl Socket {
             peer: end(6, 24)?,
             state: TcpState::from_u8(state)?,
             timer,
+            timer_left: Duration::from_millis(number(52)?.into()),
             repetitions,
             unread: number(56)?,
             queued: number(60)?,
@@ -113,13 +117,17 @@ impl Socket {
     }
 }
 
-/// A socket of the protocol `NETLINK_SOCK_DIAG`.
 #[derive(Debug)]
-pub(super) struct Sockets(OwnedFd);
+pub(super) struct Sockets {
+    /// A socket of the protocol `NETLINK_SOCK_DIAG`.
+    netlink: OwnedFd,
+    /// The index of the interface to which a socket may be bound, or 0.
+    interface: u32,
+}
 
 impl Sockets {
-    pub(super) fn new(netlink: OwnedFd) -> io::Result<Self> {
-        let sockets = Self(netlink);
+    pub(super) fn new(netlink: OwnedFd, interface: u32) -> io::Result<Self> {
+        let sockets = Self { netlink, interface };
         // A question about one socket has the same answer if that is missing, and if the module is.
         let any = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
         match sockets.ask(SOCK_DIAG_BY_FAMILY, libc::NLM_F_DUMP, 0, any, any) {
@@ -181,13 +189,13 @@ impl Sockets {
             address.resize(16, 0);
             request.extend(address);
         }
-        request.extend(ETH0.to_ne_bytes());
+        request.extend(self.interface.to_ne_bytes());
         request.extend([u8::MAX; 8]);
-        netlink::send(&self.0, kind, flags, &request)?;
+        netlink::send(&self.netlink, kind, flags, &request)?;
 
         let (mut sockets, mut ending) = (Vec::new(), None);
         while ending.is_none() && (flags != 0 || sockets.is_empty()) {
-            netlink::receive(&self.0, |message| match message.ending() {
+            netlink::receive(&self.netlink, |message| match message.ending() {
                 None => sockets.extend(Socket::parse(message.body)),
                 result => ending = result,
             })?;

@@ -264,7 +264,13 @@ impl Switch {
     fn permits(&self, from: NodeId, to: NodeId, frame: &[u8], ends: Option<Endpoints>) -> bool {
         let (sender, receiver) = (&self.ports[&from], &self.ports[&to]);
         let is_of_server = [from, to].contains(&SERVER);
-        let link = |ends| receiver.link_from(sender, ends).filter(|_| !is_of_server);
+        let link = |ends| {
+            if is_of_server {
+                None
+            } else {
+                receiver.link_from(sender, ends)
+            }
+        };
         match Endpoints::of_neighbours(frame) {
             Some(ends) if sender.owns(ends.source) && receiver.owns(ends.destination) => {
                 self.lets_find(from, to, link(Some(ends)))
@@ -334,16 +340,13 @@ impl Endpoints {
         let ends = Self::of(frame)?;
         let target = || bytes_at::<16>(frame, ICMP + 8).map(IpAddr::from);
         let is_icmp = frame.get(HEADERS + 6) == Some(&(libc::IPPROTO_ICMPV6 as u8));
-        match (
-            bytes_at(frame, HEADERS - 2)?,
-            frame.get(ICMP).filter(|_| is_icmp),
-        ) {
+        match (bytes_at(frame, HEADERS - 2)?, frame.get(ICMP)) {
             (ARP, _) => Some(ends),
-            (IPV6, Some(&NEIGHBOUR_SOLICITATION)) => Some(Self {
+            (IPV6, Some(&NEIGHBOUR_SOLICITATION)) if is_icmp => Some(Self {
                 destination: target()?,
                 ..ends
             }),
-            (IPV6, Some(&NEIGHBOUR_ADVERTISEMENT)) => Some(Self {
+            (IPV6, Some(&NEIGHBOUR_ADVERTISEMENT)) if is_icmp => Some(Self {
                 source: target()?,
                 ..ends
             }),

@@ -61,10 +61,10 @@ impl Backoff {
     }
 
     pub(super) fn due(&self, first: Duration, timeouts: Timeouts) -> Duration {
-        let limit = user_timeout(timeouts).filter(|_| self.expiries > 0);
-        let left = limit.map_or(Duration::MAX, |it| {
-            (self.began + it).saturating_sub(self.set_at)
-        });
+        let left = match user_timeout(timeouts) {
+            Some(limit) if self.expiries > 0 => (self.began + limit).saturating_sub(self.set_at),
+            _ => Duration::MAX,
+        };
         expiry(self.set_at, doubled(first, self.doublings).min(left))
     }
 

@@ -50,7 +50,8 @@ const DELAYS: [(c_int, c_int); 4] = [
 ];
 
 /// The options of timers that the simulated network does not follow.
-const UNMODELLED: [(c_int, &str); 3] = [
+const UNMODELLED: [(c_int, &str); 4] = [
+    (libc::TCP_LINGER2, "TCP_LINGER2"),
     (libc::TCP_THIN_LINEAR_TIMEOUTS, "TCP_THIN_LINEAR_TIMEOUTS"),
     (44, "TCP_RTO_MAX_MS"),
     (45, "TCP_RTO_MIN_US"),
@@ -99,7 +100,10 @@ fn raised_option(fd: c_int, name: c_int) -> u32 {
     let rule = RAISED
         .into_iter()
         .find(|it| it.0 == name && (1..=it.1).contains(&value));
-    if let Some((.., added)) = rule.filter(|_| Clock::current().is_some() && has_own_network()) {
+    if let Some((.., added)) = rule
+        && Clock::current().is_some()
+        && has_own_network()
+    {
         set_option(fd, libc::IPPROTO_TCP, name, value + added);
     }
     lowered(name, value) as u32
@@ -211,7 +215,7 @@ pub(crate) fn after_setting(fd: c_int, level: c_int, name: c_int, result: c_int)
     let fact = match level {
         libc::IPPROTO_IP | libc::IPPROTO_IPV6 => (name == REPLACE_TABLE).then_some(Fact::Firewall),
         libc::IPPROTO_TCP => {
-            let is_set = |it: &(c_int, _)| it.0 == name && option_at(fd, level, name, 0) != 0;
+            let is_set = |it: &(c_int, _)| it.0 == name && option_at(fd, level, name, 0) > 0;
             UNMODELLED
                 .into_iter()
                 .find(is_set)
@@ -219,8 +223,12 @@ pub(crate) fn after_setting(fd: c_int, level: c_int, name: c_int, result: c_int)
         }
         _ => None,
     };
-    fact.filter(|_| result == 0 && has_own_network())
-        .map(report);
+    if let Some(fact) = fact
+        && result == 0
+        && has_own_network()
+    {
+        report(fact);
+    }
     let is_reported = match level {
         libc::SOL_SOCKET => [libc::SO_KEEPALIVE, libc::SO_RCVLOWAT].contains(&name),
         libc::IPPROTO_TCP => {

@@ -80,11 +80,17 @@ pub(super) fn connect(
     }
     set_errno(reason);
     let timed = awaited::holding(fd, |fd| {
-        Some(match await_handshake(fd())? {
-            true if state(fd()) == CLOSED => give_up(fd()),
-            true => original(fd()),
-            false if errno() == libc::EAGAIN => fail(error),
-            false => -1,
+        if !await_handshake(fd())? {
+            return Some(if errno() == libc::EAGAIN {
+                fail(error)
+            } else {
+                -1
+            });
+        }
+        Some(if state(fd()) == CLOSED {
+            give_up(fd())
+        } else {
+            original(fd())
         })
     });
     timed.unwrap_or_else(|| unannounced::call(|| original(fd)))

@@ -35,6 +35,9 @@ pub(super) struct CorosyncLinks {
     blocked: BTreeSet<(NodeId, NodeId, usize)>,
     /// The addresses of the trials that have left a node since its paths were last tried.
     pub(super) passed: BTreeSet<(IpAddr, IpAddr)>,
+    /// The peers' addresses whose trial the node has answered with an error since then. It does so
+    /// also if the trial passes, because no socket has the port.
+    pub(super) refused: BTreeSet<IpAddr>,
     /// The nodes and peers that have no link left, and when the token timeout ends for them.
     cuts: BTreeMap<(NodeId, NodeId), Duration>,
 }
@@ -79,6 +82,7 @@ impl CorosyncLinks {
         switch: &Switch,
     ) -> Vec<Path> {
         self.passed.clear();
+        self.refused.clear();
         let peers = switch.ports.keys().filter(|peer| **peer != node);
         let paths = Vec::from_iter(peers.flat_map(|peer| self.paths(node, *peer, switch)));
         for path in paths.iter().filter(|it| kernel.has(it.own.ip())) {
@@ -87,13 +91,14 @@ impl CorosyncLinks {
         paths
     }
 
+    /// Returns the peers' addresses whose trial has not passed the firewall.
     pub(super) fn try_inwards(
         &mut self,
         node: NodeId,
         kernel: &Kernel,
         port: &Port,
         paths: &[Path],
-    ) -> io::Result<()> {
+    ) -> io::Result<BTreeSet<IpAddr>> {
         // A raw socket gets each datagram that has passed the firewall, and takes no port.
         let families = [libc::AF_INET, libc::AF_INET6];
         let open = || {
@@ -117,12 +122,15 @@ impl CorosyncLinks {
             std::iter::from_fn(&mut next).any(|is_trial| is_trial)
         };
         self.blocked.retain(|(own, ..)| *own != node);
+        let stopped = paths.iter().filter(|it| !arrives(it));
+        let stopped = BTreeSet::from_iter(stopped.map(|it| it.other.ip()));
         for path in paths {
-            if !self.passed.contains(&(path.own.ip(), path.other.ip())) || !arrives(path) {
+            let (own, other) = (path.own.ip(), path.other.ip());
+            if !self.passed.contains(&(own, other)) || stopped.contains(&other) {
                 self.blocked.insert((node, path.peer, path.link));
             }
         }
-        Ok(())
+        Ok(stopped)
     }
 
     /// Finds the pairs of running daemons that would lose each other, but do not in the simulation.

@@ -8,6 +8,7 @@ use quorate_scenario::NodeId;
 
 use super::frame::{self, Claim, Content};
 use super::neighbours::Task;
+use super::tcp::Action;
 use super::{Departure, SimulatedNetwork, interface, offload};
 use crate::network::switch::{Endpoints, HardwareAddress};
 
@@ -55,13 +56,21 @@ impl SimulatedNetwork {
             Content::Question(asking, wanted) => {
                 let kernel = &self.kernels[&node];
                 if kernel.has(asking.address) {
-                    interface::reroute(&kernel.namespaces, asking.address, wanted, kernel.mtu);
+                    interface::reroute(&kernel.namespaces, asking.address, wanted, kernel.sizes);
                 }
                 true
             }
             Content::Trial(ends) => {
                 self.corosync.passed.insert((ends.source, ends.destination));
                 false
+            }
+            Content::ErrorAboutTrial(ends) => {
+                self.corosync.refused.insert(ends.destination);
+                false
+            }
+            Content::Error(ends) => {
+                let kernel = self.kernels.get_mut(&node).expect("the sender has power");
+                (kernel.icmp_limit).admits(ends.destination, &kernel.settings, now)
             }
             Content::Chatter => false,
             Content::Claim(_) | Content::Other => true,
@@ -116,13 +125,13 @@ impl SimulatedNetwork {
 
     fn pass_on(&mut self, from: NodeId, frame: &mut [u8], content: Content, now: Duration) {
         for to in self.switch.receivers(from, frame) {
-            self.give(to, frame, content, now);
+            self.give(from, to, frame, content, now);
         }
         // The receiver's kernel answers at once, and an acknowledgement releases more data.
         self.collect(now);
     }
 
-    fn give(&mut self, to: NodeId, frame: &[u8], content: Content, now: Duration) {
+    fn give(&mut self, from: NodeId, to: NodeId, frame: &[u8], content: Content, now: Duration) {
         let kernel = self.kernels.get_mut(&to).expect("the receiver has power");
         let is_heard = kernel.is_up
             && match content {
@@ -132,20 +141,24 @@ impl SimulatedNetwork {
                 Content::Question(_, wanted) if !kernel.has(wanted) => wanted.is_ipv4(),
                 _ => kernel.receives(&self.switch.ports[&to], frame, content),
             };
-        let (neighbours, settings) = (&mut kernel.neighbours, &kernel.settings);
         let is_named = |asking: Claim| !asking.address.is_unspecified();
         match content {
             _ if !is_heard => return,
-            Content::Segment(segment) => return self.tcp.arrived(to, kernel, &segment, now),
+            Content::Segment(segment) => {
+                if kernel.has(segment.destination.ip()) {
+                    self.tcp.delivered(from, to, &segment);
+                }
+                return self.tcp.arrived(to, kernel, &segment, now);
+            }
             Content::Question(asking, wanted)
                 if kernel.addresses.contains(&wanted) && is_named(asking) =>
             {
-                neighbours.meet(asking, settings, now);
+                kernel.neighbours.meet(asking, &kernel.settings, now);
             }
             Content::Claim(claim) | Content::Question(claim, _) => {
-                neighbours.hear(claim, settings, now)
+                kernel.neighbours.hear(claim, &kernel.settings, now)
             }
-            Content::Trial(_) | Content::Chatter | Content::Other => return,
+            _ => return,
         }
         self.serve_neighbours(to, now);
     }
@@ -199,11 +212,12 @@ impl SimulatedNetwork {
 
     fn report_no_host(&mut self, node: NodeId, frame: &[u8], now: Duration) {
         let kernel = &self.kernels[&node];
-        if let Some(ends) = Endpoints::of(frame).filter(|it| kernel.has(it.source)) {
-            let _ = kernel.emit(&frame::unreachable(frame, ends.source));
-        }
         if let Content::Segment(segment) = Content::of(frame) {
-            self.tcp.unrouted(node, &segment, now);
+            self.tcp.unrouted(node, kernel, &segment, now);
+        }
+        if let Some(ends) = Endpoints::of(frame).filter(|it| kernel.has(it.source)) {
+            let message = frame::unreachable(frame, ends.source);
+            self.tcp.actions.push((node, Action::Loop(message)));
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use etherparse::icmpv4::DestUnreachableHeader;
-use etherparse::icmpv6::DestUnreachableCode;
+use etherparse::icmpv6::{DestUnreachableCode, TYPE_DST_UNREACH, TYPE_TIME_EXCEEDED};
 use etherparse::{
     ArpHardwareId, ArpOperation, ArpPacket, EtherType, Icmpv4Type, Icmpv6Type, IpHeaders, IpNumber,
     NetSlice, PacketBuilder, PacketBuilderStep, SlicedPacket, TcpOptionElement, TcpSlice,
@@ -45,7 +45,10 @@ pub(super) enum Content {
     /// The sender, who says its own address, asks who has the other.
     Question(Claim, IpAddr),
     Trial(Endpoints),
-    /// A message for routers, which the kernel sends by the wall clock, or an error about a trial.
+    /// An error of ICMP whose rate Linux limits.
+    Error(Endpoints),
+    ErrorAboutTrial(Endpoints),
+    /// A message for routers, which the kernel sends by the wall clock.
     Chatter,
     Other,
 }
@@ -73,6 +76,8 @@ pub(super) struct Segment {
     pub(super) is_reset: bool,
     /// For a SYN, by how many bits the sender offers to shift its windows.
     pub(super) scale: Option<u8>,
+    /// For a SYN, the largest segment that the sender takes.
+    pub(super) offered_size: Option<u16>,
     /// Whether the simulation has sent the segment in place of a timer of the kernel.
     pub(super) is_simulated: bool,
     /// The offset of the TCP header in the frame.
@@ -111,7 +116,16 @@ impl Content {
                 }
             }
             (_, Some(TransportSlice::Udp(udp))) if udp.payload() == TRIAL => Self::Trial(ends),
-            _ if frame.ends_with(TRIAL) => Self::Chatter,
+            _ if frame.ends_with(TRIAL) => Self::ErrorAboutTrial(ends),
+            (_, Some(TransportSlice::Icmpv4(icmp))) => match icmp.icmp_type() {
+                Icmpv4Type::DestinationUnreachable(
+                    DestUnreachableHeader::FragmentationNeeded { .. },
+                ) => Self::Other,
+                Icmpv4Type::DestinationUnreachable(_) | Icmpv4Type::TimeExceeded(_) => {
+                    Self::Error(ends)
+                }
+                _ => Self::Other,
+            },
             (NetSlice::Ipv4(ip), _) if ip.payload_ip_number() == IpNumber::IGMP => Self::Chatter,
             (_, Some(TransportSlice::Icmpv6(icmp))) => {
                 let target = || {
@@ -125,6 +139,7 @@ impl Content {
                     NEIGHBOUR_ADVERTISEMENT if flags & (SOLICITED | OVERRIDE) != 0 => {
                         Self::Claim(claim(target()?, flags & SOLICITED != 0)?)
                     }
+                    TYPE_DST_UNREACH | TYPE_TIME_EXCEEDED => Self::Error(ends),
                     kind if ICMPV6_CHATTER.contains(&kind) => Self::Chatter,
                     _ => Self::Other,
                 }
@@ -140,6 +155,10 @@ impl Segment {
             Ok(TcpOptionElement::WindowScale(scale)) => Some(scale),
             _ => None,
         });
+        let offered_size = tcp.options_iterator().find_map(|option| match option {
+            Ok(TcpOptionElement::MaximumSegmentSize(size)) => Some(size),
+            _ => None,
+        });
         Self {
             source: (ends.source, tcp.source_port()).into(),
             destination: (ends.destination, tcp.destination_port()).into(),
@@ -151,6 +170,7 @@ impl Segment {
             is_fin: tcp.fin(),
             is_reset: tcp.rst(),
             scale,
+            offered_size,
             is_simulated: !tcp.urg() && tcp.urgent_pointer() == OWN_MARK,
             start: frame.len() - tcp.slice().len(),
         }
@@ -169,6 +189,7 @@ impl Segment {
             is_fin: false,
             is_reset: false,
             scale: None,
+            offered_size: None,
             is_simulated: false,
             start: 0,
         }

@@ -18,6 +18,8 @@ pub(super) struct Contact {
     pub(super) holder: HardwareAddress,
     pub(super) since: Duration,
     pub(super) lost_at: Option<Duration>,
+    /// When the node's interface has come up again after that, with an empty table.
+    pub(super) reset_at: Option<Duration>,
 }
 
 #[derive(Debug, Default)]
@@ -25,6 +27,8 @@ pub(super) struct Heartbeats {
     contacts: BTreeMap<(NodeId, IpAddr), Contact>,
     /// The nodes on which corosync runs.
     senders: BTreeSet<NodeId>,
+    /// The nodes whose interface was down at the last update.
+    down: BTreeSet<NodeId>,
     has_begun: bool,
     /// Whether the switch or a node has changed since the last update.
     pub(super) is_outdated: bool,
@@ -86,14 +90,21 @@ impl Heartbeats {
             if answers.get(key) != Some(&contact.holder) {
                 contact.lost_at.get_or_insert(now);
             }
+            if self.down.contains(&key.0) {
+                contact.reset_at = Some(now);
+            }
             let is_renewed = contact.lost_at.is_some() && answers.contains_key(key);
-            self.senders.contains(&key.0) && kernels[&key.0].is_up && !is_renewed
+            self.senders.contains(&key.0) && !is_renewed
         });
+        self.down = (self.senders.iter().copied())
+            .filter(|node| !kernels[node].is_up)
+            .collect();
         for (key, holder) in answers {
             self.contacts.entry(key).or_insert(Contact {
                 holder,
                 since: now,
                 lost_at: None,
+                reset_at: None,
             });
         }
     }

@@ -8,14 +8,15 @@ use quorate_conf::ClusterConfig;
 use quorate_scenario::NodeId;
 
 use super::monitor::Route;
+use super::tcp::Capacities;
 use crate::config_files;
 use crate::namespaces::Namespaces;
 use crate::namespaces::nsenter::OpenNamespaces;
 use crate::network::switch::Port;
-use crate::network::{Additions, ETH0, ip, neighbours};
+use crate::network::{Additions, ip, neighbours};
 
 /// The settings below `/proc/sys/net`.
-const SETTINGS: [(&str, &str); 21] = [
+const SETTINGS: [(&str, &str); 22] = [
     // The timers that repeat a segment, or that give a connection up. The preload library and
     // `Settings` take these numbers of retries for the usual ones.
     ("ipv4/tcp_early_retrans", "0"),
@@ -30,15 +31,17 @@ const SETTINGS: [(&str, &str); 21] = [
     ("ipv4/tcp_no_metrics_save", "1"),
     ("ipv4/tcp_slow_start_after_idle", "0"),
     ("ipv4/tcp_timestamps", "0"),
-    // The limits of answers per real second.
-    ("ipv4/icmp_ratemask", "0"),
+    // The limits of answers per real second. Each mask names a type that does not exist.
+    ("ipv4/icmp_ratemask", "2"),
     ("ipv4/tcp_invalid_ratelimit", "0"),
-    ("ipv6/icmp/ratelimit", "0"),
+    ("ipv6/icmp/ratemask", "0"),
     // A connection has at most 64 KiB under way, so that the ring holds the frames of many.
     ("ipv4/tcp_window_scaling", "0"),
     // Buffers do not grow, so they begin with their full size, which is `RECEIVE_BUFFER` of the
     // preload library.
     ("ipv4/tcp_rmem", "4096 3145728 3145728"),
+    // Each frame has its own overhead here, so a writer needs more memory for its first 64 KiB.
+    ("ipv4/tcp_wmem", "4096 110592 4194304"),
     // TIME_WAIT within a node lasts in real time, and must not use up the ports.
     ("ipv4/tcp_max_tw_buckets", "16384"),
     // A new IPv6 address is usable at once.
@@ -48,31 +51,41 @@ const SETTINGS: [(&str, &str); 21] = [
     ("ipv4/ip_unprivileged_port_start", "0"),
 ];
 
-/// The buffers with which a writer blocks as early as on Linux.
+/// The sizes of a node's frames and buffers.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Buffers {
-    /// The value of `tcp_wmem`. Each frame has its own overhead here, so a buffer needs more memory.
-    send: &'static str,
-    /// The unread bytes that a receiver takes until its program reads fast. They make up for the send
-    /// buffer, which on Linux grows further while they are acknowledged.
-    pub(super) receive: u32,
+pub(super) struct Sizes {
+    pub(super) mtu: u32,
+    /// By this factor the segment size that the node offers exceeds that.
+    excess: u32,
+    pub(super) buffers: Capacities,
 }
 
-impl Buffers {
-    /// The sizes depend on the congestion control. Every third seed has Reno's, the others BBR's.
+impl Sizes {
+    /// The buffers depend on the congestion control. Every third seed has Reno's, the others BBR's.
     pub(super) fn of(seed: u64) -> Self {
-        let (send, receive) = match seed % 3 {
-            2 => ("4096 73728 4194304", 288 << 10),
-            _ => ("4096 110592 4194304", 608 << 10),
+        let (excess, buffers) = if seed % 3 == 2 {
+            (2, Capacities::RENO)
+        } else {
+            (3, Capacities::BBR)
         };
-        Self { send, receive }
+        Self {
+            mtu: 1500,
+            excess,
+            buffers,
+        }
+    }
+
+    /// Returns the segment size that the node offers in a handshake. A writer's buffer grows with that
+    /// size and with its window, which is smaller here than on Linux. So a larger size lets it block
+    /// at Linux's amount of data.
+    pub(super) fn offered(self) -> u32 {
+        const LARGEST: u32 = 65_000;
+        (self.mtu * self.excess).min(LARGEST)
     }
 }
 
 /// The attributes of each route. The kernel acknowledges at once, and hardly ever repeats a segment.
 const METRICS: &str = "rto_min 120s quickack 1 congctl reno";
-
-pub(super) const USUAL_MTU: u32 = 1500;
 
 /// All routes lead through these made-up routers, so that the kernel needs no ARP.
 const ROUTER_V4: IpAddr = IpAddr::V4(Ipv4Addr::new(169, 254, 255, 254));
@@ -84,7 +97,7 @@ pub(super) fn configure(
     node: NodeId,
     namespaces: &Namespaces,
     config: &ClusterConfig,
-    buffers: Buffers,
+    sizes: Sizes,
 ) -> io::Result<Port> {
     let addresses = Vec::from_iter(config.node(node).into_iter().flat_map(|it| it.links()));
     let peers = Vec::from_iter(config_files::addresses(config));
@@ -95,18 +108,18 @@ pub(super) fn configure(
     }
     // Frames must have their final size, because each gets one slot of the ring.
     let mut script = "link set eth0 gso_max_segs 1\n".to_owned();
-    script += &route("default", ROUTER_V4, None, USUAL_MTU);
+    script += &route("default", ROUTER_V4, None, sizes);
     // If two links have one network, the route of the first stays.
     for &(_, own) in addresses.iter().rev().filter(|(_, it)| !it.is_loopback()) {
         script += &match own {
             IpAddr::V4(address) => {
                 let network = Ipv4Addr::from(address.to_bits() & u32::MAX << (32 - prefix));
-                routes_of_network(&format!("{network}/{prefix}"), Some(own), USUAL_MTU)
+                routes_of_network(&format!("{network}/{prefix}"), Some(own), sizes)
             }
             IpAddr::V6(_) => {
                 let networks = [&format!("{own}/64"), "::/0"];
                 networks
-                    .map(|it| routes_of_network(it, None, USUAL_MTU))
+                    .map(|it| routes_of_network(it, None, sizes))
                     .concat()
             }
         };
@@ -120,11 +133,9 @@ pub(super) fn configure(
             let _ = writeln!(script, "route replace unreachable {server}");
         }
     }
-    let settings = [&SETTINGS[..], &[("ipv4/tcp_wmem", buffers.send)]].concat();
     let additions = Additions {
-        index: Some(ETH0),
         // A program may have changed the settings of a node that only gets more addresses.
-        settings: if known.is_some() { &[] } else { &settings },
+        settings: if known.is_some() { &[] } else { &SETTINGS },
         script: &script,
     };
     Port::connect(
@@ -142,7 +153,7 @@ pub(super) fn configure(
 ///
 /// The route states the interface's MTU. Otherwise a socket would take 68 for its next write after
 /// the interface was down, and fill its buffer with the overhead of tiny segments.
-fn route(destination: &str, router: IpAddr, source: Option<IpAddr>, mtu: u32) -> String {
+fn route(destination: &str, router: IpAddr, source: Option<IpAddr>, sizes: Sizes) -> String {
     let source = source.map_or(String::new(), |own| format!("src {own}"));
     let kind = if router.is_ipv4() {
         "onlink"
@@ -150,16 +161,20 @@ fn route(destination: &str, router: IpAddr, source: Option<IpAddr>, mtu: u32) ->
         "metric 1"
     };
     let route = format!("route replace {destination} via {router} dev eth0 {kind} {source}");
-    format!("{}{route} {METRICS} mtu {mtu}\n", neighbours(&[router]))
+    let (mtu, offered) = (sizes.mtu, sizes.offered());
+    format!(
+        "{}{route} {METRICS} mtu {mtu} advmss {offered}\n",
+        neighbours(&[router])
+    )
 }
 
 /// Returns the routes of a network. An IPv4 network has the node's address in it as its `source`.
-fn routes_of_network(network: &str, source: Option<IpAddr>, mtu: u32) -> String {
+fn routes_of_network(network: &str, source: Option<IpAddr>, sizes: Sizes) -> String {
     let Some(own) = source else {
-        return route(network, ROUTER_V6, None, mtu);
+        return route(network, ROUTER_V6, None, sizes);
     };
     // Agents such as IPaddr2 look for the direct route, so that stays with a lower priority.
-    route(network, ROUTER_V4, source, mtu)
+    route(network, ROUTER_V4, source, sizes)
         + &format!("route replace {network} src {own} dev eth0 metric 100\n")
 }
 
@@ -168,7 +183,7 @@ fn routes_of_network(network: &str, source: Option<IpAddr>, mtu: u32) -> String 
 pub(super) fn repair_routes(
     namespaces: &OpenNamespaces,
     all: &[Route],
-    mtu: u32,
+    sizes: Sizes,
     is_new_mtu: bool,
 ) {
     let has_router = |network| {
@@ -177,7 +192,7 @@ pub(super) fn repair_routes(
     };
     let script = String::from_iter(all.iter().filter_map(|it| match it.gateway {
         Some(router @ (ROUTER_V4 | ROUTER_V6)) => {
-            is_new_mtu.then(|| route(&it.dst, router, it.prefsrc, mtu))
+            is_new_mtu.then(|| route(&it.dst, router, it.prefsrc, sizes))
         }
         _ if it.protocol.as_deref() != Some("kernel")
             || it.dst == "fe80::/64"
@@ -188,7 +203,7 @@ pub(super) fn repair_routes(
         _ => Some(routes_of_network(
             &it.dst,
             it.prefsrc.filter(IpAddr::is_ipv4),
-            mtu,
+            sizes,
         )),
     }));
     if !script.is_empty() {
@@ -199,10 +214,26 @@ pub(super) fn repair_routes(
 
 /// Routes the traffic from a node's address `own` to `peer` like all other. The kernel would use ARP
 /// for it, because a program has added a direct route.
-pub(super) fn reroute(namespaces: &OpenNamespaces, own: IpAddr, peer: IpAddr, mtu: u32) {
+pub(super) fn reroute(namespaces: &OpenNamespaces, own: IpAddr, peer: IpAddr, sizes: Sizes) {
     let router = if peer.is_ipv4() { ROUTER_V4 } else { ROUTER_V6 };
     // The entry for the peer releases the packet that waits for an answer.
-    let script = route(&peer.to_string(), router, Some(own), mtu) + &neighbours(&[peer]);
+    let script = route(&peer.to_string(), router, Some(own), sizes) + &neighbours(&[peer]);
     // This fails only if the program has just removed the address.
     let _ = ip(namespaces, &[], &script);
+}
+
+/// Runs `deliver` while a node takes packets for an IPv6 address that it no longer has.
+pub(super) fn with_address(namespaces: &OpenNamespaces, address: IpAddr, deliver: impl FnOnce()) {
+    let change = |verb| {
+        ip(
+            namespaces,
+            &[],
+            &format!("route {verb} local {address} dev lo\n"),
+        )
+    };
+    let is_added = change("add").is_ok();
+    deliver();
+    if is_added {
+        let _ = change("delete");
+    }
 }

@@ -10,20 +10,23 @@ use nix::errno::Errno;
 use nix::sys::epoll::Epoll;
 use nix::sys::socket::{MsgFlags, SockaddrStorage, sendto};
 use quorate_scenario::NodeId;
+use rustix::net::netdevice::name_to_index;
 
 use super::frame::{Content, Segment};
+use super::icmp_limit::IcmpLimit;
+use super::interface::Sizes;
 use super::monitor::{Changes, Configuration, Monitor};
 use super::neighbours::Neighbours;
 use super::ring::Ring;
-use super::{Departure, interface};
+use super::{Departure, interface, offload};
 use crate::namespaces::Namespaces;
 use crate::namespaces::nsenter::OpenNamespaces;
 use crate::namespaces::sys::Opening;
-use crate::network::local::LocalSockets;
+use crate::network::Finding;
+use crate::network::local::{LONGEST_REAL_WAIT, LocalSockets};
 use crate::network::settings::Settings;
 use crate::network::sockets::{Socket, Sockets};
 use crate::network::switch::{Endpoints, HEADERS, HardwareAddress, Port};
-use crate::network::{ETH0, Finding};
 
 #[derive(Debug)]
 pub(super) struct Kernel {
@@ -43,8 +46,10 @@ pub(super) struct Kernel {
     /// When the lifetime of an address ends, which the kernel counts in real time.
     pub(super) address_expiry: Option<Duration>,
     pub(super) hardware: HardwareAddress,
-    /// The MTU that the routes state.
-    pub(super) mtu: u32,
+    /// The index of `eth0`.
+    index: u32,
+    pub(super) sizes: Sizes,
+    pub(super) icmp_limit: IcmpLimit,
     pub(super) is_up: bool,
     /// Whether a program has ever changed the network. Until then the kernel holds nothing back.
     pub(super) is_changed: bool,
@@ -60,31 +65,43 @@ impl Kernel {
         seed: u64,
     ) -> io::Result<Self> {
         let netlink = |protocol| Opening::Socket(libc::AF_NETLINK, protocol);
-        let [routes, firewall, sockets, ipv4, ipv6, sender_v4, sender_v6] =
-            namespaces.opened.open_in_network([
-                netlink(libc::NETLINK_ROUTE),
-                netlink(libc::NETLINK_NETFILTER),
-                netlink(libc::NETLINK_SOCK_DIAG),
-                Opening::Directory(c"/proc/sys/net/ipv4"),
-                Opening::Directory(c"/proc/sys/net/ipv6"),
-                Opening::Socket(libc::AF_INET, libc::IPPROTO_RAW),
-                Opening::Socket(libc::AF_INET6, libc::IPPROTO_RAW),
-            ])?;
+        let [
+            routes,
+            firewall,
+            sockets,
+            ipv4,
+            ipv6,
+            netfilter,
+            sender_v4,
+            sender_v6,
+        ] = namespaces.opened.open_in_network([
+            netlink(libc::NETLINK_ROUTE),
+            netlink(libc::NETLINK_NETFILTER),
+            netlink(libc::NETLINK_SOCK_DIAG),
+            Opening::Directory(c"/proc/sys/net/ipv4"),
+            Opening::Directory(c"/proc/sys/net/ipv6"),
+            Opening::Directory(c"/proc/sys/net/netfilter"),
+            Opening::Socket(libc::AF_INET, libc::IPPROTO_RAW),
+            Opening::Socket(libc::AF_INET6, libc::IPPROTO_RAW),
+        ])?;
+        let index = name_to_index(&routes, "eth0")?;
         Ok(Self {
             node,
             address_expiry: None,
             ring,
             namespaces: namespaces.opened.clone(),
             process: namespaces.id(),
-            monitor: Monitor::new(routes, firewall, changes, node.0.into())?,
-            sockets: Sockets::new(sockets)?,
-            settings: Settings([ipv4, ipv6]),
+            monitor: Monitor::new(routes, firewall, index, changes, node.0.into())?,
+            sockets: Sockets::new(sockets, index)?,
+            settings: Settings([ipv4, ipv6, netfilter]),
             senders: [sender_v4, sender_v6],
             neighbours: Neighbours::new(seed ^ u64::from(node.0) << 40),
             local: LocalSockets::default(),
             addresses: BTreeSet::new(),
             hardware: HardwareAddress::of(node),
-            mtu: interface::USUAL_MTU,
+            index,
+            sizes: Sizes::of(seed),
+            icmp_limit: IcmpLimit::default(),
             is_up: true,
             is_changed: false,
             has_firewall: false,
@@ -111,11 +128,9 @@ impl Kernel {
     ) -> io::Result<Option<Departure>> {
         self.has_firewall |= changes.firewall;
         self.is_changed |= changes.firewall || changes.interfaces;
-        let mut departure = changes
-            .queue_discipline
-            .then_some(Departure::QueueDiscipline);
+        let mut departure = changes.departure;
         if changes.interfaces || changes.neighbours {
-            let configuration = Configuration::read(&self.namespaces)?;
+            let configuration = Configuration::read(&self.namespaces, self.index)?;
             (self.addresses, self.is_up) = (configuration.addresses(), configuration.is_up());
             self.hardware = configuration.hardware().unwrap_or(self.hardware);
             if !self.is_up {
@@ -124,9 +139,14 @@ impl Kernel {
                 self.neighbours.follow(&configuration.neighbours());
             }
             self.address_expiry = configuration.shortest_lifetime().map(|it| now + it);
-            let mtu = configuration.mtu().unwrap_or(self.mtu);
-            let is_new_mtu = std::mem::replace(&mut self.mtu, mtu) != mtu;
-            interface::repair_routes(&self.namespaces, &configuration.routes, mtu, is_new_mtu);
+            let mtu = configuration.mtu().unwrap_or(self.sizes.mtu);
+            let is_new_mtu = std::mem::replace(&mut self.sizes.mtu, mtu) != mtu;
+            interface::repair_routes(
+                &self.namespaces,
+                &configuration.routes,
+                self.sizes,
+                is_new_mtu,
+            );
         }
         if (changes.firewall || changes.interfaces) && self.expose_local_connections() {
             departure = Some(Departure::LocalFirewall);
@@ -142,7 +162,7 @@ impl Kernel {
             // A socket of IPv6 keeps sending from an address that is gone.
             IpAddr::V4(_) if !self.has(ends.source) => return Err(Errno::ENETUNREACH),
             IpAddr::V4(address) => SocketAddr::from((address, 0)),
-            IpAddr::V6(address) => SocketAddrV6::new(address, 0, 0, ETH0).into(),
+            IpAddr::V6(address) => SocketAddrV6::new(address, 0, 0, self.index).into(),
         };
         let sender = self.senders[usize::from(destination.is_ipv6())].as_raw_fd();
         let destination = SockaddrStorage::from(destination);
@@ -176,7 +196,11 @@ impl Kernel {
             _ => None,
         };
         let before = self.has_firewall.then(count).flatten();
-        port.send(frame);
+        let fitted = match content {
+            Content::Segment(segment) => offload::fit(frame, &segment, self.sizes),
+            _ => None,
+        };
+        port.send(fitted.as_deref().unwrap_or(frame));
         before.is_none() || count() != before
     }
 
@@ -219,15 +243,31 @@ impl Kernel {
     }
 
     /// Looks for the connections within the node that have lost data, or wait for a window.
-    pub(super) fn look_within(&mut self, now: Duration) -> (Finding, Option<Departure>) {
+    pub(super) fn look_within(
+        &mut self,
+        now: Duration,
+        until: Duration,
+    ) -> (Finding, Option<Departure>) {
         let finding = self.local.look(&self.sockets, now);
         let has = |address: IpAddr| address.is_loopback() || self.addresses.contains(&address);
-        if self.local.find_losses(&self.sockets, has, now) {
-            return (
-                Finding::Change,
-                self.has_firewall.then_some(Departure::LocalFirewall),
-            );
+        if self.local.misses_probe(has, now, until) {
+            return (finding, Some(Departure::LocalLoss));
         }
-        (finding, None)
+        let losers = self.local.find_losses(&self.sockets, has, now);
+        let departure = |socket: &Socket| {
+            if self.has_firewall && has(socket.peer.ip()) {
+                return Some(Departure::LocalFirewall);
+            }
+            (socket.timer_left > LONGEST_REAL_WAIT).then_some(Departure::LocalLoss)
+        };
+        if losers.is_empty() {
+            return (finding, None);
+        }
+        (Finding::Change, losers.iter().find_map(departure))
+    }
+
+    /// Returns whether the firewall could forget an idle connection before `until`.
+    pub(super) fn may_forget_connections(&self, until: Duration) -> bool {
+        self.has_firewall && self.settings.tracking_time().is_some_and(|it| it < until)
     }
 }

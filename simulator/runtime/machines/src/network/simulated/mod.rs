@@ -2,19 +2,23 @@
 //!
 //! The kernel still implements TCP and UDP. In place of a thread, the event loop passes the frames
 //! on, each after a short virtual time. The kernel's timers run in real time, so they are set far
-//! into the future, and two modules do their work:
+//! into the future, and three modules do their work:
 //!
 //! * `tcp` repeats segments, sends probes, and ends connections that get no answer.
 //! * `neighbours` finds the node that has an address.
+//! * `icmp_limit` drops the errors that a node reports too often.
 //!
-//! `interface` configures each `kernel` for that, and `monitor` notices what programs change of it.
+//! `interface` configures each `kernel` for that, and `monitor` and `firewall` notice what programs
+//! change of it.
 //! `heartbeats` and `corosync_links` stand in for corosync's own packets. `ring` receives the frames,
 //! `frame` parses them, `offload` joins those of a stream, and `delivery` passes them on.
 
 mod corosync_links;
 mod delivery;
+mod firewall;
 mod frame;
 mod heartbeats;
+mod icmp_limit;
 mod interface;
 mod kernel;
 mod monitor;
@@ -39,12 +43,13 @@ use quorate_scenario::log::Record;
 use quorate_scenario::{NodeId, Operation};
 
 use super::Finding;
+use super::settings::TRACKING_TIME;
 use super::switch::{HardwareAddress, Switch};
 use crate::namespaces::Namespaces;
 use corosync_links::CorosyncLinks;
 use frame::Segment;
 use heartbeats::Heartbeats;
-use interface::Buffers;
+use interface::Sizes;
 use kernel::Kernel;
 use monitor::Changes;
 use ring::Ring;
@@ -65,9 +70,12 @@ pub enum Departure {
     /// A `connect` on the machine's network still waits, although its time is over.
     LongConnect,
     QueueDiscipline,
-    /// This setting of a timer matters, and has no effect in the simulation.
+    /// This setting matters, and would have another effect on Linux.
     Setting(&'static str),
     LocalFirewall,
+    /// A connection within the node has lost an address, and only its kernel could send the probe or
+    /// the data that is due.
+    LocalLoss,
     /// The node stops corosync's packets to or from this peer, for longer than the token timeout.
     CutsCorosync(NodeId),
 }
@@ -83,6 +91,10 @@ impl fmt::Display for Departure {
             Self::QueueDiscipline => write!(f, "added a queue discipline"),
             Self::Setting(name) => write!(f, "set {name}"),
             Self::LocalFirewall => write!(f, "blocked a connection between two of its own sockets"),
+            Self::LocalLoss => write!(
+                f,
+                "lost the address of a connection between its own sockets"
+            ),
             Self::CutsCorosync(peer) => {
                 write!(
                     f,
@@ -125,7 +137,7 @@ impl SimulatedNetwork {
             switch: Switch::new(seed),
             kernels: BTreeMap::new(),
             changes: Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?,
-            tcp: Tcp::new(Buffers::of(seed).receive),
+            tcp: Tcp::new(Sizes::of(seed).buffers),
             corosync: CorosyncLinks::default(),
             heartbeats: Heartbeats::default(),
             seed,
@@ -150,9 +162,9 @@ impl SimulatedNetwork {
     ) -> io::Result<Option<BorrowedFd<'_>>> {
         let known = self.switch.ports.get(&node).cloned();
         let is_new = known.is_none();
-        let port = interface::configure(known, node, namespaces, config, Buffers::of(self.seed))?;
+        let port = interface::configure(known, node, namespaces, config, Sizes::of(self.seed))?;
         if let Some(kernel) = self.kernels.get_mut(&node) {
-            kernel.mtu = interface::USUAL_MTU;
+            kernel.sizes = Sizes::of(self.seed);
         } else {
             let ring = Ring::new(&port.socket, config.nodes().len())?;
             let mut kernel = Kernel::new(node, namespaces, ring, &self.changes, self.seed)?;
@@ -289,11 +301,19 @@ impl SimulatedNetwork {
             finding = finding.max(self.tcp.find_unsent(&self.kernels, now));
         }
         for (&node, kernel) in &mut self.kernels {
+            for connection in kernel.local.release(|it| self.tcp.follows(node, it)) {
+                self.tcp.adopt(node, connection, now);
+                finding = Finding::Change;
+            }
             finding = finding.max(kernel.local.await_kernel(&kernel.sockets, now));
             if is_look_due {
-                let (within, departure) = kernel.look_within(now);
+                let (within, departure) = kernel.look_within(now, until);
                 finding = finding.max(within);
                 self.departures.extend(departure.map(|it| (now, node, it)));
+                if kernel.may_forget_connections(until) {
+                    self.departures
+                        .push((now, node, Departure::Setting(TRACKING_TIME)));
+                }
             }
         }
         finding
@@ -322,7 +342,11 @@ impl SimulatedNetwork {
             let paths = (self.corosync).try_outwards(node, &self.kernels[&node], &self.switch);
             self.collect(now);
             let (kernel, port) = (&self.kernels[&node], &self.switch.ports[&node]);
-            self.corosync.try_inwards(node, kernel, port, &paths)?;
+            let stopped = self.corosync.try_inwards(node, kernel, port, &paths)?;
+            self.collect(now);
+            let kernel = self.kernels.get_mut(&node).expect("the node has power");
+            let rejected = &stopped & &self.corosync.refused;
+            kernel.icmp_limit.follow(rejected, &kernel.settings, now);
         }
         Ok(())
     }
@@ -345,26 +369,24 @@ impl SimulatedNetwork {
     /// Ends the `TIME_WAIT` that keeps a socket from connecting. Linux would reuse the port at once,
     /// but only with timestamps, which are off because they come from the wall clock.
     fn free_port(&mut self, node: NodeId, connection: Connection, now: Duration) {
-        let (mut own, peer) = (connection.own, connection.peer);
+        let (port, peer) = (connection.own.port(), connection.peer);
         let closed = self.tcp.closed(node, &connection);
         let kernel = &self.kernels[&node];
-        let mut sources = closed.map(|it| it.destination.ip()).into_iter().chain(
-            [own.ip(), peer.ip(), Ipv4Addr::LOCALHOST.into()]
-                .into_iter()
-                .chain(kernel.addresses.iter().copied()),
-        );
-        let remnant = sources.find_map(|source| {
-            own.set_ip(source);
-            let is_possible = source.is_ipv4() == peer.is_ipv4();
-            is_possible
-                .then(|| kernel.sockets.find(own, peer))?
-                .filter(|it| it.is_remnant())
+        // The kernel has not chosen the socket's address yet.
+        let mut sources = kernel.addresses.clone();
+        sources.extend([connection.own.ip(), peer.ip(), Ipv4Addr::LOCALHOST.into()]);
+        sources.extend(closed.map(|it| it.destination.ip()));
+        sources.retain(|&source| {
+            let socket = || kernel.sockets.find((source, port).into(), peer);
+            source.is_ipv4() == peer.is_ipv4() && socket().is_some_and(|it| it.is_remnant())
         });
-        if remnant.is_some() {
-            if let Some(reset) = closed {
-                self.inject(node, reset);
-            }
-            self.abort(node, own, peer, now);
+        if let Some(reset) = closed
+            && !sources.is_empty()
+        {
+            self.inject(node, reset);
+        }
+        for source in sources {
+            self.abort(node, (source, port).into(), peer, now);
         }
     }
 
@@ -401,9 +423,17 @@ impl SimulatedNetwork {
     }
 
     fn inject(&self, node: NodeId, segment: Segment) {
-        let mut frame = segment.frame();
-        self.kernels[&node].hardware.make_target(&mut frame);
-        self.switch.ports[&node].send(&frame);
+        let (kernel, mut frame) = (&self.kernels[&node], segment.frame());
+        kernel.hardware.make_target(&mut frame);
+        let (own, send) = (segment.destination.ip(), || {
+            self.switch.ports[&node].send(&frame)
+        });
+        // A socket of IPv6 sends what it has held back even if its address is gone.
+        if own.is_ipv6() && !kernel.has(own) && !segment.is_reset {
+            interface::with_address(&kernel.namespaces, own, send);
+        } else {
+            send();
+        }
     }
 
     fn abort(&mut self, node: NodeId, own: SocketAddr, peer: SocketAddr, now: Duration) {

@@ -11,9 +11,10 @@ use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 use nix::sys::socket::{NetlinkAddr, bind, getsockname};
 use serde::Deserialize;
 
+use super::{Departure, firewall};
 use crate::namespaces::nsenter::OpenNamespaces;
 use crate::network::switch::HardwareAddress;
-use crate::network::{ETH0, ip, netlink, octets};
+use crate::network::{ip, netlink, octets};
 
 const ROUTE_GROUPS: i32 = libc::RTMGRP_LINK
     | libc::RTMGRP_NEIGH
@@ -32,7 +33,8 @@ pub(super) struct Changes {
     pub(super) interfaces: bool,
     pub(super) neighbours: bool,
     pub(super) firewall: bool,
-    pub(super) queue_discipline: bool,
+    /// What of them the simulation cannot follow.
+    pub(super) departure: Option<Departure>,
 }
 
 /// Two netlink sockets in a node's network.
@@ -42,6 +44,8 @@ pub(super) struct Monitor {
     /// The port of `routes`.
     port: u32,
     firewall: OwnedFd,
+    /// The index of `eth0`.
+    index: u32,
 }
 
 impl Monitor {
@@ -49,6 +53,7 @@ impl Monitor {
     pub(super) fn new(
         routes: OwnedFd,
         firewall: OwnedFd,
+        index: u32,
         epoll: &Epoll,
         token: u64,
     ) -> io::Result<Self> {
@@ -63,6 +68,7 @@ impl Monitor {
             port: getsockname::<NetlinkAddr>(routes.as_raw_fd())?.pid(),
             routes,
             firewall,
+            index,
         })
     }
 
@@ -79,7 +85,7 @@ impl Monitor {
         loop {
             let received = netlink::receive(&self.routes, |message| match message.kind {
                 _ if message.ending().is_some() => {}
-                libc::RTM_NEWQDISC => changes.queue_discipline = true,
+                libc::RTM_NEWQDISC => changes.departure = Some(Departure::QueueDiscipline),
                 libc::RTM_NEWNEIGH => changes.neighbours |= ![0, self.port].contains(&message.port),
                 libc::RTM_DELNEIGH => changes.neighbours = true,
                 _ => changes.interfaces = true,
@@ -90,7 +96,12 @@ impl Monitor {
                 Err(_) => break,
             }
         }
-        while let Ok(()) | Err(Errno::ENOBUFS) = netlink::receive(&self.firewall, |_| {}) {
+        let mut note = |message: netlink::Message<'_>| {
+            changes.departure = changes
+                .departure
+                .or(firewall::unmodelled(&message).map(Departure::Setting));
+        };
+        while let Ok(()) | Err(Errno::ENOBUFS) = netlink::receive(&self.firewall, &mut note) {
             changes.firewall = true;
         }
         changes
@@ -107,7 +118,7 @@ impl Monitor {
         // This is `struct ndmsg`, and two attributes.
         let request = [
             &[family as u8, 0, 0, 0][..],
-            &ETH0.to_ne_bytes(),
+            &self.index.to_ne_bytes(),
             &libc::NUD_STALE.to_ne_bytes(),
             &[NTF_EXT_LEARNED, 0],
             &netlink::attribute(libc::NDA_DST, &octets(address)),
@@ -122,6 +133,8 @@ impl Monitor {
 #[derive(Debug)]
 pub(super) struct Configuration {
     interfaces: Vec<Interface>,
+    /// The index of `eth0`.
+    index: u32,
     /// The main table's routes through `eth0`.
     pub(super) routes: Vec<Route>,
     neighbours: Vec<Neighbour>,
@@ -161,7 +174,7 @@ struct Neighbour {
 }
 
 impl Configuration {
-    pub(super) fn read(namespaces: &OpenNamespaces) -> io::Result<Self> {
+    pub(super) fn read(namespaces: &OpenNamespaces, index: u32) -> io::Result<Self> {
         let script = "address show\nroute show table all\nneighbour show\n";
         let output = ip(namespaces, &[], script)?;
         let mut lists = serde_json::Deserializer::from_slice(&output);
@@ -170,13 +183,14 @@ impl Configuration {
         routes.retain(|it| it.dev.as_deref() == Some("eth0") && it.table.is_none());
         Ok(Self {
             interfaces,
+            index,
             routes,
             neighbours: Vec::deserialize(&mut lists)?,
         })
     }
 
     fn eth0(&self) -> Option<&Interface> {
-        self.interfaces.iter().find(|it| it.ifindex == ETH0)
+        self.interfaces.iter().find(|it| it.ifindex == self.index)
     }
 
     pub(super) fn is_up(&self) -> bool {
@@ -212,7 +226,7 @@ impl Configuration {
             let holder = it.lladdr.as_deref().and_then(HardwareAddress::parse);
             let is_pinned =
                 it.state == ["PERMANENT"] && holder != Some(HardwareAddress::PLACEHOLDER);
-            (it.dst, holder.filter(|_| is_pinned))
+            (it.dst, if is_pinned { holder } else { None })
         });
         entries.collect()
     }

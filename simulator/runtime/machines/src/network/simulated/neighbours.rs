@@ -171,7 +171,8 @@ impl Neighbours {
         );
         entry.confirmed =
             first + period * last.saturating_sub(first).div_duration_f64(period) as u32;
-        let failure = entry.confirmed + period + interval * setting("ucast_solicit", 3);
+        let distrust = entry.confirmed + period + interval * setting("ucast_solicit", 3);
+        let failure = contact.reset_at.unwrap_or(distrust);
         if now < failure {
             let is_news = entry.holder.replace(contact.holder) != Some(contact.holder);
             self.tasks

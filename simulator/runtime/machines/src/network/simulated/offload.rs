@@ -4,7 +4,8 @@
 
 use etherparse::{Ipv4Header, Ipv6Header, TcpHeader, checksum::Sum16BitWords};
 
-use super::frame::{Content, NEEDS_CHECKSUM};
+use super::frame::{Content, NEEDS_CHECKSUM, Segment};
+use super::interface::Sizes;
 use crate::network::switch::{ETHERNET_START, HEADERS};
 
 /// The offsets of the fields of `struct virtio_net_hdr`, and their values.
@@ -26,19 +27,16 @@ pub(super) fn join(frame: &mut Vec<u8>, next: &[u8]) -> bool {
     else {
         return false;
     };
-    let (kind, ip_header) = if first.source.is_ipv4() {
-        (GSO_TCP_V4, Ipv4Header::MIN_LEN)
+    let ip_header = if first.source.is_ipv4() {
+        Ipv4Header::MIN_LEN
     } else {
-        (GSO_TCP_V6, Ipv6Header::LEN)
+        Ipv6Header::LEN
     };
     let (tcp, data) = (
         HEADERS + ip_header,
         HEADERS + ip_header + TcpHeader::MIN_LEN,
     );
-    let size = match u16::from_ne_bytes([frame[GSO_SIZE], frame[GSO_SIZE + 1]]) {
-        0 => first.length,
-        size => size.into(),
-    };
+    let size = segment_size(frame, &first);
     let is_plain = |frame: &[u8], length| {
         frame[0] == NEEDS_CHECKSUM && frame.len() == data + length as usize && length > 0
     };
@@ -58,9 +56,7 @@ pub(super) fn join(frame: &mut Vec<u8>, next: &[u8]) -> bool {
 
     frame.extend(&next[data..]);
     frame[tcp + FLAGS] = next[tcp + FLAGS];
-    frame[GSO_TYPE] = kind;
-    frame[HEADER_LENGTH..][..2].copy_from_slice(&(data as u16).to_ne_bytes());
-    frame[GSO_SIZE..][..2].copy_from_slice(&(size as u16).to_ne_bytes());
+    mark_as_joined(frame, &first, size);
     let ip = &mut frame[HEADERS..tcp];
     if first.source.is_ipv4() {
         ip[2..4].copy_from_slice(&length.to_be_bytes());
@@ -71,4 +67,37 @@ pub(super) fn join(frame: &mut Vec<u8>, next: &[u8]) -> bool {
         ip[4..6].copy_from_slice(&(length - ip_header as u16).to_be_bytes());
     }
     true
+}
+
+/// Returns a frame that a node can receive, if a peer with a larger MTU has taken it up on the
+/// segment size that it offers.
+pub(super) fn fit(frame: &[u8], segment: &Segment, sizes: Sizes) -> Option<Vec<u8>> {
+    let headers = segment.start - HEADERS + TcpHeader::MIN_LEN;
+    let room = sizes.mtu.saturating_sub(headers as u32);
+    (room + 1..=sizes.offered())
+        .contains(&segment_size(frame, segment))
+        .then(|| {
+            let mut frame = frame.to_vec();
+            mark_as_joined(&mut frame, segment, room);
+            frame
+        })
+}
+
+/// Returns the data of each of the segments that a frame stands for.
+fn segment_size(frame: &[u8], segment: &Segment) -> u32 {
+    match u16::from_ne_bytes([frame[GSO_SIZE], frame[GSO_SIZE + 1]]) {
+        0 => segment.length - u32::from(segment.is_syn || segment.is_fin),
+        size => size.into(),
+    }
+}
+
+fn mark_as_joined(frame: &mut [u8], segment: &Segment, size: u32) {
+    let data = segment.start + TcpHeader::MIN_LEN;
+    frame[GSO_TYPE] = if segment.source.is_ipv4() {
+        GSO_TCP_V4
+    } else {
+        GSO_TCP_V6
+    };
+    frame[HEADER_LENGTH..][..2].copy_from_slice(&(data as u16).to_ne_bytes());
+    frame[GSO_SIZE..][..2].copy_from_slice(&(size as u16).to_ne_bytes());
 }

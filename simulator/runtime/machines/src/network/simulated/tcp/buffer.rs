@@ -8,6 +8,34 @@ use std::time::Duration;
 
 use super::is_after;
 
+/// The bytes that fit into a buffer of Linux's default size.
+pub(super) const USUAL_SIZE: u32 = 124 << 10;
+
+/// The unread bytes that a receiver takes until its program reads fast. What exceeds Linux's makes up
+/// for the writer's buffer, which holds less here.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::network::simulated) struct Capacities {
+    /// BBR enlarges the writer's buffer even for a slow stream.
+    slow: u32,
+    fast: u32,
+}
+
+impl Capacities {
+    pub(in crate::network::simulated) const RENO: Self = Self {
+        slow: USUAL_SIZE,
+        fast: USUAL_SIZE,
+    };
+    pub(in crate::network::simulated) const BBR: Self = Self {
+        slow: 4 * USUAL_SIZE,
+        fast: 2 * USUAL_SIZE,
+    };
+    /// For a connection whose segment size is limited, so that the writer's buffer hardly grows.
+    pub(super) const LIMITED: Self = Self {
+        slow: 4 * USUAL_SIZE,
+        fast: 4 * USUAL_SIZE,
+    };
+}
+
 /// A stream is fast if this much arrives within that time.
 const BURST: u32 = 32 << 10;
 const BURST_TIME: Duration = Duration::from_millis(10);
@@ -16,9 +44,13 @@ const BURST_TIME: Duration = Duration::from_millis(10);
 pub(super) struct Buffer {
     /// The most unread bytes, or `None` if only the kernel limits them.
     size: Option<u32>,
+    /// The size from when the stream is fast.
+    fast_size: u32,
     grows: bool,
     /// The sequence number up to which the program is known to have read.
     read: u32,
+    /// The sequence number up to which the stream had arrived at the last window.
+    arrived: u32,
     /// When the latest measurement of the stream's speed began, and at which sequence number.
     measured: (Duration, u32),
     /// The sequence number at which the stream first became fast.
@@ -29,11 +61,13 @@ pub(super) struct Buffer {
 
 impl Buffer {
     /// `first` is the sequence number of the peer's first byte.
-    pub(super) fn new(size: u32, first: u32, now: Duration) -> Self {
+    pub(super) fn new(capacities: Capacities, first: u32, now: Duration) -> Self {
         Self {
-            size: Some(size),
+            size: Some(capacities.slow),
+            fast_size: capacities.fast,
             grows: true,
             read: first,
+            arrived: first,
             measured: (now, first),
             fast_from: None,
             narrowed_to: None,
@@ -61,9 +95,14 @@ impl Buffer {
         now: Duration,
     ) -> u16 {
         if now > self.measured.0 + BURST_TIME {
-            self.measured = (now, acknowledged);
-        } else if is_after(acknowledged, self.measured.1.wrapping_add(BURST)) {
-            self.fast_from.get_or_insert(self.measured.1);
+            self.measured = (now, self.arrived);
+        }
+        self.arrived = acknowledged;
+        if self.fast_from.is_none() && is_after(acknowledged, self.measured.1.wrapping_add(BURST)) {
+            self.fast_from = Some(self.measured.1);
+            if self.grows && self.size.is_some() {
+                self.size = Some(self.fast_size);
+            }
         }
         if self.room(acknowledged) < offered {
             match unread().map(|unread| acknowledged.wrapping_sub(unread)) {

@@ -7,14 +7,16 @@ use quorate_preload_protocol::tcp::Timeouts;
 
 use super::buffer::Buffer;
 use super::is_after;
+use super::round_trip::RoundTrip;
 use crate::network::settings::Settings;
 use crate::network::simulated::frame::Segment;
 use crate::network::timers::{
-    Backoff, FIRST_RETRY, FIRST_SYN_RETRY, LONGEST_RETRY, NOMINAL_RETRY, doubled, expiry, patience,
-    user_timeout,
+    Backoff, FIRST_SYN_RETRY, LONGEST_RETRY, NOMINAL_RETRY, doubled, expiry, patience, user_timeout,
 };
 
 const TIME_WAIT: Duration = Duration::from_mins(1);
+/// How soon a SYN is repeated after the peer has answered it for an earlier connection.
+const HURRIED_RETRY: Duration = Duration::from_millis(4);
 /// The smallest value of `tcp_fin_timeout`. The setting is read only when that has passed.
 const FIRST_FIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The retries of a closed socket if `tcp_orphan_retries` is 0.
@@ -37,7 +39,7 @@ pub(super) enum State {
 /// What happens at an end's timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Expiry {
-    /// The first repetition of a single segment, which counts for no limit.
+    /// An early repetition, which counts for no limit.
     TailProbe,
     Repeat,
     /// The socket has data that it could not send.
@@ -70,10 +72,20 @@ pub(super) struct End {
     pub(super) has_peer_closed: bool,
     /// By how many bits the peer's windows are shifted, if a program has turned that on.
     peer_scale: Option<u8>,
+    /// Whether a program or a rule has limited the segment size in a SYN of the connection.
+    pub(super) has_small_segments: bool,
     pub(super) buffer: Option<Buffer>,
     /// The receive buffer that the program has asked for after the handshake.
     pub(super) requested_buffer: Option<u32>,
     pub(super) backoff: Backoff,
+    round_trip: RoundTrip,
+    /// When the socket has last sent data or a SYN, be it new or repeated.
+    pub(super) sent_at: Duration,
+    /// The end of the furthest segment that has reached the peer, and when that was last sent. On
+    /// Linux, the peer's acknowledgements echo that time.
+    delivered: Option<(u32, Duration)>,
+    /// When the peer has answered the first SYN for an earlier connection.
+    misanswered_at: Option<Duration>,
     has_probed_tail: bool,
     /// The probes for the window or of keepalive since the peer was last heard.
     unanswered: u32,
@@ -119,9 +131,14 @@ impl End {
             has_closed: false,
             has_peer_closed: false,
             peer_scale: first.scale,
+            has_small_segments: is_limited(first),
             buffer: None,
             requested_buffer: None,
             backoff: Backoff::new(now),
+            round_trip: RoundTrip::default(),
+            sent_at: now,
+            delivered: None,
+            misanswered_at: None,
             has_probed_tail: false,
             unanswered: 0,
             keepalive_from: now,
@@ -138,7 +155,7 @@ impl End {
     }
 
     pub(super) fn begin_wait(&mut self, now: Duration) {
-        (self.backoff, self.has_probed_tail, self.unanswered) = (Backoff::new(now), false, 0);
+        (self.backoff, self.has_probed_tail) = (Backoff::new(now), false);
     }
 
     pub(super) fn silence(&self, now: Duration) -> Duration {
@@ -191,13 +208,26 @@ impl End {
         if self.unacknowledged.is_empty() {
             self.begin_wait(now);
         }
-        (self.next, self.has_unsent) = (segment.end(), false);
+        (self.next, self.has_unsent, self.sent_at) = (segment.end(), false, now);
         self.sent_bytes += u64::from(segment.length);
         self.largest_segment = self.largest_segment.max(segment.length);
         self.has_closed |= segment.is_fin;
         self.unacknowledged.push_back((*segment, frame.to_vec()));
         // After a loss, new data waits for the next repetition.
         self.backoff.expiries == 0
+    }
+
+    /// Records that one of the socket's segments has reached the peer. A duplicate counts only if it
+    /// is of the last data.
+    pub(super) fn deliver(&mut self, segment: &Segment) {
+        if (self.delivered).is_none_or(|(end, _)| !is_after(end, segment.end())) {
+            self.delivered = Some((segment.end(), self.sent_at));
+        }
+    }
+
+    /// Returns whether a segment of the peer repeats data that the socket has already got.
+    pub(super) fn is_duplicate(&self, segment: &Segment) -> bool {
+        segment.length > 0 && (self.expected).is_some_and(|it| !is_after(segment.end(), it))
     }
 
     fn expect(&mut self, sequence: u32) {
@@ -214,9 +244,11 @@ impl End {
         };
         let is_handshake = segment.is_syn && acknowledged == self.next && !self.lacks_syn();
         if self.state == State::Connecting && !is_handshake {
+            self.misanswered_at = Some(now);
             return false;
         } else if segment.is_syn {
             self.peer_scale = self.peer_scale.and(segment.scale);
+            self.has_small_segments |= is_limited(segment);
         }
         // The kernel answers a probe or an old segment, and takes nothing else from it.
         let expected = self.expected.unwrap_or(segment.sequence);
@@ -232,6 +264,12 @@ impl End {
         let count = self.unacknowledged.iter().take_while(is_covered).count();
         if count > 0 && self.state != State::Accepting {
             self.unacknowledged.drain(..count);
+            let time = (self.delivered).map_or(Duration::ZERO, |(_, sent_at)| now - sent_at);
+            if is_handshake {
+                self.round_trip = RoundTrip::of_handshake(time);
+            } else {
+                self.round_trip.add(time);
+            }
             (self.state, self.confirms) = (State::Open, true);
             self.begin_wait(now);
             return true;
@@ -256,16 +294,21 @@ impl End {
     pub(super) fn timer(&self, timeouts: Timeouts) -> Option<(Duration, Expiry)> {
         if self.is_looped {
             return None;
+        } else if let (Some(at), State::Connecting, 0) =
+            (self.misanswered_at, self.state, self.backoff.expiries)
+        {
+            return Some((expiry(at, HURRIED_RETRY), Expiry::Repeat));
         } else if self.state != State::Open {
             return Some((self.backoff.due(FIRST_SYN_RETRY, timeouts), Expiry::Repeat));
         }
-        let waiting = match self.unacknowledged.len() {
-            0 => self.has_unsent.then_some(Expiry::Persist),
-            1 if !self.has_probed_tail && self.backoff.expiries == 0 => Some(Expiry::TailProbe),
-            _ => Some(Expiry::Repeat),
+        let (segments, first_retry) = (self.unacknowledged.len(), self.round_trip.first_retry());
+        let waiting = match self.round_trip.tail_probe(segments) {
+            _ if segments == 0 => self.has_unsent.then_some((first_retry, Expiry::Persist)),
+            Some(wait) if !self.has_lost_segments() => Some((wait, Expiry::TailProbe)),
+            _ => Some((first_retry, Expiry::Repeat)),
         };
-        if let Some(kind) = waiting {
-            return Some((self.backoff.due(FIRST_RETRY, timeouts), kind));
+        if let Some((wait, kind)) = waiting {
+            return Some((self.backoff.due(wait, timeouts), kind));
         }
         if self.has_closed && self.has_peer_closed {
             return Some((self.heard_at + TIME_WAIT, Expiry::TimeWait));
@@ -291,7 +334,8 @@ impl End {
         let limit = user_timeout(timeouts);
         let before = self.backoff;
         let has_waited = |time| before.expiries > 0 && now >= before.began + time;
-        let is_at_longest = doubled(FIRST_RETRY, before.doublings) == LONGEST_RETRY;
+        let is_at_longest =
+            doubled(self.round_trip.first_retry(), before.doublings) == LONGEST_RETRY;
         let retries = || match settings.tcp(if is_orphan {
             "tcp_orphan_retries"
         } else {
@@ -344,6 +388,16 @@ impl End {
         })
     }
 
+    /// Returns the frames that a timer repeats: the first, and those that Linux would merge with it.
+    pub(super) fn first_repetitions(&self) -> Vec<Vec<u8>> {
+        let mut size = 0;
+        let merged = self.unacknowledged.iter().take_while(|(segment, _)| {
+            size += segment.length;
+            size <= self.largest_segment
+        });
+        self.repetitions().take(merged.count().max(1)).collect()
+    }
+
     pub(super) fn acknowledgement(&self) -> Segment {
         Segment {
             sequence: self.next,
@@ -388,6 +442,11 @@ impl End {
             ..self.nudge()
         }
     }
+}
+
+pub(super) fn is_limited(syn: &Segment) -> bool {
+    syn.offered_size
+        .is_some_and(|it| u32::from(it) <= FULL_SEGMENT)
 }
 
 fn seconds(count: u32) -> Duration {

@@ -47,7 +47,7 @@ impl Tcp {
         }
     }
 
-    fn expire_end(&mut self, key: Key, kernel: &Kernel, now: Duration) {
+    pub(super) fn expire_end(&mut self, key: Key, kernel: &Kernel, now: Duration) {
         let timeouts = self.timeouts(key);
         let end = self.ends.get_mut(&key).expect("a timer has its end");
         let (_, kind) = end.timer(timeouts).expect("the timer is set");
@@ -74,65 +74,91 @@ impl Tcp {
 
         let (is_queued, waits_since) = (is_queued(end, kernel), end.backoff.began);
         let goes_on = end.retry(kind, timeouts, &kernel.settings, is_orphan, now);
-        if is_queued && end.backoff.expiries == 1 {
-            // The limits count from the segment's last transmission.
+        // The limits count from the segment's last transmission, except `tcp_retries2` with IPv6.
+        let counts_wait = key.2.is_ipv4() || timeouts.user_timeout > 0;
+        if is_queued && end.backoff.expiries == 1 && counts_wait {
             end.backoff.began = waits_since;
         }
         if let Some(name) = unmodelled_setting(end, kind, kernel) {
             self.actions
                 .push((key.0, Action::Depart(Departure::Setting(name))));
         }
+        if !goes_on {
+            return self.give_up(key, kind, kernel, socket.as_ref(), is_orphan, now);
+        }
         let is_first = end.backoff.expiries == 1 && end.state != State::Accepting;
-        let frame = match kind {
-            // The socket may exist, and only wait for `accept`.
-            _ if !goes_on && end.state == State::Accepting => return self.forget(key),
-            Expiry::Keepalive if !goes_on => Some(
-                Segment {
-                    is_reset: true,
-                    ..end.acknowledgement()
-                }
-                .frame(),
-            ),
-            _ if !goes_on => None,
+        let frames = match kind {
             // A listener repeats no SYN cookie, and no answer that ICMP has rejected.
-            _ if end.state == State::Accepting && socket.is_none() => None,
+            _ if end.state == State::Accepting && socket.is_none() => Vec::new(),
+            // A listener forgets the SYN if its firewall drops the answer again.
             _ if end.state == State::Accepting && end.unacknowledged.is_empty() => {
                 self.actions.push((key.0, Action::Inject(end.peers_syn())));
-                None
+                return self.forget(key);
             }
             Expiry::Repeat if end.lacks_syn() => {
                 self.try_syn(key, kernel, socket.as_ref());
-                None
+                Vec::new()
             }
-            Expiry::Repeat | Expiry::TailProbe => end.repetitions().next().filter(|_| !is_queued),
+            Expiry::Repeat | Expiry::TailProbe if is_queued => Vec::new(),
+            Expiry::Repeat | Expiry::TailProbe => {
+                end.sent_at = now;
+                end.first_repetitions()
+            }
             Expiry::Persist if !end.is_window_closed() => {
                 self.actions.push((key.0, Action::Inject(end.nudge())));
-                None
+                Vec::new()
             }
-            _ => Some(end.probe().frame()),
+            _ => vec![end.probe().frame()],
         };
         let is_local = key.2.is_ipv6() && kernel.has(key.2.ip());
-        match frame {
-            Some(frame) if is_local && kind != Expiry::Repeat => {
+        for frame in frames {
+            if is_local && kind != Expiry::Repeat {
                 self.actions.push((key.0, Action::Send(frame)));
-            }
-            Some(frame) => {
+            } else {
                 self.transmit(key, frame, kernel, socket.as_ref());
                 self.ends
                     .entry(key)
                     .and_modify(|end| end.is_looped = is_local);
             }
-            None => {}
         }
-        if !goes_on {
-            self.time_out(key, is_orphan, now);
-        } else if is_first && kind == Expiry::Repeat {
+        if is_first && kind == Expiry::Repeat {
             self.record(key, "is held", now);
         }
     }
 
-    /// Sends a frame as the kernel would: through the node's routes and firewall. One that a rule has
-    /// translated must not meet that rule again.
+    fn give_up(
+        &mut self,
+        key: Key,
+        kind: Expiry,
+        kernel: &Kernel,
+        socket: Option<&Socket>,
+        is_orphan: bool,
+        now: Duration,
+    ) {
+        let end = &self.ends[&key];
+        // The socket may exist, and only wait for `accept`.
+        if end.state == State::Accepting {
+            return self.forget(key);
+        }
+        let mut reset = Segment {
+            is_reset: true,
+            ..end.acknowledgement()
+        }
+        .frame();
+        self.time_out(key, is_orphan, now);
+        // The socket must be gone before a rule rejects its reset, or it would report that error.
+        if kind == Expiry::Keepalive {
+            let is_routed = prepare_for_routes(&mut reset, kernel, socket).is_some();
+            let action = if is_routed {
+                Action::Loop
+            } else {
+                Action::Send
+            };
+            self.actions.push((key.0, action(reset)));
+        }
+    }
+
+    /// Sends a frame as the kernel would.
     pub(super) fn transmit(
         &mut self,
         key: Key,
@@ -140,13 +166,7 @@ impl Tcp {
         kernel: &Kernel,
         socket: Option<&Socket>,
     ) {
-        let Content::Segment(segment) = Content::of(&frame) else {
-            unreachable!("the frame has a segment");
-        };
-        let is_plain =
-            socket.is_some_and(|it| (it.own, it.peer) == (segment.source, segment.destination));
-        if kernel.is_changed && is_plain {
-            segment.mark_as_simulated(&mut frame);
+        if let Some(segment) = prepare_for_routes(&mut frame, kernel, socket) {
             let result = kernel.emit(&frame);
             if segment.length > 0
                 && let Some(end) = self.ends.get_mut(&key)
@@ -206,6 +226,24 @@ impl Tcp {
     }
 }
 
+/// Prepares a frame for the node's routes and firewall and returns its segment, if it is to meet
+/// those. One that a rule has translated must not meet that rule again.
+fn prepare_for_routes(
+    frame: &mut [u8],
+    kernel: &Kernel,
+    socket: Option<&Socket>,
+) -> Option<Segment> {
+    let Content::Segment(segment) = Content::of(frame) else {
+        unreachable!("the frame has a segment");
+    };
+    let is_plain =
+        socket.is_some_and(|it| (it.own, it.peer) == (segment.source, segment.destination));
+    (kernel.is_changed && is_plain).then(|| {
+        segment.mark_as_simulated(frame);
+        segment
+    })
+}
+
 /// Returns whether the end's socket has gone without a frame.
 fn has_ended(end: &End, socket: Option<&Socket>, kernel: &Kernel) -> bool {
     match end.state {
@@ -234,9 +272,12 @@ fn is_queued(end: &End, kernel: &Kernel) -> bool {
 fn unmodelled_setting(end: &End, kind: Expiry, kernel: &Kernel) -> Option<&'static str> {
     let is_large = (end.unacknowledged.front()).is_some_and(|(it, _)| it.length > BASE_SEGMENT);
     let may_split = is_large && end.backoff.expiries > RETRIES_BEFORE_SPLIT;
-    let is_repeating = end.state == State::Open && kind != Expiry::Keepalive;
-    let settings = UNMODELLED.into_iter().filter(|_| is_repeating);
-    let mut settings = settings.chain(may_split.then_some(("tcp_mtu_probing", 0)));
+    if end.state != State::Open || kind == Expiry::Keepalive {
+        return None;
+    }
+    let mut settings = UNMODELLED
+        .into_iter()
+        .chain(may_split.then_some(("tcp_mtu_probing", 0)));
     let (name, _) = settings
         .find(|&(name, default)| kernel.settings.tcp(name).is_some_and(|it| it != default))?;
     Some(name)

@@ -124,13 +124,19 @@ impl Tcp {
     }
 
     /// Follows a SYN of a socket whose first one was dropped. Returns whether it is to travel now.
-    pub(super) fn take_syn(&mut self, key: Key, syn: &Segment, frame: &[u8]) -> bool {
+    pub(super) fn take_syn(
+        &mut self,
+        key: Key,
+        syn: &Segment,
+        frame: &[u8],
+        now: Duration,
+    ) -> bool {
         let end = self.ends.get_mut(&key).expect("the key is an end's");
         if syn.is_simulated {
             self.awaited.insert(key, end.repetitions_at_trial);
             return false;
         }
-        (end.latest, end.next) = (*syn, syn.end());
+        (end.latest, end.next, end.sent_at) = (*syn, syn.end(), now);
         end.unacknowledged.push_back((*syn, frame.to_vec()));
         self.awaited.remove(&key).is_some()
     }

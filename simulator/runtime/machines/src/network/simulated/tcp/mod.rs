@@ -5,12 +5,14 @@
 //! the heal. The repetitions that the kernel makes by the wall clock are discarded.
 //!
 //! This module follows the frames and the programs' reports. `expiry` does what the timers call
-//! for, `held` finds what a kernel has not sent, and `buffer` narrows the windows.
+//! for, `held` finds what a kernel has not sent, `buffer` narrows the windows, and `round_trip`
+//! times the first repetition.
 
 mod buffer;
 mod end;
 mod expiry;
 mod held;
+mod round_trip;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -23,7 +25,8 @@ use quorate_scenario::log::{LogEvent, Record};
 use super::Departure;
 use super::frame::Segment;
 use super::kernel::Kernel;
-use buffer::Buffer;
+pub(super) use buffer::Capacities;
+use buffer::{Buffer, USUAL_SIZE};
 use end::{End, State};
 
 /// A socket's node, its port and its peer.
@@ -48,8 +51,7 @@ pub(super) enum Action {
 
 #[derive(Debug, Default)]
 pub(super) struct Tcp {
-    /// The first size of a receive buffer.
-    buffer_size: u32,
+    capacities: Capacities,
     ends: BTreeMap<Key, End>,
     /// What the preload library has reported of the sockets. Others have the kernel's defaults.
     reported: BTreeMap<Key, Connection>,
@@ -62,6 +64,8 @@ pub(super) struct Tcp {
     awaited: BTreeMap<Key, u8>,
     /// The idle ends whose peer's window is closed.
     facing_closed_window: BTreeSet<Key>,
+    /// The socket that is about to answer a SYN with a limited segment size.
+    limited_caller: Option<Key>,
     /// The ends whose own window is narrowed.
     narrowed: BTreeSet<Key>,
     pub(super) actions: Vec<(NodeId, Action)>,
@@ -69,9 +73,9 @@ pub(super) struct Tcp {
 }
 
 impl Tcp {
-    pub(super) fn new(buffer_size: u32) -> Self {
+    pub(super) fn new(capacities: Capacities) -> Self {
         Self {
-            buffer_size,
+            capacities,
             ..Self::default()
         }
     }
@@ -122,6 +126,27 @@ impl Tcp {
         self.arm(key);
     }
 
+    /// Takes over a socket whose peer was on its node. If it connected elsewhere at first, its
+    /// options are known only here.
+    pub(super) fn adopt(&mut self, node: NodeId, connection: Connection, now: Duration) {
+        let known = self
+            .reported
+            .get(&(node, connection.own.port(), connection.peer));
+        if known.is_none_or(|it| it.inode != connection.inode)
+            || connection.timeouts != Timeouts::DEFAULT
+        {
+            let occasion = Occasion::Options;
+            self.describe(
+                node,
+                Connection {
+                    occasion,
+                    ..connection
+                },
+                now,
+            );
+        }
+    }
+
     /// Returns the reset for the connection that last had a socket's port and peer, if that is closed.
     pub(super) fn closed(&self, node: NodeId, connection: &Connection) -> Option<Segment> {
         let end = self
@@ -152,7 +177,7 @@ impl Tcp {
         let key = (node, segment.source.port(), segment.destination);
         match self.ends.get_mut(&key) {
             Some(end) if segment.is_syn && end.lacks_syn() => {
-                return self.take_syn(key, segment, frame);
+                return self.take_syn(key, segment, frame, now);
             }
             _ if segment.is_simulated => return true,
             Some(end) if end.is_looped && !segment.is_syn => {
@@ -167,6 +192,12 @@ impl Tcp {
             Some(end) if segment.is_syn && end.next == segment.end() => {
                 return std::mem::take(&mut end.is_asked_again);
             }
+            // The socket has connected within its node, which the peer's address has left since.
+            Some(end)
+                if end.state == State::Connecting && !segment.is_syn && segment.length > 0 =>
+            {
+                self.open(key, End::new(segment, now));
+            }
             Some(_) if !segment.is_syn => self.confirm(key, now),
             _ if segment.length > 0 => self.open(key, End::new(segment, now)),
             _ => {}
@@ -180,6 +211,7 @@ impl Tcp {
     }
 
     fn open(&mut self, key: Key, mut end: End) {
+        end.has_small_segments |= self.limited_caller == Some(key);
         end.due = self.ends.get(&key).and_then(|old| old.due);
         self.ends.insert(key, end);
     }
@@ -203,11 +235,17 @@ impl Tcp {
             segment.is_reset || end.has_scaled_windows(),
         ) {
             let has_long_request = end.has_long_request();
-            let buffer = (end.buffer)
-                .get_or_insert_with(|| Buffer::new(self.buffer_size, acknowledged, now));
+            let capacities = if end.has_small_segments {
+                Capacities::LIMITED
+            } else {
+                self.capacities
+            };
+            let buffer =
+                (end.buffer).get_or_insert_with(|| Buffer::new(capacities, acknowledged, now));
             if let Some(size) = end.requested_buffer {
-                // On Linux, the writer's buffer would grow to twice that.
-                buffer.fix(Some(size.saturating_mul(3).max(self.buffer_size)));
+                // On Linux, the writer's buffer would grow with a large one.
+                let growth = size.saturating_sub(USUAL_SIZE);
+                buffer.fix(Some(size.saturating_add(growth).max(USUAL_SIZE)));
             } else if self.reported.get(&key).is_some_and(|it| it.has_own_buffer) {
                 buffer.fix(None);
             } else if has_long_request {
@@ -220,8 +258,7 @@ impl Tcp {
                     0 => socket.receive_buffer,
                     _ => kernel.settings.first_receive_buffer(),
                 };
-                let is_large =
-                    first.is_some_and(|it| it != RECEIVE_BUFFER && it > self.buffer_size);
+                let is_large = first.is_some_and(|it| it != RECEIVE_BUFFER && it > 2 * USUAL_SIZE);
                 (!is_large).then_some(socket.unread)
             };
             let window = buffer.window(acknowledged, segment.window, unread, now);
@@ -285,6 +322,34 @@ impl Tcp {
         })
     }
 
+    /// Records that a segment has reached the node that has its destination.
+    pub(super) fn delivered(&mut self, from: NodeId, to: NodeId, segment: &Segment) {
+        // A listener that has answered a SYN takes nothing from its repetition.
+        let has_answered = || {
+            let receiver = self
+                .ends
+                .get(&(to, segment.destination.port(), segment.source));
+            receiver.is_some_and(|it| it.state == State::Accepting && !it.unacknowledged.is_empty())
+        };
+        if segment.length == 0 || (segment.is_syn && has_answered()) {
+            return;
+        }
+        if let Some(end) = self
+            .ends
+            .get_mut(&(from, segment.source.port(), segment.destination))
+        {
+            end.deliver(segment);
+        }
+    }
+
+    /// Returns whether the data of a socket with this port and peer has left the node.
+    pub(super) fn follows(&self, node: NodeId, connection: &Connection) -> bool {
+        let end = self
+            .ends
+            .get(&(node, connection.own.port(), connection.peer));
+        end.is_some_and(|it| it.state == State::Open)
+    }
+
     /// Records a segment that a node has received.
     pub(super) fn arrived(
         &mut self,
@@ -297,6 +362,7 @@ impl Tcp {
         let is_current =
             |end: &&mut End| !(segment.is_syn && end.has_closed && end.has_peer_closed);
         let Some(end) = self.ends.get_mut(&key).filter(is_current) else {
+            self.limited_caller = end::is_limited(segment).then_some(key);
             return self.expect_answer(key, kernel, segment, now);
         };
         // The kernel discards what goes to an address that has left the node.
@@ -312,9 +378,12 @@ impl Tcp {
             }
             return self.forget(key);
         }
+        // A duplicate makes a socket look for a new route, as a timer does.
+        end.is_looped |= end.is_duplicate(segment) && key.2.is_ipv6() && kernel.has(key.2.ip());
         let was_held = end.backoff.expiries > 0;
         let was_probed = end.has_lost_segments();
         if end.receive(segment, now) && was_probed {
+            end.sent_at = now;
             self.actions
                 .extend(end.repetitions().map(|frame| (node, Action::Send(frame))));
             if was_held {
@@ -324,14 +393,29 @@ impl Tcp {
         self.arm(key);
     }
 
-    /// Records that a node has told itself that no host has the destination of its segment.
-    pub(super) fn unrouted(&mut self, node: NodeId, segment: &Segment, now: Duration) {
+    /// Records that no host has the destination of a node's segment.
+    pub(super) fn unrouted(
+        &mut self,
+        node: NodeId,
+        kernel: &Kernel,
+        segment: &Segment,
+        now: Duration,
+    ) {
         let key = (node, segment.source.port(), segment.destination);
         if let Some(end) = self.ends.get_mut(&key) {
             end.find_no_host(segment);
             if end.state == State::Connecting {
                 self.record(key, "finds no host", now);
             }
+            self.arm(key);
+        }
+        // If that makes the socket give up, Linux reports the timeout.
+        if self
+            .ends
+            .get(&key)
+            .is_some_and(|end| end.due.is_some_and(|at| at <= now))
+        {
+            self.expire_end(key, kernel, now);
             self.arm(key);
         }
     }
